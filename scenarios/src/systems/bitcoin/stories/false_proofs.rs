@@ -235,8 +235,8 @@ impl Bank {
         futures::join!(lie, wait);
     }
 
-    /// A payment is in one of two blocks with the same work. The wallet has seen the other one first, and believes the payment when its
-    /// chain has more work; then it names all blocks of this chain.
+    /// Two chains have the same work, and the wallet has seen the one without the payment first. It must believe the payment
+    /// only when the other chain has more work, and then name the blocks of that chain.
     async fn prove_barely(&mut self) {
         let mut wallet = self.wallet(2, 60);
         let coin = self.author.coins(self.tip)[0];

@@ -1,5 +1,5 @@
-//! The master's decisions without a network: for drawn replicas it is known which of them are garbage, which chunk is copied next, and
-//! who has a lease.
+//! The master's decisions without a network: the story draws replicas, and checks which of them the master takes for garbage, which
+//! chunk it copies next, and to whom it grants a lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
