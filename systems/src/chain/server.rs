@@ -151,6 +151,10 @@ impl Running {
         if !self.config.bugs.has(Bug::ForwardsBeforeForce) {
             durable.await?;
         }
+        // The log may have failed since, and the next server may run in this process.
+        if self.journal.has_ended() {
+            return None;
+        }
         self.change(|state| state.stored(written));
         Some(())
     }
