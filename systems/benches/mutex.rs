@@ -78,7 +78,7 @@ fn election_on_ring(members: u32, stream: Stream) -> usize {
 
 /// Lets the lowest member begin an election. Returns its messages: the most that there can be.
 fn bully(members: u32) -> usize {
-    let mut states: Vec<_> = (0..members).map(|member| Bully::new(member, members)).collect();
+    let mut states: Vec<_> = (0..members).map(|member| Bully::new(member, members, Bugs::NONE)).collect();
     states[0].start(Duration::ZERO);
     elect(&mut states)
 }

@@ -56,6 +56,11 @@ known_bugs! {
         ForgetsFence = "forgets-fence",
             breaks "X4 the_resource_refuses_earlier_entries", caught_by "mutex/paused_client";
 
+        /// Assumption: the disk of the resource will have it soon.
+        /// Needs: a power loss after a reply.
+        AnswersBeforeFsync = "answers-before-fsync",
+            breaks "linearizable", caught_by "mutex/power_loss";
+
         /// Assumption (token ring): a token that replaces another is the same. But the lost one may appear again.
         /// Needs: a member that is cut off or paused while it has the token.
         RepeatsGeneration = "repeats-generation",
@@ -65,6 +70,11 @@ known_bugs! {
         /// Needs: a member that is cut off or paused while it has the token.
         AcceptsOldTokens = "accepts-old-tokens",
             breaks "X3 members_discard_old_tokens", caught_by "mutex/lost_token";
+
+        /// Assumption (bully): a higher member that runs announces itself as quickly as it answers. But it waits for those above it.
+        /// Needs: an election without the highest member.
+        IgnoresAnswers = "ignores-answers",
+            breaks "the highest member that runs is elected", caught_by "mutex/ring";
 
         /// Assumption (Chang and Roberts): each member adds itself to the election that passes it.
         /// Needs: an election.

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use stormglass_sim::net::rpc::Server;
 use stormglass_sim::{select, sometimes};
 
-use super::bugs::Bugs;
+use super::bugs::{Bug, Bugs};
 use super::message::{Fenced, FencingToken, Read, Write};
 use super::protocol::{Record, Resource};
 use super::spec::{Observation, Probe};
@@ -49,21 +49,21 @@ impl Default for Config {
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
 pub async fn run(config: Config) -> Result<(), ServerError> {
-    let (address, probe) = (config.address.clone(), config.probe);
+    let (address, probe, bugs) = (config.address.clone(), config.probe, config.bugs);
     let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(Resource::new(config.bugs)));
+    let state = Rc::new(RefCell::new(Resource::new(bugs)));
     let (journal, writer) =
         journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
     probe.observe(|| Observation::Recovered);
     let (resource, log, seen) = (state.clone(), journal.clone(), probe.clone());
     server.on_maybe(move |_, read: Read| {
         let (found, records) = resource.borrow_mut().read(&read);
-        reply(&log, &seen, read.token, found, records)
+        reply(&log, &seen, bugs, read.token, found, records)
     });
     server.on_maybe(move |_, write: Write| {
         let token = write.token;
         let (written, records) = state.borrow_mut().write(write);
-        reply(&journal, &probe, token, written, records)
+        reply(&journal, &probe, bugs, token, written, records)
     });
     select! {
         failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
@@ -75,6 +75,7 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
 fn reply<T>(
     journal: &Journal<Record>,
     probe: &Probe,
+    bugs: Bugs,
     token: FencingToken,
     result: Fenced<T>,
     records: Vec<Record>,
@@ -85,7 +86,9 @@ fn reply<T>(
     }
     let (durable, probe) = (journal.force(records), probe.clone());
     async move {
-        durable.await?;
+        if !bugs.has(Bug::AnswersBeforeFsync) {
+            durable.await?;
+        }
         if result.is_ok() {
             probe.observe(|| Observation::Answered { token });
         }

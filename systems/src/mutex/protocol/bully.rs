@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::super::bugs::{Bug, Bugs};
 use super::super::message::Vote;
 use super::{Election, Messages};
 
@@ -17,6 +18,7 @@ pub struct Bully {
     coordinator: Option<u32>,
     phase: Phase,
     messages: Messages<Vote>,
+    bugs: Bugs,
 }
 
 /// What a member waits for, and until when.
@@ -31,8 +33,8 @@ enum Phase {
 
 impl Bully {
     /// Creates the state of a member that starts.
-    pub fn new(member: u32, members: u32) -> Bully {
-        Bully { member, members, coordinator: None, phase: Phase::Idle, messages: Vec::new() }
+    pub fn new(member: u32, members: u32, bugs: Bugs) -> Bully {
+        Bully { member, members, coordinator: None, phase: Phase::Idle, messages: Vec::new(), bugs }
     }
 
     fn lead(&mut self) {
@@ -58,7 +60,7 @@ impl Election for Bully {
                     self.start(now);
                 }
             }
-            Vote::Answer if matches!(self.phase, Phase::Answer(_)) => {
+            Vote::Answer if matches!(self.phase, Phase::Answer(_)) && !self.bugs.has(Bug::IgnoresAnswers) => {
                 self.phase = Phase::Coordinator(now + 3 * ANSWER);
             }
             Vote::Coordinator => (self.coordinator, self.phase) = (Some(from), Phase::Idle),

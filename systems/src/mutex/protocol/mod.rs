@@ -153,7 +153,7 @@ impl Algorithm {
             Algorithm::RicartAgrawala => Box::new(RicartAgrawala::new(config)),
             Algorithm::Maekawa => Box::new(Maekawa::new(config)),
             Algorithm::RingBully => {
-                let election = Box::new(Bully::new(config.member, config.members));
+                let election = Box::new(Bully::new(config.member, config.members, config.bugs));
                 Box::new(TokenRing::new(config, election))
             }
             Algorithm::RingChangRoberts => {

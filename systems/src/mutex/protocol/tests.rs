@@ -154,7 +154,7 @@ fn elect(members: &mut [Box<dyn Election>], down: Option<u32>, now: Duration) ->
 fn the_highest_member_that_runs_is_elected() {
     let rings: fn(u32) -> Box<dyn Election> =
         |member| Box::new(ChangRoberts::new(member, (0..5).collect(), Bugs::NONE));
-    let bullies: fn(u32) -> Box<dyn Election> = |member| Box::new(Bully::new(member, 5));
+    let bullies: fn(u32) -> Box<dyn Election> = |member| Box::new(Bully::new(member, 5, Bugs::NONE));
     for new in [rings, bullies] {
         for first in 0..4 {
             let mut members: Vec<_> = (0..5).map(new).collect();

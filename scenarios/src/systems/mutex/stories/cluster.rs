@@ -125,7 +125,7 @@ impl Cluster {
         let is_answered = Rc::new(Cell::new(false));
         let answered = is_answered.clone();
         self.client_of(member, name, move |mut client| async move {
-            client.append().await;
+            while !client.append().await {}
             answered.set(true);
         });
         let describe = || format!("the client of member {member} waits, {:?}", self.algorithm);
@@ -195,9 +195,9 @@ impl Client {
         _ = self.handle.perform("get", self.client.get("a")).await;
     }
 
-    /// Appends to a value.
-    pub(super) async fn append(&mut self) {
+    /// Appends to a value. Returns whether the resource has confirmed it.
+    pub(super) async fn append(&mut self) -> bool {
         let value = format!("{}.{},", self.handle.name(), self.handle.next_number());
-        _ = self.handle.perform("append", self.client.update("a", Change::Append(value))).await;
+        self.handle.perform("append", self.client.update("a", Change::Append(value))).await.is_ok()
     }
 }

@@ -45,7 +45,7 @@ async fn run(stage: Stage) {
                 ],
                 writes: 3..=9,
             };
-            check_costs(&work, &servers, (5, "an entry"), budget, async |_| client.append().await).await;
+            check_costs(&work, &servers, (5, "an entry"), budget, async |_| _ = client.append().await).await;
         });
         stage.clients_finish(Duration::from_secs(20)).await;
     } else {
