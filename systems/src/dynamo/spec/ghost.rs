@@ -116,7 +116,8 @@ pub struct Ghost {
     held: BTreeMap<String, Contexts>,
     /// What each node has said to have on its disk.
     kept: BTreeMap<String, Contexts>,
-    deleted: BTreeSet<(String, String)>,
+    /// What each node has handed off and deleted.
+    deleted: BTreeMap<String, Contexts>,
     lost_disks: BTreeSet<String>,
     losses: usize,
 }
@@ -137,8 +138,12 @@ impl Ghost {
 
     /// Returns the nodes that have said to have a context on their disks.
     pub fn keepers(&self, key: &str, context: &Version) -> impl Iterator<Item = &String> {
-        let has = move |kept: &Contexts| kept.get(key).is_some_and(|kept| kept.includes(context));
-        self.kept.iter().filter(move |(_, kept)| has(kept)).map(|(node, _)| node)
+        nodes_with(&self.kept, key, context)
+    }
+
+    /// Returns the nodes that had a context, and have handed it off.
+    pub fn former_keepers(&self, key: &str, context: &Version) -> impl Iterator<Item = &String> {
+        nodes_with(&self.deleted, key, context)
     }
 
     /// Returns the context of what a node has of a key.
@@ -182,7 +187,8 @@ impl Ghost {
 
     /// Returns whether a node has deleted what it had of a key at any time, or has lost its disk.
     pub fn has_deleted(&self, node: &str, key: &str) -> bool {
-        self.lost_disks.contains(node) || self.deleted.contains(&(node.to_owned(), key.to_owned()))
+        self.lost_disks.contains(node)
+            || self.deleted.get(node).is_some_and(|deleted| deleted.contains_key(key))
     }
 
     /// Returns how often a disk was lost.
@@ -236,14 +242,25 @@ impl Ghost {
 
     fn delete(&mut self, node: String, key: String) {
         let number = self.numbers.get(&node).copied().unwrap_or_default();
-        if self.held(&node, &key).is_some_and(|context| context.last(number) > 0) {
+        let context = self.held(&node, &key).cloned().unwrap_or_default();
+        if context.last(number) > 0 {
             self.numbers.remove(&node);
         }
         for contexts in [&mut self.kept, &mut self.held] {
             contexts.entry(node.clone()).or_default().remove(&key);
         }
-        self.deleted.insert((node, key));
+        self.deleted.entry(node).or_default().entry(key).or_default().join(&context);
     }
+}
+
+/// Returns the nodes whose context of a key includes this one.
+fn nodes_with<'a>(
+    nodes: &'a BTreeMap<String, Contexts>,
+    key: &str,
+    context: &Version,
+) -> impl Iterator<Item = &'a String> {
+    let has = move |contexts: &Contexts| contexts.get(key).is_some_and(|found| found.includes(context));
+    nodes.iter().filter(move |(_, contexts)| has(contexts)).map(|(node, _)| node)
 }
 
 impl probe::Ghost for Ghost {

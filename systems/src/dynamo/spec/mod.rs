@@ -56,11 +56,12 @@ pub fn puts_have_different_identities(past: &Ghost, seen: &Observation) -> Resul
     ensure(!past.is_put(key, *dot), || format!("two puts of {key:?} are {dot:?}"))
 }
 
-/// D3: a put that was accepted is on the disks of W nodes, or was until these were lost.
+/// D3: a put that was accepted is on the disks of W nodes, or was until these were lost or had handed it off (D4).
 pub fn accepted_puts_are_on_disks(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Accepted { key, dot, wanted, nodes } = seen else { return Ok(()) };
     let context = Version([(dot.replica, dot.number)].into());
-    let count = past.keepers(key, &context).count();
+    let keepers = past.keepers(key, &context).chain(past.former_keepers(key, &context));
+    let count = keepers.collect::<BTreeSet<_>>().len();
     ensure(count + past.lost_disks() >= *wanted, || {
         format!("{count} nodes have put {dot:?} of {key:?} on their disks, after an answer of {nodes:?}")
     })
