@@ -68,14 +68,14 @@ async fn run_selfish_miner(stage: Stage) {
             .claim(!is_empty, "nodes announce only blocks", || "one has announced nothing".to_owned());
     });
     for _ in 0..100 {
-        let (tip, height) = (cluster.tip(1), cluster.height(1));
+        let tip = cluster.tip(1);
         sleep(Duration::from_millis(200)).await;
         let new = cluster.tip(1);
         let is_replaced = |ghost: &Ghost| {
-            let mut chain = ghost.ledger().chain(new);
-            !chain.any(|(id, account)| id == tip || account.height + 1 < height)
+            let before = ghost.ledger().chain(tip).nth(1);
+            before.is_some_and(|(before, _)| ghost.ledger().chain(new).all(|(id, _)| id != before))
         };
-        if height > 1 && cluster.ghost(is_replaced) {
+        if cluster.ghost(is_replaced) {
             stage.sometimes(WASTED);
         }
     }
