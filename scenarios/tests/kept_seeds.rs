@@ -8,7 +8,7 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 27] = [
+const KEPT: [(&str, u64, &str); 33] = [
     (
         "kvraft/lab_versioned_snapshot_unreliable_recover_partition_linearizable",
         8584,
@@ -157,10 +157,32 @@ const KEPT: [(&str, u64, &str); 27] = [
         4_350_913_182_159_567,
         "clients appended equal values at the same time, and the checker ran out of memory",
     ),
+    (
+        "memcache/swarm",
+        4_350_913_182_157_040,
+        "the story expected current rows just after the commit of a write that its client had given up",
+    ),
+    (
+        "ray/repeated",
+        4_350_913_182_159_854,
+        "the story expected a quick result of a task before the failure of its worker was known",
+    ),
+    ("ray/spread", 4_350_913_182_158_483, "the story allowed too little for chance in the share of a worker"),
+    ("sundr/costs", 4_350_913_182_157_260, "the story allowed too little for chance in the number of talks"),
+    (
+        "sundr/costs",
+        4_350_913_182_159_575,
+        "the story did not allow for talks of three users during one operation",
+    ),
+    (
+        "dynamo/ring",
+        4_350_913_182_159_121,
+        "the observer did not count a coordinator that had left the ring, and handed a put off before its answer",
+    ),
 ];
 
 /// Schedule, story, seed, and the cause of the failure, for schedules other than the default.
-const KEPT_UNDER: [(&str, &str, u64, &str); 10] = [
+const KEPT_UNDER: [(&str, &str, u64, &str); 12] = [
     (
         "pos",
         "shardkv/silent_group",
@@ -225,6 +247,18 @@ const KEPT_UNDER: [(&str, &str, u64, &str); 10] = [
         "memcache/hot_keys",
         4_350_913_182_155_658,
         "the story counted requests that the schedule had caused to be sent again",
+    ),
+    (
+        "pctcp3",
+        "chain/swarm",
+        4_350_913_182_157_921,
+        "a handler of a server whose log had failed showed its old state, after the server had started again",
+    ),
+    (
+        "pctcp3",
+        "vmft/swarm",
+        4_350_913_182_155_880,
+        "the story let the primary fail before it had learnt that the backup had started again without a machine",
     ),
 ];
 

@@ -185,7 +185,8 @@ impl Cluster {
         self.stage.claim(rows <= limit, "caches evict rows", || {
             format!("a cache has {rows} rows, and there is room for {limit}")
         });
-        self.check_all_readers().await;
+        let commits = self.commits();
+        self.check_all_readers(commits).await;
         // Databases that start again have the same, and empty caches get it from them.
         for node in self.servers() {
             self.world().power_off(node);
@@ -194,28 +195,36 @@ impl Cluster {
         sleep(Duration::from_secs(1)).await;
         let selects = || self.world().counters().kinds.get("Select").map_or(0, |tally| tally.messages);
         let before = selects();
-        self.check_all_readers().await;
+        self.check_all_readers(commits).await;
         let (read, most) = (selects() - before, KEYS.len() * self.layout.regions * self.layout.clusters);
-        self.stage.claim(read <= most as u64, "one database has all that a reader needs", || {
-            format!("to fill empty caches, databases were read {read} times, and {most} times are enough")
-        });
+        self.stage.claim(
+            read <= most as u64 || self.commits() != commits,
+            "one database has all that a reader needs",
+            || format!("to fill empty caches, databases were read {read} times, and {most} times are enough"),
+        );
     }
 
-    async fn check_all_readers(&self) {
+    fn commits(&self) -> u64 {
+        self.probe.ghost(Ghost::count).unwrap_or_default()
+    }
+
+    async fn check_all_readers(&self, commits: u64) {
         for region in 0..self.layout.regions {
             for cluster in 0..self.layout.clusters {
-                self.check_readers(region, cluster).await;
+                self.check_readers(region, cluster, commits).await;
             }
         }
     }
 
-    /// Claims that the readers of a cluster find the last values.
-    async fn check_readers(&self, region: usize, cluster: usize) {
+    /// Claims that the readers of a cluster find the last values, unless there are more commits than these: a write that its
+    /// client has given up may arrive late.
+    async fn check_readers(&self, region: usize, cluster: usize, commits: u64) {
         let mut reader = self.web_server(region, cluster);
         for key in KEYS {
             let found = reader.get(key).await.ok().flatten();
             let last = self.probe.ghost(|ghost| ghost.value(key).cloned()).flatten();
-            self.stage.claim(found == last, "in the end, all readers find the last values", || {
+            let is_right = found == last || self.commits() != commits;
+            self.stage.claim(is_right, "in the end, all readers find the last values", || {
                 format!("cluster {cluster} of region {region} has {found:?} for {key:?}, instead of {last:?}")
             });
         }

@@ -96,7 +96,8 @@ async fn run_spread(stage: Stage) {
     let received: Vec<u64> =
         (0..workers).map(|worker| counters.to(&format!("worker{worker}")).messages).collect();
     let total: u64 = received.iter().sum();
-    stage.claim(received.iter().all(|count| *count > total / 6), "workers share the tasks", || {
+    // By chance, one gets less than a sixth in one of a thousand runs.
+    stage.claim(received.iter().all(|count| *count > total / 9), "workers share the tasks", || {
         format!("they received {received:?} messages")
     });
     check_rest(&stage, workers + 1).await;

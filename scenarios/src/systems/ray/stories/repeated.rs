@@ -164,12 +164,13 @@ impl Round<'_> {
         self.cluster.stage.claim(took <= most, "values exist soon", || {
             format!("{fault:?}: it took {took:?}, and at most {most:?} are expected")
         });
+        let known = world.now() + KNOWN;
         self.strike(victim).await;
 
         join_all(tasks.iter().enumerate().map(|(index, task)| self.read_again(index, task))).await;
         let victim_name = world.name(self.cluster.workers[victim]);
         self.check_calls(&victim_name);
-        self.check_kept(&kept, &victim_name).await;
+        self.check_kept(&kept, &victim_name, known).await;
 
         drop((tasks, kept));
         rules.into_iter().for_each(|rule| world.remove_rule(rule));
@@ -283,8 +284,9 @@ impl Round<'_> {
         }
     }
 
-    /// Checks that values without a task are lost if they refer to objects of the worker that has failed.
-    async fn check_kept(&self, kept: &Tasks, victim: &str) {
+    /// Checks that values without a task are lost if they refer to objects of the worker that has failed. Until all know
+    /// of the failure, a task may be sent to that worker, and wait.
+    async fn check_kept(&self, kept: &Tasks, victim: &str, known: Duration) {
         let world = self.cluster.stage.world();
         for (object, name) in kept {
             let start = world.now();
@@ -292,7 +294,7 @@ impl Round<'_> {
             let is_lost = try_read(&passed).await.is_err();
             let (expected, took) =
                 (name.starts_with("parent") && self.is_lost(name, victim), world.now() - start);
-            let is_right = is_lost == expected && took <= SOON;
+            let is_right = is_lost == expected && (took <= SOON || world.now() <= known);
             self.cluster.stage.claim(is_right, "a value is lost with the owner of its objects", || {
                 format!("{victim} has failed; after {took:?} {name} is lost: {is_lost}; expected: {expected}")
             });

@@ -8,7 +8,8 @@ use stormglass_sim::chance::Stream;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 use stormglass_systems::vmft::bugs::Bug;
-use stormglass_systems::vmft::spec::{self, Ghost, Probe};
+use stormglass_systems::vmft::protocol::View;
+use stormglass_systems::vmft::spec::{self, Ghost, Observation, Probe};
 use stormglass_systems::vmft::{disk, host};
 
 use crate::Stage;
@@ -178,6 +179,10 @@ impl Cluster {
             self.world().crash(self.hosts[host]);
         }
         sleep(Duration::from_millis(stream.below(if stream.below(2) == 0 { 100 } else { 3000 }))).await;
+        if fails {
+            // The new process says so too, but perhaps not before the next host is to fail.
+            self.probe.observe(|| Observation::Host { host: host as u32, state: View::default() });
+        }
         self.world().restart(self.hosts[host]);
         fails
     }
