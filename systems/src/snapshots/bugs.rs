@@ -50,5 +50,8 @@ known_bugs! {
         /// Needs: a channel that is slower than two others together.
         DropsEarlyPosts = "drops-early-posts",
             breaks "live", caught_by "snapshots/notices";
+    } harmless {
+        /// Of several posts whose causes are all shown, a branch shows the one first that has arrived last.
+        ShowsNewestFirst = "shows-newest-first", survives "snapshots/notices";
     }
 }

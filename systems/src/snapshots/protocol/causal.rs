@@ -38,7 +38,8 @@ impl Notices {
 
     /// Receives a post, and shows it and others whose turn it is.
     pub fn receive(&mut self, post: Post) {
-        self.early.push(post);
+        let place = if self.bugs.has(Bug::ShowsNewestFirst) { 0 } else { self.early.len() };
+        self.early.insert(place, post);
         while let Some(at) = self.early.iter().position(|post| self.is_next(post)) {
             let post = self.early.remove(at);
             self.shown.increment(post.author);
