@@ -8,7 +8,7 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 33] = [
+const KEPT: [(&str, u64, &str); 34] = [
     (
         "kvraft/lab_versioned_snapshot_unreliable_recover_partition_linearizable",
         8584,
@@ -178,6 +178,11 @@ const KEPT: [(&str, u64, &str); 33] = [
         "dynamo/ring",
         4_350_913_182_159_121,
         "the observer did not count a coordinator that had left the ring, and handed a put off before its answer",
+    ),
+    (
+        "memcache/swarm",
+        4_350_913_182_160_530,
+        "the story did not wait for the deletes of a cache that had never confirmed one",
     ),
 ];
 

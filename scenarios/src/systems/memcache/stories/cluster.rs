@@ -177,7 +177,7 @@ impl Cluster {
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
         self.stage.clients_finish(Duration::from_secs(60)).await;
-        let outdated = || self.probe.ghost(Ghost::outdated).unwrap_or_default();
+        let outdated = || self.probe.ghost(|ghost| self.outdated(ghost)).unwrap_or_default();
         let is_current = || outdated().is_empty();
         let describe = || outdated().join("; ");
         self.stage.converges(Duration::from_secs(20), "no cache has an old row", is_current, describe).await;
@@ -202,6 +202,20 @@ impl Cluster {
             "one database has all that a reader needs",
             || format!("to fill empty caches, databases were read {read} times, and {most} times are enough"),
         );
+    }
+
+    /// Describes what is not up to date yet. The observer alone leaves out caches that have never confirmed a delete: it cannot
+    /// tell them from the gutter.
+    fn outdated(&self, ghost: &Ghost) -> Vec<String> {
+        let (layout, mut found) = (self.layout, ghost.outdated());
+        let of_region =
+            |region| (0..layout.clusters).flat_map(move |cluster| layout.cluster(region, cluster));
+        for server in (0..layout.regions).flat_map(of_region).filter(|server| ghost.delivered(server) == 0) {
+            let old =
+                ghost.rows(&server).filter(|(key, version)| *version < ghost.last_commit(key, u64::MAX));
+            found.extend(old.map(|(key, version)| format!("{server} has {key:?} of commit {version}")));
+        }
+        found
     }
 
     fn commits(&self) -> u64 {
