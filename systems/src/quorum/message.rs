@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use super::protocol::objects::{Change, Delta, Dot, State, Value, Version};
+pub use super::protocol::objects::{Change, Delta, Dot, Recent, State, Value, Version};
 
 /// The order of writes to a register. No two writes have the same one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -147,6 +147,6 @@ pub struct Pull {
 pub enum Missing {
     /// The changes, in an order in which they can be applied.
     Deltas(Vec<Delta>),
-    /// The whole state, because some of the changes are no longer kept.
-    State(State),
+    /// The whole state, because some of the changes are no longer kept, and those that are.
+    State(State, Recent),
 }

@@ -18,7 +18,7 @@
 //!
 //! 1. A replica marks each change with a *dot*: its own number and the number of the change.
 //! 2. From time to time it asks a random other one for the changes that it lacks: *anti-entropy*. If these are no longer
-//!    kept, it gets the whole state, and joins it with its own.
+//!    kept, it gets the whole state, which it joins with its own, and the changes that are still kept, to pass them on.
 //! 3. Replicas with the same changes have the same state. An element that is inserted and removed at the same time stays in
 //!    the set. Of values that are written at the same time a register keeps all, until the next write.
 //! 4. A client never sees an older state than before, whichever replica it asks (Terry et al., 1994).

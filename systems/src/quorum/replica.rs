@@ -21,7 +21,7 @@ use super::protocol::registers::Served;
 use super::protocol::{Record, Storage};
 use super::spec::{Observation, Probe};
 use crate::fnv::fnv64;
-use crate::journal::{self, Journal, Logged};
+use crate::journal::{self, Journal};
 use crate::log::Place;
 use crate::requests::requests;
 pub use crate::server_error::ServerError;
@@ -203,7 +203,8 @@ impl Replica {
         server.on_maybe(move |_, Pull { known }| {
             let objects = &self.storage.borrow().objects;
             let missing = objects.missing(&known).map(Missing::Deltas);
-            let missing = missing.unwrap_or_else(|| Missing::State(objects.state().clone()));
+            let missing =
+                missing.unwrap_or_else(|| Missing::State(objects.state().clone(), objects.recent().clone()));
             // After a crash this replica could otherwise give another change the same number.
             let durable = self.keep(None);
             async move { durable.await.map(|()| missing) }
@@ -249,15 +250,9 @@ impl Replica {
 
     /// Takes in changes of another replica. They may be lost again: then this replica asks for them again.
     fn take_in(&self, missing: Missing) {
-        let records: Vec<Record> = match missing {
-            Missing::Deltas(deltas) => deltas.into_iter().map(Record::Delta).collect(),
-            Missing::State(state) => vec![Record::Objects(state)],
-        };
+        let records = self.storage.borrow_mut().take_in(missing);
         if records.is_empty() {
             return;
-        }
-        for record in &records {
-            self.storage.borrow_mut().replay(record.clone());
         }
         self.journal.append(records);
         self.observe();

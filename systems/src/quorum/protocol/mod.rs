@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::bugs::{Bug, Bugs};
-use super::message::{RequestId, Update, Updated};
+use super::message::{Missing, RequestId, Update, Updated};
 use crate::journal::Logged;
 use objects::{Delta, Objects, State};
 use registers::{Replica, Served};
@@ -81,6 +81,20 @@ impl Storage {
         let delta = self.objects.change(object, change);
         self.executed.insert(id.client, id.number);
         (Updated::Done(self.objects.state().version.clone()), Some(Record::Own(delta, id)))
+    }
+
+    /// Takes in changes of another replica. Returns the records for the log.
+    pub fn take_in(&mut self, missing: Missing) -> Vec<Record> {
+        match missing {
+            Missing::Deltas(deltas) => {
+                deltas.iter().for_each(|delta| self.objects.apply(delta.clone()));
+                deltas.into_iter().map(Record::Delta).collect()
+            }
+            Missing::State(state, recent) => {
+                self.objects.catch_up(state.clone(), recent);
+                vec![Record::Objects(state)]
+            }
+        }
     }
 }
 

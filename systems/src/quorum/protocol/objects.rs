@@ -100,6 +100,15 @@ pub struct State {
     pub items: Items,
 }
 
+/// The last changes of a replica, which others may lack.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recent {
+    /// The changes, in an order in which they can be applied.
+    deltas: VecDeque<Delta>,
+    /// The changes of the replica that may not be among them.
+    forgotten: Version,
+}
+
 /// What a client reads.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Value {
@@ -115,10 +124,7 @@ pub struct Objects {
     /// The random number of the replica.
     pub replica: u64,
     state: State,
-    /// The last changes, which others may lack, in the order in which they were applied.
-    recent: VecDeque<Delta>,
-    /// The changes that are no longer among them.
-    forgotten: Version,
+    recent: Recent,
     /// The number of changes that are kept for others. One that lacks more gets the whole state.
     kept: usize,
     bugs: Bugs,
@@ -127,13 +133,17 @@ pub struct Objects {
 impl Objects {
     /// Creates a replica without objects, which keeps this many changes for others.
     pub fn new(replica: u64, kept: usize, bugs: Bugs) -> Objects {
-        let (state, recent, forgotten) = (State::default(), VecDeque::new(), Version::default());
-        Objects { replica, state, recent, forgotten, kept, bugs }
+        Objects { replica, state: State::default(), recent: Recent::default(), kept, bugs }
     }
 
     /// Returns the state.
     pub fn state(&self) -> &State {
         &self.state
+    }
+
+    /// Returns the changes that are kept for others.
+    pub fn recent(&self) -> &Recent {
+        &self.recent
     }
 
     /// Returns the value of an object.
@@ -182,20 +192,34 @@ impl Objects {
         let items = self.state.items.entry(delta.object.clone()).or_default();
         items.retain(|dot, _| !delta.removes.contains(dot));
         items.extend(delta.adds.clone().map(|item| (delta.dot, item)));
-        self.recent.push_back(delta);
-        if self.recent.len() > self.kept
-            && let Some(oldest) = self.recent.pop_front()
-        {
-            self.forgotten.add(oldest.dot);
-        }
+        self.recent.deltas.push_back(delta);
+        self.forget();
+    }
+
+    /// Forgets the oldest changes, if more are there than are kept.
+    fn forget(&mut self) {
+        let Recent { deltas, forgotten } = &mut self.recent;
+        let surplus = deltas.len().saturating_sub(self.kept);
+        deltas.drain(..surplus).for_each(|oldest| forgotten.add(oldest.dot));
     }
 
     /// Returns the changes that are not in `known`, or `None` if some of them are no longer kept.
     pub fn missing(&self, known: &Version) -> Option<Vec<Delta>> {
-        if !known.includes(&self.forgotten) && !self.bugs.has(Bug::ForgetsMissing) {
+        if !known.includes(&self.recent.forgotten) && !self.bugs.has(Bug::ForgetsMissing) {
             return None;
         }
-        Some(self.recent.iter().filter(|delta| !known.has(delta.dot)).cloned().collect())
+        Some(self.recent.deltas.iter().filter(|delta| !known.has(delta.dot)).cloned().collect())
+    }
+
+    /// Takes in the whole state of another replica, and its last changes. Without these, every replica that lacks one of them
+    /// would get a whole state from this one, and pass on whole states in turn.
+    pub fn catch_up(&mut self, other: State, mut theirs: Recent) {
+        let own = std::mem::take(&mut self.recent);
+        theirs.deltas.extend(own.deltas.into_iter().filter(|delta| !other.version.has(delta.dot)));
+        theirs.forgotten.join(&own.forgotten);
+        self.join(other);
+        self.recent = theirs;
+        self.forget();
     }
 
     /// Takes in the whole state of another replica. An item that only one of them has stays if the other has not seen it.
@@ -215,7 +239,7 @@ impl Objects {
             items.entry(object).or_default().extend(new);
         }
         version.join(&other.version);
-        self.forgotten.join(&other.version);
+        self.recent.forgotten.join(&other.version);
     }
 }
 

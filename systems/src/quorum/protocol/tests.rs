@@ -92,7 +92,7 @@ fn quorums_have_a_replica_in_common() {
 fn pull(from: &Objects, to: &mut Objects) {
     match from.missing(&to.state().version) {
         Some(deltas) => deltas.into_iter().for_each(|delta| to.apply(delta)),
-        None => to.join(from.state().clone()),
+        None => to.catch_up(from.state().clone(), from.recent().clone()),
     }
 }
 
@@ -155,8 +155,36 @@ fn a_replica_that_lacks_too_much_gets_the_whole_state() {
     assert_eq!(a.missing(&b.state().version), None);
     pull(&a, &mut b);
     assert_eq!((b.read("set"), b.read("counter")), (value(0, &["y"]), value(100, &[])));
-    assert_eq!(b.missing(&Version::default()), None, "it has not received the single changes");
+    assert_eq!(b.missing(&Version::default()), None, "it has not received the first changes");
     assert_eq!(b.missing(&a.state().version).map(|deltas| deltas.len()), Some(1));
+}
+
+#[test]
+fn whole_states_are_not_passed_on_while_changes_continue() {
+    let mut replicas: Vec<Objects> = (0..10).map(|replica| Objects::new(replica, 200, Bugs::NONE)).collect();
+    let mut states = Vec::new();
+    for round in 0..200 {
+        for to in 0..10 {
+            replicas[to].change("counter".into(), Change::Add(1));
+            // The first replica is behind, and then the others, by what it has changed meanwhile.
+            let from = (to + 1 + (7 * round + to * to) % 9) % 10;
+            if round < 50 && (to == 0 || from == 0) {
+                continue;
+            }
+            let [source, target] = replicas.get_disjoint_mut([from, to]).unwrap();
+            states.extend(source.missing(&target.state().version).is_none().then_some(round));
+            pull(source, target);
+        }
+    }
+    assert!(
+        states.last().is_some_and(|last| (50..70).contains(last)),
+        "whole states in the rounds {states:?}"
+    );
+    for (from, to) in (0..18).map(|step| (step % 10, (step + 1) % 10)) {
+        let [source, target] = replicas.get_disjoint_mut([from, to]).unwrap();
+        pull(source, target);
+    }
+    assert!(replicas.iter().all(|replica| replica.read("counter") == value(2000, &[])));
 }
 
 #[test]
@@ -190,7 +218,7 @@ fn a_request_is_executed_once_and_survives_a_restart() {
 fn replies_travel_as_they_are() {
     let [mut a, ..] = objects();
     let delta = a.change("set".into(), Change::Insert("x".into()));
-    for missing in [Missing::Deltas(vec![delta]), Missing::State(a.state().clone())] {
+    for missing in [Missing::Deltas(vec![delta]), Missing::State(a.state().clone(), a.recent().clone())] {
         let bytes = postcard::to_stdvec(&missing).unwrap();
         assert_eq!(postcard::from_bytes::<Missing>(&bytes).unwrap(), missing);
     }
