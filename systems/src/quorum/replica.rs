@@ -243,7 +243,11 @@ impl Replica {
     /// Asks another replica for the changes that this one lacks.
     async fn pull(self: Rc<Self>, peer: String) {
         let known = self.storage.borrow().objects.state().version.clone();
-        if let Ok(missing) = rpc::call(&peer, &Pull { known }, self.config.pause * 5).await {
+        let reply = rpc::call(&peer, &Pull { known }, self.config.pause * 5).await;
+        // The log may have failed since, and the next replica may run in this process.
+        if let Ok(missing) = reply
+            && !self.journal.has_ended()
+        {
             self.take_in(missing);
         }
     }
