@@ -8,7 +8,7 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 34] = [
+const KEPT: [(&str, u64, &str); 36] = [
     (
         "kvraft/lab_versioned_snapshot_unreliable_recover_partition_linearizable",
         8584,
@@ -183,6 +183,16 @@ const KEPT: [(&str, u64, &str); 34] = [
         "memcache/swarm",
         4_350_913_182_160_530,
         "the story did not wait for the deletes of a cache that had never confirmed one",
+    ),
+    (
+        "quorum/objects",
+        4_350_913_182_156_338,
+        "a replica whose log had failed took in a late reply, beside its successor",
+    ),
+    (
+        "zookeeper/lagging_server",
+        4_350_913_182_159_472,
+        "followers waited for an epoch that its leader had given up, and missed each next one",
     ),
 ];
 

@@ -39,7 +39,13 @@ impl Server {
             Some(Leading { epoch, .. }) => {
                 self.effects.promises.push((from, Message::NewEpoch { epoch: *epoch }))
             }
-            None => _ = self.votes.insert(from, (vote, accepted)),
+            None => {
+                // Its leader has given up. If it waited for the limit, it could come too late for each next epoch.
+                if self.leader == Some(from) && accepted >= self.accepted {
+                    self.look();
+                }
+                self.votes.insert(from, (vote, accepted));
+            }
         }
     }
 

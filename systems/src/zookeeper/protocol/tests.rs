@@ -135,6 +135,18 @@ fn no_server_hears_of_an_epoch_before_its_leader_remembers_it() {
 }
 
 #[test]
+fn a_follower_leaves_a_leader_that_votes_again() {
+    let mut server = Server::new(1, 3, 8, Bugs::NONE);
+    step(&mut server, 0, Message::NewEpoch { epoch: 3 });
+    let vote = |from, accepted| Message::Vote { vote: (0, Zxid::default(), from), accepted };
+    step(&mut server, 0, vote(0, 2));
+    step(&mut server, 2, vote(2, 3));
+    assert_eq!(server.leader, Some(0), "a vote from before the epoch, and one of another server");
+    step(&mut server, 0, vote(0, 3));
+    assert_eq!(server.leader, None);
+}
+
+#[test]
 fn an_old_heartbeat_does_not_open_a_server_to_clients() {
     let mut server = Server::new(1, 3, 8, Bugs::NONE);
     step(&mut server, 0, Message::NewEpoch { epoch: 3 });
