@@ -20,6 +20,9 @@ use crate::harness::{self, ClientHandle, Clients, start_server};
 /// The time for which a row stays in the gutter.
 pub(super) const GUTTER_TIME: Duration = Duration::from_secs(2);
 
+/// The time after which all commits and deletes have arrived, once the faults have ended.
+const SETTLED: Duration = Duration::from_secs(20);
+
 /// The servers of a run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Layout {
@@ -177,16 +180,13 @@ impl Cluster {
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
         self.stage.clients_finish(Duration::from_secs(60)).await;
-        let outdated = || self.probe.ghost(|ghost| self.outdated(ghost)).unwrap_or_default();
-        let is_current = || outdated().is_empty();
-        let describe = || outdated().join("; ");
-        self.stage.converges(Duration::from_secs(20), "no cache has an old row", is_current, describe).await;
+        self.becomes_current(SETTLED, "no cache has an old row").await;
         let (rows, limit) = (self.probe.ghost(Ghost::most_rows).unwrap_or_default(), self.layout.limits.keys);
         self.stage.claim(rows <= limit, "caches evict rows", || {
             format!("a cache has {rows} rows, and there is room for {limit}")
         });
+        self.check_readers().await;
         let commits = self.commits();
-        self.check_all_readers(commits).await;
         // Databases that start again have the same, and empty caches get it from them.
         for node in self.servers() {
             self.world().power_off(node);
@@ -195,13 +195,19 @@ impl Cluster {
         sleep(Duration::from_secs(1)).await;
         let selects = || self.world().counters().kinds.get("Select").map_or(0, |tally| tally.messages);
         let before = selects();
-        self.check_all_readers(commits).await;
+        self.check_readers().await;
         let (read, most) = (selects() - before, KEYS.len() * self.layout.regions * self.layout.clusters);
         self.stage.claim(
             read <= most as u64 || self.commits() != commits,
             "one database has all that a reader needs",
             || format!("to fill empty caches, databases were read {read} times, and {most} times are enough"),
         );
+    }
+
+    /// Claims that within this time all databases have all commits, and no cache has an old row.
+    pub(super) async fn becomes_current(&self, within: Duration, claim: &str) {
+        let outdated = || self.probe.ghost(|ghost| self.outdated(ghost)).unwrap_or_default();
+        self.stage.converges(within, claim, || outdated().is_empty(), || outdated().join("; ")).await;
     }
 
     /// Describes what is not up to date yet. The observer alone leaves out caches that have never confirmed a delete: it cannot
@@ -222,26 +228,37 @@ impl Cluster {
         self.probe.ghost(Ghost::count).unwrap_or_default()
     }
 
-    async fn check_all_readers(&self, commits: u64) {
-        for region in 0..self.layout.regions {
-            for cluster in 0..self.layout.clusters {
-                self.check_readers(region, cluster, commits).await;
+    /// Claims that the readers of all clusters find the last values. A write that its client has given up may be committed
+    /// meanwhile. Then they wait for its deletes, and read again.
+    async fn check_readers(&self) {
+        loop {
+            let (commits, mut wrong) = (self.commits(), Vec::new());
+            for region in 0..self.layout.regions {
+                for cluster in 0..self.layout.clusters {
+                    wrong.extend(self.wrong_reads(region, cluster).await);
+                }
             }
+            if self.commits() == commits {
+                let claim = "in the end, all readers find the last values";
+                return self.stage.claim(wrong.is_empty(), claim, || wrong.join("; "));
+            }
+            self.becomes_current(SETTLED, "no cache has an old row").await;
         }
     }
 
-    /// Claims that the readers of a cluster find the last values, unless there are more commits than these: a write that its
-    /// client has given up may arrive late.
-    async fn check_readers(&self, region: usize, cluster: usize, commits: u64) {
-        let mut reader = self.web_server(region, cluster);
+    /// Reads all keys in a cluster, and describes those that do not have their last value.
+    async fn wrong_reads(&self, region: usize, cluster: usize) -> Vec<String> {
+        let (mut reader, mut wrong) = (self.web_server(region, cluster), Vec::new());
         for key in KEYS {
             let found = reader.get(key).await.ok().flatten();
             let last = self.probe.ghost(|ghost| ghost.value(key).cloned()).flatten();
-            let is_right = found == last || self.commits() != commits;
-            self.stage.claim(is_right, "in the end, all readers find the last values", || {
-                format!("cluster {cluster} of region {region} has {found:?} for {key:?}, instead of {last:?}")
-            });
+            if found != last {
+                wrong.push(format!(
+                    "cluster {cluster} of region {region} has {found:?} for {key:?}, instead of {last:?}"
+                ));
+            }
         }
+        wrong
     }
 }
 

@@ -7,7 +7,6 @@ use stormglass_sim::net::rpc;
 use stormglass_sim::time::sleep;
 use stormglass_systems::memcache::message::IsMarked;
 use stormglass_systems::memcache::protocol::mcsqueal::HOLD_OFF;
-use stormglass_systems::memcache::spec::Ghost;
 use stormglass_systems::memcache::web_server::WebServer;
 
 use super::cluster::{Cluster, Layout};
@@ -96,9 +95,7 @@ fn silence(cluster: &Cluster, region: usize, server: NodeId) {
 /// Lets all servers answer again, and waits until they have received their deletes.
 async fn arrive(cluster: &Cluster) {
     cluster.world().heal();
-    let outdated = || cluster.probe.ghost(Ghost::outdated).unwrap_or_default();
-    let (is_current, describe) = (|| outdated().is_empty(), || outdated().join("; "));
-    cluster.stage.converges(Duration::from_secs(5), "the old rows are deleted", is_current, describe).await;
+    cluster.becomes_current(Duration::from_secs(5), "the old rows are deleted").await;
     // The longest pause between two messages to a server that does not answer is one second, and there are three messages.
     sleep(Duration::from_secs(2)).await;
 }

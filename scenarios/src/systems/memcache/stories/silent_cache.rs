@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule};
 use stormglass_sim::time::sleep;
-use stormglass_systems::memcache::spec::Ghost;
 
 use super::cluster::{Cluster, Layout};
 use crate::{Stage, Story};
@@ -42,15 +41,11 @@ async fn run(stage: Stage) {
         format!("{sent} messages in 20 s to a server that does not answer; expected: 15 to 30")
     });
     world.heal();
-    let outdated = || cluster.probe.ghost(Ghost::outdated).unwrap_or_default();
-    let (is_current, describe) = (|| outdated().is_empty(), || outdated().join("; "));
-    let within = Duration::from_millis(1400);
-    stage.converges(within, "the old row is deleted soon after", is_current, describe).await;
+    cluster.becomes_current(Duration::from_millis(1400), "the old row is deleted soon after").await;
 
     // A single lost message delays a delete only for a moment: the server has answered since.
     world.rule(Rule::new(Fate::Drop).from(database).to(cache).first(1));
     change("third").await;
-    let within = Duration::from_millis(400);
-    stage.converges(within, "a lost delete is soon repeated", is_current, describe).await;
+    cluster.becomes_current(Duration::from_millis(400), "a lost delete is soon repeated").await;
     cluster.finish().await;
 }
