@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/dynamodb-throttling.md`: refused requests by the skew of the load, with and without global admission control
 #[derive(clap::Args)]
 pub(crate) struct DynamodbThrottling {
-    /// The built experiment; without it, it is built in release
+    /// The built experiment; without it, it is built
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }
@@ -30,7 +30,8 @@ const HEAD: &str = "# Throttling with and without global admission control\n\n\
     | s | limits of partitions | with bursts | global admission control |\n\
     | ---: | ---: | ---: | ---: |\n";
 
-const TAIL: &str = "\nElhemali et al., \"Amazon DynamoDB\" (USENIX ATC 2022, section 4), give no such table. They report \
+const TAIL: &str = "\nBursts do not help here: the same items stay popular, so their partition leaves nothing to use later.\n\n\
+    Elhemali et al., \"Amazon DynamoDB\" (USENIX ATC 2022, section 4), give no such table. They report \
     that limits which follow the load remove over 99.99 % of the throttling by skewed access, and that global admission \
     control replaced them.\n";
 

@@ -54,8 +54,8 @@ fn paper(clients: u64) -> [&'static str; 2] {
 fn page(rows: &[Row]) -> String {
     let mut page = "# Record appends of the Google File System\n\n\
          Megabytes per second that clients append together, in records of 256 KiB. The 16 simulated chunkservers receive 12.5 MB/s \
-         each. The paper is Ghemawat, Gobioff and Leung, \"The Google File System\" (2003), section 6.1; its figures are quoted from \
-         memory, and those for a file each are of writes. Written by `cargo xtask gfs-appends`.\n\n\
+         each. The paper is Ghemawat, Gobioff and Leung, \"The Google File System\" (2003), section 6.1; its figures for \
+         a file each are those of writes. Written by `cargo xtask gfs-appends`.\n\n\
          | clients | one file | in the paper | a file each | in the paper |\n\
          | ---: | ---: | ---: | ---: | ---: |\n"
         .to_owned();

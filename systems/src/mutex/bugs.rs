@@ -56,7 +56,7 @@ known_bugs! {
         ForgetsFence = "forgets-fence",
             breaks "X4 the_resource_refuses_earlier_entries", caught_by "mutex/paused_client";
 
-        /// Assumption: the disk of the resource will have it soon.
+        /// Assumption: a change that the resource has written will be on its disk soon.
         /// Needs: a power loss after a reply.
         AnswersBeforeFsync = "answers-before-fsync",
             breaks "linearizable", caught_by "mutex/power_loss";
@@ -64,14 +64,15 @@ known_bugs! {
         /// Assumption (token ring): a token that replaces another is the same. But the lost one may appear again.
         /// Needs: a member that is cut off or paused while it has the token.
         RepeatsGeneration = "repeats-generation",
-            breaks "X2 entries_have_growing_tokens", caught_by "mutex/lost_token";
+            breaks "X1 one_client_is_inside", caught_by "mutex/lost_token";
 
         /// Assumption (token ring): a member that receives the token may enter.
         /// Needs: a member that is cut off or paused while it has the token.
         AcceptsOldTokens = "accepts-old-tokens",
             breaks "X3 members_discard_old_tokens", caught_by "mutex/lost_token";
 
-        /// Assumption (bully): a higher member that runs announces itself as quickly as it answers. But it waits for those above it.
+        /// Assumption (bully): a higher member that has answered announces a leader at once. But it first waits for the members
+        /// above itself.
         /// Needs: an election without the highest member.
         IgnoresAnswers = "ignores-answers",
             breaks "the highest member that runs is elected", caught_by "mutex/ring";

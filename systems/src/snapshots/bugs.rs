@@ -51,7 +51,7 @@ known_bugs! {
         DropsEarlyPosts = "drops-early-posts",
             breaks "live", caught_by "snapshots/notices";
     } harmless {
-        /// Of several posts whose causes are all shown, a branch shows the one first that has arrived last.
+        /// When several waiting posts can be shown, a branch begins with the last one that arrived.
         ShowsNewestFirst = "shows-newest-first", survives "snapshots/notices";
     }
 }

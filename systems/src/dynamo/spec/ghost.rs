@@ -141,7 +141,7 @@ impl Ghost {
         nodes_with(&self.kept, key, context)
     }
 
-    /// Returns the nodes that had a context, and have handed it off.
+    /// Returns the nodes that have handed off and deleted versions of a key that include this context.
     pub fn former_keepers(&self, key: &str, context: &Version) -> impl Iterator<Item = &String> {
         nodes_with(&self.deleted, key, context)
     }

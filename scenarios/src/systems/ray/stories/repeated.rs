@@ -284,8 +284,8 @@ impl Round<'_> {
         }
     }
 
-    /// Checks that values without a task are lost if they refer to objects of the worker that has failed. Until all know
-    /// of the failure, a task may be sent to that worker, and wait.
+    /// Checks that values without a task are lost if they refer to objects of the worker that has failed. A read may be slow until
+    /// the time `known`, when all know of the failure: before, a task may still be sent to that worker.
     async fn check_kept(&self, kept: &Tasks, victim: &str, known: Duration) {
         let world = self.cluster.stage.world();
         for (object, name) in kept {
