@@ -8,7 +8,7 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 36] = [
+const KEPT: [(&str, u64, &str); 37] = [
     (
         "kvraft/lab_versioned_snapshot_unreliable_recover_partition_linearizable",
         8584,
@@ -193,6 +193,11 @@ const KEPT: [(&str, u64, &str); 36] = [
         "zookeeper/lagging_server",
         4_350_913_182_159_472,
         "followers waited for an epoch that its leader had given up, and missed each next one",
+    ),
+    (
+        "memcache/costs",
+        1_086_624_667_947_123,
+        "the story left no time for the lease of a reader that had given up",
     ),
 ];
 

@@ -86,7 +86,8 @@ async fn run(stage: Stage) {
 
     restart(&stage, &cluster, &mut near).await;
     cluster.work(3, 2, 40, Duration::from_millis(50));
-    check_outage(&stage, &servers, 50..=2500, Duration::from_secs(10)).await;
+    // A web server may give up a read for which it has a lease. Until that ends, all reads of the key are slow.
+    check_outage(&stage, &servers, 50..=2500, limits.lease + Duration::from_secs(10)).await;
     cluster.finish().await;
 }
 
