@@ -1,4 +1,4 @@
-//! Messages that are repeated, and a control store that forgets whom it has declared failed.
+//! Messages that are repeated, a control store that forgets whom it has declared failed, and a function whose result varies.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -13,7 +13,7 @@ use stormglass_systems::ray::{control_store, worker};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Starts a control store, an executor, and a driver in the caller's process. Returns the first and the last, and how often the
-/// function `parent` was called. Its value is large, and refers to an object of the executor.
+/// function `parent` was called. Its value is large, differs from call to call, and refers to an object of the executor.
 async fn start(world: World) -> (NodeId, Context, Rc<Cell<u32>>) {
     let control = world.node("control", || control_store::run(control_store::Config::default()));
     let calls = Rc::new(Cell::new(0));
@@ -21,7 +21,8 @@ async fn start(world: World) -> (NodeId, Context, Rc<Cell<u32>>) {
     let functions = Functions::new(move |context: Context, _, _| {
         counted.set(counted.get() + 1);
         let objects = vec![context.put(Content::data("child"))];
-        async move { Ok(Content { data: vec![0; 1000].into(), objects }) }
+        let data = vec![counted.get() as u8; 1000].into();
+        async move { Ok(Content { data, objects }) }
     });
     let config =
         |name: &str| worker::Config::new(format!("{name}:7000"), "control:7000".into(), functions.clone());
@@ -63,6 +64,23 @@ fn a_worker_that_has_failed_ends_although_the_control_store_restarts() {
         sleep(2 * SECOND).await;
         let result = timeout(20 * SECOND, driver.submit("parent", Vec::new()).get()).await;
         assert!(matches!(result, Ok(Err(_))) && driver.has_ended());
+    });
+    outcome.unwrap();
+}
+
+/// Negative control: a lost value is computed again, so it stays the same only if its function always has the same result.
+#[test]
+fn a_function_whose_result_varies_changes_a_value() {
+    let outcome = Sim::new(Seed(1)).run(|world| async move {
+        let (_, driver, _) = start(world).await;
+        let object = driver.submit("parent", Vec::new());
+        let read = async || object.get().await.unwrap().data[0];
+        assert_eq!([read().await, read().await], [1, 1]);
+        let executor = world.id("executor").unwrap();
+        world.crash(executor);
+        world.restart(executor);
+        sleep(5 * SECOND).await;
+        assert_eq!(read().await, 2);
     });
     outcome.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Calls that cannot be sent, and connections whose port is closed.
+//! Calls that cannot be sent, connections whose port is closed, and a server that loses its disk.
 
 use std::time::Duration;
 
@@ -42,4 +42,24 @@ fn connections_are_lost_with_their_listener() {
         assert!(matches!(timeout(SECOND, accepted.read()).await, Ok(Err(_))));
     });
     outcome.unwrap();
+}
+
+/// Negative control: calls look as if executed exactly once only while the server keeps its log.
+#[test]
+fn a_server_without_its_disk_forgets_a_call() {
+    let totals = |wipes: bool| {
+        let outcome = Sim::new(Seed(1)).run(move |world| async move {
+            let server = world.node("server", || server::run(server::Config::default()));
+            let mut client = Client::new("server:7000", Semantics::ExactlyOnce, Config::default());
+            let first = client.call(add("a")).await.unwrap();
+            world.crash(server);
+            if wipes {
+                world.wipe(server);
+            }
+            world.restart(server);
+            [first, client.call(add("a")).await.unwrap()]
+        });
+        outcome.unwrap()
+    };
+    assert_eq!([false, true].map(totals), [[1, 2], [1, 1]]);
 }
