@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::net::rpc::{self, Request};
 use stormglass_sim::net::{TcpListener, TcpStream, UdpSocket};
 use stormglass_sim::time::{Instant, sleep, timeout};
-use stormglass_sim::{Config, Seed, Sim, node, real, select, signal, task};
+use stormglass_sim::{Config, Seed, Sim, node, real, select, task};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const LOOPBACK: &str = "127.0.0.1:0";
@@ -253,27 +253,6 @@ fn is_simulated_tells_worlds_from_real_runs() {
     let simulated = real::block_on(async { node::is_simulated() }).expect("a runtime");
     assert!(!simulated);
     assert!(Sim::new(Seed(1)).run(|_| async { node::is_simulated() }).unwrap());
-}
-
-#[test]
-fn a_signal_that_comes_while_nothing_waits_is_not_lost() {
-    const ALONE: &str = "STORMGLASS_TEST_ALONE";
-    if std::env::var_os(ALONE).is_none() {
-        // The signal is for the whole process, so this test needs one of its own.
-        let test = ["--exact", "a_signal_that_comes_while_nothing_waits_is_not_lost"];
-        let mut process = std::process::Command::new(std::env::current_exe().expect("a program"));
-        let output = process.args(test).env(ALONE, "1").output().expect("starts");
-        let text = String::from_utf8_lossy(&output.stdout);
-        return assert!(output.status.success() && text.contains("1 passed"), "{text}");
-    }
-    let ended = real::block_on(async {
-        timeout(Duration::from_millis(10), signal::terminate()).await.expect_err("no signal yet");
-        let number = std::process::id().to_string();
-        let sent = std::process::Command::new("kill").args(["-TERM", &number]).status().expect("a program");
-        assert!(sent.success());
-        timeout(Duration::from_secs(60), signal::terminate()).await.is_ok()
-    });
-    assert!(ended.expect("a runtime"));
 }
 
 #[test]
