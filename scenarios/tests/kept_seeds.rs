@@ -8,7 +8,7 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 37] = [
+const KEPT: [(&str, u64, &str); 39] = [
     (
         "kvraft/lab_versioned_snapshot_unreliable_recover_partition_linearizable",
         8584,
@@ -198,6 +198,16 @@ const KEPT: [(&str, u64, &str); 37] = [
         "memcache/costs",
         1_086_624_667_947_123,
         "the story left no time for the lease of a reader that had given up",
+    ),
+    (
+        "chain/failures",
+        1_086_624_667_944_999,
+        "clients left more updates of one key open than the checker could order",
+    ),
+    (
+        "chain/costs",
+        1_086_624_667_945_473,
+        "the story allowed too few messages for a failure that took long to repair",
     ),
 ];
 

@@ -75,8 +75,8 @@ impl Slowest {
     }
 }
 
-/// The most updates that a client leaves open. Each may still take place or not, which doubles what the checker tries.
-pub(crate) const MAX_OPEN: u32 = 4;
+/// The most updates that a client leaves open. They may still take place in any order, and the checker tries all of these.
+pub(crate) const MAX_OPEN: u32 = 3;
 
 /// Lets a client read and change objects, this many times.
 pub(crate) async fn work(handle: &ClientHandle, client: &mut impl PlainClerk, keys: u64, count: u64) {

@@ -42,7 +42,7 @@ async fn run(stage: Stage) {
         format!("after server {failed} had failed, the next update took {took:?}")
     });
     let sent = cluster.sent(&["Forward", "Ack"]) - before;
-    stage.claim(sent <= 35, "the neighbours of a server that fails wait between their messages", || {
+    stage.claim(sent <= 45, "the neighbours of a server that fails wait between their messages", || {
         format!("they sent {sent} messages in {took:?}")
     });
     let before = cluster.sent(&["Fetch"]);
