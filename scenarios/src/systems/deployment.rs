@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::path::Path;
+use std::time::Duration;
 
 use super::addresses::reserve_port;
 
@@ -19,6 +20,8 @@ pub(crate) struct Deployment {
     /// The model against which `stormglass check` checks the history; for transactions followed by `--level` and the
     /// level.
     pub(crate) model: &'static str,
+    /// The time between two kills, for a system that would not recover in the usual one.
+    pub(crate) kill_every: Option<Duration>,
     /// Files that the processes read, by name.
     pub(crate) files: Vec<(String, Vec<u8>)>,
     /// For a system that runs a job in place of a load: checks its output. The job is over when the first server

@@ -30,7 +30,6 @@ fn a_cluster_survives_killed_servers() {
         ("twopc --time 6s --kill-every 1s", "killed "),
         ("chain --time 4s --kill-every 600ms", "killed "),
         ("zookeeper --time 6s --kill-every 2s", "killed "),
-        ("dfs --time 8s --kill-every 4s", "killed "),
         ("lambda --time 4s --kill-every 1s", "killed "),
         ("grove --time 8s --kill-every 3s", "killed "),
         ("gfs --time 8s --kill-every 2s", "killed "),
@@ -49,6 +48,14 @@ fn a_cluster_survives_killed_servers() {
         ("sundr --time 4s --kill-every 1s", "killed "),
     ];
     clusters(0, &lines);
+}
+
+#[test]
+fn a_file_server_has_time_for_changes_between_two_kills() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = Process::start(folder.path(), "cluster dfs --time 8s").wait();
+    let output = output.code(0).stdout("killed ").stdout("linearizable");
+    assert!(!output.out.contains("unknown outcome"), "{}", output.out);
 }
 
 /// Shows that the check can fail.

@@ -40,9 +40,9 @@ pub(crate) struct Cluster {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1000))]
     clients: Option<u64>,
     /// Time between two kills. The servers are killed in turn, and started again; servers that keep their data in
-    /// memory are suspended instead
-    #[arg(long, value_name = "TIME", default_value = "2s", value_parser = duration)]
-    kill_every: Duration,
+    /// memory are suspended instead [default: 2s, or more if the system needs longer to recover]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    kill_every: Option<Duration>,
     /// Delete the data of each killed server, to see that the check finds lost writes
     #[arg(long)]
     lose_data: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    pub(crate) fn execute(self, systems: &[System]) -> CommandResult {
+    pub(crate) fn execute(mut self, systems: &[System]) -> CommandResult {
         let able = systems.iter().filter_map(|system| Some((system.name, system.cluster?)));
         let Some((_, deploy)) = able.clone().find(|(name, _)| *name == self.system) else {
             let names: Vec<&str> = able.map(|(name, _)| name).collect();
@@ -74,6 +74,7 @@ impl Cluster {
             let text = format!("`{}` runs one job to its end, without --time and --clients", self.system);
             return Err(CommandError::usage(text));
         }
+        self.kill_every = self.kill_every.or(deployment.kill_every);
         deployment.release_ports();
         for (name, content) in &deployment.files {
             fs::write(directory.join(name), content)?;
@@ -85,6 +86,10 @@ impl Cluster {
             print_line(&format!("data, logs and the history are in {}", directory.display()))?;
         }
         Ok(code)
+    }
+
+    fn kill_every(&self) -> Duration {
+        self.kill_every.unwrap_or(Duration::from_secs(2))
     }
 
     /// Starts the servers, runs the load while they are killed in turn, and checks the history.
@@ -140,7 +145,7 @@ impl Cluster {
             if let Some(status) = processes.end_of(&main)? {
                 break status;
             }
-            if kills > 0 && clock.elapsed() >= self.kill_every {
+            if kills > 0 && clock.elapsed() >= self.kill_every() {
                 self.restart_next(&mut processes).await?;
                 (clock, kills) = (Stopwatch::start(), kills - 1);
             }
@@ -173,7 +178,7 @@ impl Cluster {
         change: Option<&String>,
     ) -> Result<(), CommandError> {
         let clock = Stopwatch::start();
-        while clock.elapsed() < self.kill_every {
+        while clock.elapsed() < self.kill_every() {
             sleep(POLL).await;
             processes.all_run()?;
         }

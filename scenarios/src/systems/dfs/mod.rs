@@ -7,6 +7,7 @@ mod stories;
 use std::io;
 
 use stormglass_systems::dfs::bugs::Bug;
+use stormglass_systems::dfs::protocol::promises::PROMISE;
 
 use super::{Deployment, System};
 
@@ -24,5 +25,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     cluster.server("server", &format!("serve dfs --listen {server}"));
     cluster.load = format!("client dfs --server {server} --patience 30s load --keys 8 --pause 5ms");
     cluster.model = "kv";
+    // After its start the server changes no file until all earlier promises have ended.
+    cluster.kill_every = Some(2 * PROMISE);
     Ok(())
 }
