@@ -55,6 +55,10 @@ impl Model for AppendList {
         }
     }
 
+    fn weight(&self, _: &Self::State) -> usize {
+        Chain::WEIGHT
+    }
+
     fn key<'a>(&self, input: &'a Input) -> Option<&'a str> {
         let (Input::Append { key, .. } | Input::Read { key }) = input;
         Some(key)

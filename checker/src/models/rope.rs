@@ -37,6 +37,9 @@ fn extend_hash(hash: u64, text: &str) -> u64 {
 }
 
 impl Chain {
+    /// The bytes that a list shares with no shorter one: its last link, with the two counters of an `Arc`.
+    pub(super) const WEIGHT: usize = size_of::<Link>() + 2 * size_of::<usize>();
+
     /// Returns the list with another element at the end.
     pub fn push(&self, last: Text) -> Self {
         let last_hash = hash_text(&last);

@@ -71,6 +71,19 @@ fn a_budget_that_runs_out_is_no_pass() {
     assert!(check(&Register, &history[..12], Budget::default()).is_linearizable());
 }
 
+/// Each order of concurrent appends is another state, and a state takes more memory than an entry of the memo.
+#[test]
+fn the_states_of_appends_count_in_the_budget() {
+    let append = |n| Operation::completed(n, kv::Input::append("x", &n.to_string()), 0, kv::Output::Done, 10);
+    let mut history: Vec<_> = (0..10).map(append).collect();
+    // With a delete in the history, the search cannot compare states with the read in advance.
+    history.push(Operation::completed(10, kv::Input::delete("x"), 0, kv::Output::Done, 10));
+    history.push(Operation::completed(0, kv::Input::get("x"), 20, kv::Output::Value(Some("00".into())), 30));
+    let budget = Budget { memo: 10_000, ..Budget::default() };
+    let verdict = check_by(&Kv::default(), &history, budget, Paths::SearchOnly).verdict;
+    assert!(matches!(verdict, Verdict::Undecided { explored: ..7_000, why: Why::Memo }), "{verdict:?}");
+}
+
 /// With more than 64 concurrent operations, a configuration counts for several.
 #[test]
 fn configurations_of_wide_histories_count_more() {

@@ -13,7 +13,7 @@ mod traces;
 
 pub use operations::{Input, Output};
 
-use super::{Rope, Text, shown};
+use super::{Chain, Rope, Text, shown};
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 use traces::Traces;
@@ -82,6 +82,10 @@ impl Model for Kv {
             }
             _ => Next::Nowhere,
         }
+    }
+
+    fn weight(&self, state: &Self::State) -> usize {
+        if matches!(state, Some(Rope::Grown(_))) { Chain::WEIGHT } else { 0 }
     }
 
     fn key<'a>(&self, input: &'a Input) -> Option<&'a str> {
