@@ -5,8 +5,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use serde_json::Value;
-
 use crate::program;
 
 /// Compare the runs of several builds, and let each replay findings of the first one, and the other way round
@@ -36,12 +34,7 @@ impl Builds {
         };
         let programs = programs.iter().map(|path| absolute(path)).collect::<Result<Vec<_>, _>>()?;
         let Some((first, others)) = programs.split_first() else { return Ok(()) };
-        let expected = self.runs(first, &[])?;
-        for other in others {
-            if self.runs(other, &[])? != expected {
-                return Err(self.difference(first, other)?);
-            }
-        }
+        self.compare_runs(first, others)?;
         let folder = std::env::temp_dir().join(format!("stormglass-builds-{}", std::process::id()));
         fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
         for (run, other) in self.run.iter().flat_map(|run| others.iter().map(move |other| (run, other))) {
@@ -58,28 +51,17 @@ impl Builds {
         Ok(())
     }
 
-    /// Returns the number and the digest of a program's runs, of these stories or of all, and prints them.
-    fn runs(&self, program: &Path, stories: &[&str]) -> Result<Value, String> {
-        let seeds = self.seeds.to_string();
-        let runs =
-            program::json(program, &[&["determinism", "--seeds", &seeds, "--json"], stories].concat())?;
-        println!("{} {} runs, digest {}", program.display(), runs["runs"], runs["digest"]);
-        if runs["digest"].is_string() {
-            Ok(runs)
-        } else {
-            Err(format!("two runs of one seed differ: {runs}"))
+    /// Returns an error unless the other programs have the runs of the first one, which prints what it finds.
+    fn compare_runs(&self, first: &Path, others: &[PathBuf]) -> Result<(), String> {
+        let mut command = Command::new(first);
+        command.args(["determinism", "--seeds", &self.seeds.to_string()]);
+        for other in others {
+            command.arg("--beside").arg(other);
         }
-    }
-
-    /// Returns a text with the first story that has other runs in the other program.
-    fn difference(&self, first: &Path, other: &Path) -> Result<String, String> {
-        let stories = program::json(first, &["list", "--json"])?;
-        for story in stories.as_array().into_iter().flatten().filter_map(|story| story["story"].as_str()) {
-            if self.runs(first, &[story])? != self.runs(other, &[story])? {
-                return Ok(format!("the runs of {story} differ"));
-            }
+        match command.status().map_err(|error| format!("{}: {error}", first.display()))? {
+            status if status.success() => Ok(()),
+            status => Err(format!("the builds do not have the same runs ({status})")),
         }
-        Ok("the programs have different stories".to_owned())
     }
 }
 

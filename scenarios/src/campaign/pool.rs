@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use super::exit_status::{self, Cause};
 use super::limits::Limits;
 use super::process::{EXIT_TIMEOUT, Event, Worker};
+use super::program;
 use crate::outcome::{Outcome, Verdict};
 use crate::run::Unit;
 use crate::terminal::print_note;
@@ -31,6 +33,8 @@ pub(crate) struct Pool {
     workers: BTreeMap<u64, Worker>,
     max_workers: usize,
     limits: Limits,
+    /// The program of the workers, unless it is this one.
+    program: Option<PathBuf>,
     /// Whether the output of the code under test is shown.
     shows_output: bool,
     /// The number of workers that were started.
@@ -55,6 +59,7 @@ impl Pool {
             workers: BTreeMap::new(),
             max_workers: max_workers.max(1),
             limits,
+            program: None,
             shows_output: false,
             started: 0,
             cpu_seconds: Rc::default(),
@@ -70,6 +75,11 @@ impl Pool {
     /// Shows the output of the code under test on stderr.
     pub(crate) fn with_output(self) -> Pool {
         Pool { shows_output: true, ..self }
+    }
+
+    /// Starts the workers from another build of this program, if one is given.
+    pub(crate) fn of_program(self, program: Option<&Path>) -> Pool {
+        Pool { program: program.map(Path::to_owned), ..self }
     }
 
     /// Returns a counter of the processor time that runs have taken, in seconds. It can be read while the
@@ -146,7 +156,9 @@ impl Pool {
     fn start_worker(&mut self) -> io::Result<u64> {
         self.started += 1;
         let id = self.started;
-        self.workers.insert(id, Worker::start(id, self.limits, &self.sender, self.cpu_seconds.clone())?);
+        let program = self.program.clone().map_or_else(program::file, Ok)?;
+        let worker = Worker::start(id, &program, self.limits, &self.sender, self.cpu_seconds.clone())?;
+        self.workers.insert(id, worker);
         Ok(id)
     }
 

@@ -1,4 +1,4 @@
-//! `stormglass determinism`: runs each seed twice, in two processes, and compares.
+//! `stormglass determinism`: runs each seed twice, in two processes or in two builds, and compares.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -38,6 +38,9 @@ pub(crate) struct Determinism {
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     schedule: Option<Schedules>,
+    /// Make the second run with another build of this program, such as one for another platform; may be repeated
+    #[arg(long, value_name = "PROGRAM")]
+    beside: Vec<PathBuf>,
     /// Folder for the two traces of a run that differs
     #[arg(long, value_name = "DIR", default_value = "findings")]
     findings: PathBuf,
@@ -56,41 +59,54 @@ type Key = (String, u64);
 impl Determinism {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
         let mut units = self.units(stories)?;
-        let progress = Progress::new(Some(2 * units.len() as u64));
-        let first = self.pass(&units, &progress)?;
+        // `None` is this program.
+        let others: Vec<Option<&Path>> = match &self.beside[..] {
+            [] => vec![None],
+            given => given.iter().map(|program| Some(program.as_path())).collect(),
+        };
+        for program in &self.beside {
+            self.try_out(program, &units)?;
+        }
+        let progress = Progress::new(Some(((1 + others.len()) * units.len()) as u64));
+        let first = self.pass(None, &units, &progress)?;
         // In reverse order and in new processes: this also shows state that a process keeps from one seed to
         // the next.
         units.reverse();
-        let second = self.pass(&units, &progress)?;
-        drop(progress);
-
-        let differing =
-            first.iter().find(|(key, outcome)| second.get(*key).is_none_or(|again| !same(outcome, again)));
-        match differing {
-            None if self.json => {
-                print_json(&serde_json::json!({ "runs": first.len(), "digest": digest_of(&first) }))?;
-                Ok(0)
-            }
-            None => {
-                let runs = if first.len() == 1 { "run" } else { "runs" };
-                print_line(&format!(
-                    "{} {runs} twice, in two processes: {}, digest {}",
-                    first.len(),
-                    "no difference".green(),
-                    digest_of(&first)
-                ))?;
-                Ok(0)
-            }
-            Some((key, outcome)) => {
-                let again = second.get(key).unwrap_or(outcome);
+        for other in others {
+            let second = self.pass(other, &units, &progress)?;
+            let differing = first.iter().zip(second.values()).find(|((_, one), two)| !same(one, two));
+            if let Some((((story, seed), one), two)) = differing {
+                drop(progress);
+                let place = other.map(|program| format!(" in {}", program.display())).unwrap_or_default();
                 let differs = "DIFFERS".red().bold().to_string();
-                let (story, seed) = key;
-                let headline = format!("{story}  seed {seed}  {differs}: {}", contrast(outcome, again));
+                let headline = format!("{story}  seed {seed}  {differs}{place}: {}", contrast(one, two));
                 let unit = units.iter().find(|unit| unit.story == *story && unit.seed == *seed);
-                self.explain_difference(unit.expect("the seed was run"), &headline)?;
-                Ok(1)
+                self.explain_difference(other, unit.expect("the seed was run"), &headline)?;
+                return Ok(1);
             }
         }
+        drop(progress);
+        self.print_agreement(first.len(), &digest_of(&first))?;
+        Ok(0)
+    }
+
+    /// Returns an error unless another build can make the first run, before the long work begins.
+    fn try_out(&self, program: &Path, units: &[Unit]) -> Result<(), CommandError> {
+        let mut first = units.first().cloned();
+        let tried = self.workers.one().of_program(Some(program)).drive(&mut || first.take(), &mut |_, _| {});
+        tried.map_err(|error| CommandError::usage(format!("--beside {}: {error}", program.display())))
+    }
+
+    fn print_agreement(&self, runs: usize, digest: &str) -> Result<(), CommandError> {
+        if self.json {
+            return Ok(print_json(&serde_json::json!({ "runs": runs, "digest": digest }))?);
+        }
+        let noun = if runs == 1 { "run" } else { "runs" };
+        let places = match self.beside.len() {
+            0 => "twice, in two processes".to_owned(),
+            others => format!("in each of {} builds", others + 1),
+        };
+        Ok(print_line(&format!("{runs} {noun} {places}: {}, digest {digest}", "no difference".green()))?)
     }
 
     /// Returns the runs to compare.
@@ -122,7 +138,12 @@ impl Determinism {
     }
 
     /// Runs all units. The addresses differ between two passes, so that code that depends on them shows itself.
-    fn pass(&self, units: &[Unit], progress: &Progress) -> Result<BTreeMap<Key, Outcome>, CommandError> {
+    fn pass(
+        &self,
+        program: Option<&Path>,
+        units: &[Unit],
+        progress: &Progress,
+    ) -> Result<BTreeMap<Key, Outcome>, CommandError> {
         let mut outcomes = BTreeMap::new();
         let mut with_processes = Vec::new();
         let mut order = units.iter().cloned();
@@ -134,25 +155,31 @@ impl Determinism {
                 outcomes.insert((unit.story.clone(), unit.seed), outcome);
             }
         };
-        self.workers.at_any_addresses().pool().drive(&mut || order.next(), &mut done)?;
+        self.workers.at_any_addresses().pool().of_program(program).drive(&mut || order.next(), &mut done)?;
         let mut order = with_processes.into_iter();
         let mut done = |unit: &Unit, outcome| {
             progress.step();
             outcomes.insert((unit.story.clone(), unit.seed), outcome);
         };
-        self.workers.pool().drive(&mut || order.next(), &mut done)?;
+        self.workers.pool().of_program(program).drive(&mut || order.next(), &mut done)?;
         Ok(outcomes)
     }
 
     /// Runs a unit in a new process, and returns its trace and decisions.
-    fn record(&self, unit: &Unit, part: &str) -> Result<(PathBuf, Recording), CommandError> {
+    fn record(
+        &self,
+        program: Option<&Path>,
+        unit: &Unit,
+        part: &str,
+    ) -> Result<(PathBuf, Recording), CommandError> {
         let path = std::path::absolute(self.findings.join(format!("{}.{part}.trace.jsonl", unit.name())))?;
         let unit = Unit { trace: Some(path.clone()), ..unit.clone() };
         // It may be the trace of an earlier run of this command.
         _ = std::fs::remove_file(&path);
-        let (outcome, mut decisions) = self.workers.at_any_addresses().one().record(unit.clone())?;
+        let (outcome, mut decisions) =
+            self.workers.at_any_addresses().one().of_program(program).record(unit.clone())?;
         if fork::is_needed(&outcome) {
-            (_, decisions) = self.workers.one().record(unit)?;
+            (_, decisions) = self.workers.one().of_program(program).record(unit)?;
         }
         let trace = match std::fs::read_to_string(&path) {
             Ok(trace) => trace,
@@ -164,16 +191,21 @@ impl Determinism {
     }
 
     /// Prints the first event that differs, and saves the two traces.
-    fn explain_difference(&self, unit: &Unit, headline: &str) -> Result<(), CommandError> {
+    fn explain_difference(
+        &self,
+        other: Option<&Path>,
+        unit: &Unit,
+        headline: &str,
+    ) -> Result<(), CommandError> {
         if !self.json {
             print_line(headline)?;
         }
         std::fs::create_dir_all(&self.findings)?;
-        let (one, first) = self.record(unit, "a")?;
+        let (one, first) = self.record(None, unit, "a")?;
         let (mut two, mut found) = (one.clone(), None);
         // Two runs of code that is not deterministic may be equal by chance.
         for _ in 0..ATTEMPTS {
-            let (path, second) = self.record(unit, "b")?;
+            let (path, second) = self.record(other, unit, "b")?;
             (two, found) = (path, trace_diff(&first, &second));
             if found.is_some() {
                 break;
@@ -184,6 +216,7 @@ impl Determinism {
             print_json(&DifferenceReport {
                 story: &unit.story,
                 seed: unit.seed,
+                beside: other,
                 diff: diff.as_ref(),
                 traces: &traces,
             })?;

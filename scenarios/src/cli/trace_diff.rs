@@ -1,7 +1,7 @@
 //! The first difference between two runs of one seed: the event on both sides, and the random decisions
 //! behind it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde_json::Value;
@@ -60,6 +60,9 @@ pub(super) struct DecisionDiff {
 pub(super) struct DifferenceReport<'a> {
     pub(super) story: &'a str,
     pub(super) seed: u64,
+    /// The other build, if it made the second run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) beside: Option<&'a Path>,
     /// Absent if the two traces are equal: then the runs differ only when other seeds run in the same
     /// process.
     #[serde(flatten)]

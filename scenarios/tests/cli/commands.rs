@@ -16,6 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("a_reported_harmless_variant_is_1", harmless),
     ("a_missed_bug_is_1", missed),
     ("determinism_finds_runs_that_depend_on_the_process", determinism),
+    ("determinism_compares_builds", builds),
     ("a_closed_stdout_is_141_without_a_panic", closed_stdout),
     ("a_run_without_a_seed_prints_the_chosen_one", fresh_seed),
 ];
@@ -200,6 +201,31 @@ fn determinism() {
     if moves.is_ok_and(|moves| moves.trim() != "0") {
         alone("determinism rough/by_address --seeds 2").code(1).stdout("DIFFERS").stdout("node world");
     }
+}
+
+fn builds() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = std::env::current_exe().unwrap();
+    std::os::unix::fs::symlink(program, folder.path().join("same")).unwrap();
+    // In this build seed 1 means another run. A shell writes the file: it could not be started while a child of this
+    // process still had it open.
+    let script = r#"#!/bin/sh
+while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/'; done | ./same "$@""#;
+    let mut write = std::process::Command::new("sh");
+    write.args(["-c", r#"printf '%s\n' "$0" > other && chmod +x other"#, script]);
+    assert!(write.current_dir(&folder).status().unwrap().success());
+
+    let compare = |more: &str| call(folder.path(), &format!("determinism rough/holds --seeds 3 {more}"));
+    let twice = compare("").code(0).out;
+    let (_, digest) = twice.split_once("digest").unwrap();
+    compare("--beside ./same --beside ./same").code(0).stdout("3 runs in each of 3 builds").stdout(digest);
+    compare("--beside ./same --beside ./other")
+        .code(1)
+        .stdout("seed 1  DIFFERS in ./other")
+        .stdout("the second run");
+    let report: Value = serde_json::from_str(&compare("--beside ./other --json").code(1).out).unwrap();
+    assert_eq!((&report["seed"], &report["beside"]), (&json!(1), &json!("./other")));
+    compare("--beside ./missing").code(64).stderr("--beside ./missing: No such file");
 }
 
 fn closed_stdout() {

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::rc::Rc;
 use std::sync::mpsc::Sender;
@@ -13,7 +14,6 @@ use stormglass_sim::guard;
 
 use super::exit_status::{self, Cause, Hang};
 use super::limits::Limits;
-use super::program;
 use super::worker::{HUNG, MARK, READY, RUN_BEGINS};
 use crate::outcome::{Outcome, Verdict};
 use crate::run::Unit;
@@ -95,15 +95,16 @@ pub(super) struct Worker {
 type Remains = (Option<(Unit, Cause)>, VecDeque<Unit>);
 
 impl Worker {
-    /// Starts this program again as a worker.
+    /// Starts a program as a worker.
     pub(super) fn start(
         id: u64,
+        program: &Path,
         limits: Limits,
         events: &Sender<Event>,
         cpu_seconds: Rc<Cell<f64>>,
     ) -> io::Result<Worker> {
         let name = std::env::args_os().next().unwrap_or_else(|| "stormglass".into());
-        let mut command = Command::new(program::file()?);
+        let mut command = Command::new(program);
         command
             .arg0(name)
             .arg("worker")
