@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/bitcoin-double-spends.md`: how often a double spend succeeds, beside the formulas, and what selfish miners get
 #[derive(clap::Args)]
 pub(crate) struct BitcoinDoubleSpends {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/chain-reads.md`: queries per second of chain replication and CRAQ, by the number of servers
 #[derive(clap::Args)]
 pub(crate) struct ChainReads {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

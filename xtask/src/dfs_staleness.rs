@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/dfs-staleness.md`: stale reads of files, and requests for each read, by caching scheme
 #[derive(clap::Args)]
 pub(crate) struct DfsStaleness {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/dynamo-versions.md`: share of reads that return one version or several, beside the paper's figures
 #[derive(clap::Args)]
 pub(crate) struct DynamoVersions {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{median, program, root};
 /// Write `docs/farm-recovery.md`: the time of recovery after a failure, and aborts against contention
 #[derive(clap::Args)]
 pub(crate) struct FarmRecovery {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

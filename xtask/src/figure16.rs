@@ -12,7 +12,7 @@ pub(crate) struct Figure16 {
     /// Trials per curve
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(10..))]
     trials: u32,
-    /// The built experiment; without it, it is built in release
+    /// Program of the experiment [default: a new release build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

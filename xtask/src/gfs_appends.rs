@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/gfs-appends.md`: record appends by the number of clients, to one file and to a file each
 #[derive(clap::Args)]
 pub(crate) struct GfsAppends {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/grove-reads.md`: requests per second of the leased replicated store, by the number of servers
 #[derive(clap::Args)]
 pub(crate) struct GroveReads {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

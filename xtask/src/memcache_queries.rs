@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/memcache-queries.md`: database queries for a popular key, with and without leases
 #[derive(clap::Args)]
 pub(crate) struct MemcacheQueries {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

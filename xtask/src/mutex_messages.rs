@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/mutex-messages.md`: messages of an entry into a critical section, measured and by the papers
 #[derive(clap::Args)]
 pub(crate) struct MutexMessages {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

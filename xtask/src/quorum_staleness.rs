@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/quorum-staleness.md`: age of the values that quorums of different sizes return, beside the closed form
 #[derive(clap::Args)]
 pub(crate) struct QuorumStaleness {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

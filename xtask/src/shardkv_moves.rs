@@ -12,7 +12,7 @@ pub(crate) struct ShardkvMoves {
     /// Trials per design
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(5..))]
     trials: u32,
-    /// The built experiment; without it, it is built in release
+    /// Program of the experiment [default: a new release build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/spanner-waits.md`: the latency of transactions against the uncertainty of the clocks
 #[derive(clap::Args)]
 pub(crate) struct SpannerWaits {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/twopc-costs.md`: messages and forced writes of a transaction, measured and by the protocol
 #[derive(clap::Args)]
 pub(crate) struct TwopcCosts {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

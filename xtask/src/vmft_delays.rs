@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/vmft-delays.md`: delay of the output of a replayed virtual machine, by the latency of its log
 #[derive(clap::Args)]
 pub(crate) struct VmftDelays {
-    /// The built experiment; without it, it is built
+    /// Program of the experiment [default: a new build]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -75,7 +75,7 @@ impl Slowest {
     }
 }
 
-/// The most updates that a client leaves open. They may still take place in any order, and the checker tries all of these.
+/// The most updates of unknown outcome per client. The checker tries every order of them, so more could exceed its budget.
 pub(crate) const MAX_OPEN: u32 = 3;
 
 /// Lets a client read and change objects, this many times.

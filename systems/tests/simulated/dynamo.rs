@@ -11,8 +11,8 @@ use stormglass_systems::retry::Retry;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Adds an item to a cart while one of three nodes is down. Then this many of the others lose their disks. Returns whether the
-/// cart has the item when all have been up for a minute.
+/// Adds an item to a cart while one of three nodes is down. Then `lost_disks` of the other two lose their disks. Returns
+/// whether the cart has the item when all have been up for a minute.
 fn keeps_the_item(lost_disks: usize) -> bool {
     let outcome = Sim::new(Seed(1)).run(move |world| async move {
         let addresses: Vec<String> = (0..3).map(|index| format!("node{index}:7000")).collect();
@@ -40,7 +40,7 @@ fn keeps_the_item(lost_disks: usize) -> bool {
     outcome.unwrap()
 }
 
-/// Negative control: an accepted put is on W = 2 disks, and outlasts the loss of fewer only.
+/// Negative control: an accepted put is on W = 2 disks. It survives the loss of one of them, but not of both.
 #[test]
 fn a_put_is_lost_with_all_disks_that_have_it() {
     assert_eq!([1, 2].map(keeps_the_item), [true, false]);

@@ -56,8 +56,8 @@ pub fn puts_have_different_identities(past: &Ghost, seen: &Observation) -> Resul
     ensure(!past.is_put(key, *dot), || format!("two puts of {key:?} are {dot:?}"))
 }
 
-/// D3: a put that was accepted is on the disks of W nodes. A lost disk counts as one, and so does a node that has handed the
-/// put off: D4 checks those.
+/// D3: W nodes have written an accepted put to disk. A node still counts after it has lost its disk or handed the put to
+/// another node; D4 checks the handover.
 pub fn accepted_puts_are_on_disks(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Accepted { key, dot, wanted, nodes } = seen else { return Ok(()) };
     let context = Version([(dot.replica, dot.number)].into());

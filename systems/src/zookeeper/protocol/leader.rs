@@ -32,7 +32,7 @@ pub(super) struct Follower {
 }
 
 impl Server {
-    /// Takes note of a vote. A leader answers that the election is over, unless the voter cannot follow it.
+    /// Handles a vote. A leader answers that the election is over, or steps down if the voter has accepted a later epoch.
     pub(super) fn voted(&mut self, from: u32, vote: Vote, accepted: u64) {
         match &self.leading {
             Some(Leading { epoch, .. }) if accepted > *epoch => self.look(),
