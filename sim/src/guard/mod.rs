@@ -41,6 +41,8 @@
 //! depends on addresses. [Processes](crate::process) have simulated ones.
 
 mod backtraces;
+#[cfg(all(target_os = "linux", any(target_env = "musl", test)))]
+mod error_texts;
 #[cfg(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64"),
