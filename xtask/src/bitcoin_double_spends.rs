@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/bitcoin-double-spends.md`: how often a double spend succeeds, beside the formulas, and what selfish miners get
 #[derive(clap::Args)]
 pub(crate) struct BitcoinDoubleSpends {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/chain-reads.md`: queries per second of chain replication and CRAQ, by the number of servers
 #[derive(clap::Args)]
 pub(crate) struct ChainReads {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/chardonnay-locks.md`: transactions on a popular key against the latency of storage
 #[derive(clap::Args)]
 pub(crate) struct ChardonnayLocks {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/dfs-staleness.md`: stale reads of files, and requests for each read, by caching scheme
 #[derive(clap::Args)]
 pub(crate) struct DfsStaleness {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

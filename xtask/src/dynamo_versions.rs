@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/dynamo-versions.md`: share of reads that return one version or several, beside the paper's figures
 #[derive(clap::Args)]
 pub(crate) struct DynamoVersions {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

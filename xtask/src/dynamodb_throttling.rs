@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/dynamodb-throttling.md`: refused requests by the skew of the load, with and without global admission control
 #[derive(clap::Args)]
 pub(crate) struct DynamodbThrottling {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

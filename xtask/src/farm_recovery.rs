@@ -7,7 +7,7 @@ use crate::{median, program, root};
 /// Write `docs/farm-recovery.md`: the time of recovery after a failure, and aborts against contention
 #[derive(clap::Args)]
 pub(crate) struct FarmRecovery {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -12,7 +12,7 @@ pub(crate) struct Figure16 {
     /// Trials per curve
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(10..))]
     trials: u32,
-    /// Program of the experiment [default: a new release build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

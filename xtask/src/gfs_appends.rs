@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/gfs-appends.md`: record appends by the number of clients, to one file and to a file each
 #[derive(clap::Args)]
 pub(crate) struct GfsAppends {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/grove-reads.md`: requests per second of the leased replicated store, by the number of servers
 #[derive(clap::Args)]
 pub(crate) struct GroveReads {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/lambda-caches.md`: hit rates of Lambda's caches by tier, and the time of slow reads, beside the paper
 #[derive(clap::Args)]
 pub(crate) struct LambdaCaches {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/memcache-queries.md`: database queries for a popular key, with and without leases
 #[derive(clap::Args)]
 pub(crate) struct MemcacheQueries {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

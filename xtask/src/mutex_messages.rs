@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/mutex-messages.md`: messages of an entry into a critical section, measured and by the papers
 #[derive(clap::Args)]
 pub(crate) struct MutexMessages {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

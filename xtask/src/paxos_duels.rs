@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/paxos-duels.md`: time to decide with competing leaders, and messages of a command
 #[derive(clap::Args)]
 pub(crate) struct PaxosDuels {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

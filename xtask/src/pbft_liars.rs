@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/pbft-liars.md`: how many lying replicas a group tolerates, and the messages of a request
 #[derive(clap::Args)]
 pub(crate) struct PbftLiars {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

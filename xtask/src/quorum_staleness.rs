@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/quorum-staleness.md`: age of the values that quorums of different sizes return, beside the closed form
 #[derive(clap::Args)]
 pub(crate) struct QuorumStaleness {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/ray-tasks.md`: tasks per second by the number of workers, with one owner of all tasks and with one at each worker
 #[derive(clap::Args)]
 pub(crate) struct RayTasks {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

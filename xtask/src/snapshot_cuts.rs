@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/snapshot-cuts.md`: snapshots that no instant saw, and what is missing without them
 #[derive(clap::Args)]
 pub(crate) struct SnapshotCuts {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

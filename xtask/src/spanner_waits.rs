@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/spanner-waits.md`: the latency of transactions against the uncertainty of the clocks
 #[derive(clap::Args)]
 pub(crate) struct SpannerWaits {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

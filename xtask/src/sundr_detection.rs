@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/sundr-detection.md`: time until users notice that a server keeps them apart, by how often they talk
 #[derive(clap::Args)]
 pub(crate) struct SundrDetection {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/swim-detection.md`: detection times and mistakes of SWIM and of heartbeats, beside the papers' formulas
 #[derive(clap::Args)]
 pub(crate) struct SwimDetection {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/transport-throughput.md`: messages per second of a connection by window and loss
 #[derive(clap::Args)]
 pub(crate) struct TransportThroughput {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/twopc-costs.md`: messages and forced writes of a transaction, measured and by the protocol
 #[derive(clap::Args)]
 pub(crate) struct TwopcCosts {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/vmft-delays.md`: delay of the output of a replayed virtual machine, by the latency of its log
 #[derive(clap::Args)]
 pub(crate) struct VmftDelays {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -7,7 +7,7 @@ use crate::{program, root};
 /// Write `docs/zookeeper-throughput.md`: reads and writes against the number of servers, beside the paper's Table 1
 #[derive(clap::Args)]
 pub(crate) struct ZookeeperThroughput {
-    /// Program of the experiment [default: a new build]
+    /// Benchmark executable to run; built if omitted
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -37,7 +37,7 @@ fn extend_hash(hash: u64, text: &str) -> u64 {
 }
 
 impl Chain {
-    /// The bytes that a list shares with no shorter one: its last link, with the two counters of an `Arc`.
+    /// The bytes that one `push` allocates: a link and the two counters of its `Arc`.
     pub(super) const WEIGHT: usize = size_of::<Link>() + 2 * size_of::<usize>();
 
     /// Returns the list with another element at the end.

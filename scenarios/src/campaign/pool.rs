@@ -33,7 +33,7 @@ pub(crate) struct Pool {
     workers: BTreeMap<u64, Worker>,
     max_workers: usize,
     limits: Limits,
-    /// The program of the workers, unless it is this one.
+    /// The executable that workers run; `None` for the current one.
     program: Option<PathBuf>,
     /// Whether the output of the code under test is shown.
     shows_output: bool,

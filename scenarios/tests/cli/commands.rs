@@ -207,8 +207,8 @@ fn builds() {
     let folder = tempfile::tempdir().unwrap();
     let program = std::env::current_exe().unwrap();
     std::os::unix::fs::symlink(program, folder.path().join("same")).unwrap();
-    // In this build seed 1 means another run. A shell writes the file: it could not be started while a child of this
-    // process still had it open.
+    // The script imitates a build that differs: it runs seed 7 in place of seed 1. A shell writes it, because a child of
+    // this process could inherit the open file, and starting the script would then fail with ETXTBSY.
     let script = r#"#!/bin/sh
 while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/'; done | ./same "$@""#;
     let mut write = std::process::Command::new("sh");

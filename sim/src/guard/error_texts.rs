@@ -1,12 +1,12 @@
-//! The texts of the simulator's errors, with musl as with glibc.
+//! Makes musl builds use glibc's messages for the errors that the simulator injects.
 //!
 //! `io::Error` asks libc for the text of an error number, and the two libraries word some numbers differently. Code that
-//! puts such a text into a message would have other runs with each.
+//! puts such a text into a message would have other runs with each. The override applies to the whole program.
 #![expect(unsafe_code, reason = "it defines a function of libc")]
 
 use std::ffi::{CStr, c_char, c_int};
 
-/// The errors of disks and networks that musl words differently, with their texts in a world.
+/// glibc's messages for the disk and network errors that musl words differently.
 const TEXTS: [(c_int, &CStr); 2] =
     [(libc::EIO, c"Input/output error"), (libc::EMSGSIZE, c"Message too long")];
 
@@ -40,7 +40,7 @@ mod tests {
         CStr::from_bytes_until_nul(&buffer).unwrap().to_str().unwrap().to_owned()
     }
 
-    /// With glibc this shows that the texts are its own, with musl that std uses them.
+    /// On glibc, checks that `TEXTS` matches its messages. On musl, checks that std calls the override.
     #[test]
     fn std_shows_these_texts() {
         for number in [libc::EIO, libc::EMSGSIZE, libc::ENOENT] {
