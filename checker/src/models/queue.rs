@@ -1,7 +1,7 @@
 //! First-in, first-out queues by name. A queue starts empty; a dequeue from an empty queue answers `None` and
 //! does not wait.
 
-use super::{Fifo, Text, container, shown, shown_list};
+use super::{Chain, Fifo, Text, container, shown, shown_list};
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 
@@ -49,6 +49,10 @@ impl Model for Queue {
             }
             _ => Next::Nowhere,
         }
+    }
+
+    fn weight(&self, _: &Self::State) -> usize {
+        Chain::WEIGHT
     }
 
     fn key<'a>(&self, input: &'a Input) -> Option<&'a str> {

@@ -55,6 +55,10 @@ impl Model for Stack {
         }
     }
 
+    fn weight(&self, _: &Self::State) -> usize {
+        Chain::WEIGHT
+    }
+
     fn key<'a>(&self, input: &'a Input) -> Option<&'a str> {
         let (Input::Push { key, .. } | Input::Pop { key }) = input;
         Some(key)

@@ -4,6 +4,7 @@ use std::time::Duration;
 use stormglass_checker::models::kv::{self, Kv};
 use stormglass_checker::models::queue::{self, Queue};
 use stormglass_checker::models::register::{Input, Output, Register};
+use stormglass_checker::models::stack::{self, Stack};
 use stormglass_checker::{
     Budget, Model, Next, Operation, Paths, Verdict, Why, check_by, check_detailed, check_parallel,
 };
@@ -79,8 +80,38 @@ fn the_states_of_appends_count_in_the_budget() {
     // With a delete in the history, the search cannot compare states with the read in advance.
     history.push(Operation::completed(10, kv::Input::delete("x"), 0, kv::Output::Done, 10));
     history.push(Operation::completed(0, kv::Input::get("x"), 20, kv::Output::Value(Some("00".into())), 30));
+    assert_states_count(&Kv::default(), &history);
+}
+
+#[test]
+fn the_states_of_queues_count_in_the_budget() {
+    let add =
+        |value: &str| (queue::Input::Enqueue { key: "x".into(), value: value.into() }, queue::Output::Done);
+    let take = (queue::Input::Dequeue { key: "x".into() }, queue::Output::Taken(None));
+    assert_states_count(&Queue, &ten_at_once(add, take));
+}
+
+#[test]
+fn the_states_of_stacks_count_in_the_budget() {
+    let add =
+        |value: &str| (stack::Input::Push { key: "x".into(), value: value.into() }, stack::Output::Done);
+    let take = (stack::Input::Pop { key: "x".into() }, stack::Output::Taken(None));
+    assert_states_count(&Stack, &ten_at_once(add, take));
+}
+
+/// Returns ten concurrent operations that add different values, followed by `last`.
+fn ten_at_once<I, O>(add: impl Fn(&str) -> (I, O), last: (I, O)) -> Vec<Operation<I, O>> {
+    let adds = (0..10).map(|n| {
+        let (input, output) = add(&n.to_string());
+        Operation::completed(n, input, 0, output, 10)
+    });
+    adds.chain([Operation::completed(0, last.0, 20, last.1, 30)]).collect()
+}
+
+/// Asserts that the search runs out of memory long before the memo alone would be full.
+fn assert_states_count<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) {
     let budget = Budget { memo: 10_000, ..Budget::default() };
-    let verdict = check_by(&Kv::default(), &history, budget, Paths::SearchOnly).verdict;
+    let verdict = check_by(model, history, budget, Paths::SearchOnly).verdict;
     assert!(matches!(verdict, Verdict::Undecided { explored: ..7_000, why: Why::Memo }), "{verdict:?}");
 }
 
