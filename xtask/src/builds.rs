@@ -60,7 +60,8 @@ impl Builds {
         }
         match command.status().map_err(|error| format!("{}: {error}", first.display()))? {
             status if status.success() => Ok(()),
-            status => Err(format!("the builds do not have the same runs ({status})")),
+            status if status.code() == Some(1) => Err("the builds do not have the same runs".to_owned()),
+            status => Err(format!("{} could not compare the builds ({status})", first.display())),
         }
     }
 }

@@ -93,7 +93,8 @@ impl Determinism {
     /// Returns an error unless another build can make the first run, before the long work begins.
     fn try_out(&self, program: &Path, units: &[Unit]) -> Result<(), CommandError> {
         let mut first = units.first().cloned();
-        let tried = self.workers.one().of_program(Some(program)).drive(&mut || first.take(), &mut |_, _| {});
+        let mut pool = self.workers.at_any_addresses().one().of_program(Some(program));
+        let tried = pool.drive(&mut || first.take(), &mut |_, _| {});
         tried.map_err(|error| CommandError::usage(format!("--beside {}: {error}", program.display())))
     }
 
@@ -245,10 +246,10 @@ fn same(one: &Outcome, two: &Outcome) -> bool {
 }
 
 fn contrast(one: &Outcome, two: &Outcome) -> String {
-    let shown = |outcome: &Outcome| {
-        let digest =
-            outcome.digest.map_or_else(|| "no digest".into(), |digest| format!("digest {digest:#018x}"));
-        format!("{} with {digest} after {} events", outcome.verdict, outcome.events)
+    let shown = |Outcome { verdict, digest, events, fall, .. }: &Outcome| match (digest, fall) {
+        (Some(digest), _) => format!("{verdict} with digest {digest:#018x} after {events} events"),
+        (None, Some(cause)) => format!("{verdict} with no digest: {}", cause.witness),
+        (None, None) => format!("{verdict} with no digest"),
     };
     format!("{}, then {}", shown(one), shown(two))
 }

@@ -207,10 +207,10 @@ fn builds() {
     let folder = tempfile::tempdir().unwrap();
     let program = std::env::current_exe().unwrap();
     std::os::unix::fs::symlink(program, folder.path().join("same")).unwrap();
-    // The script imitates a build that differs: it runs seed 7 in place of seed 1. A shell writes it, because a child of
-    // this process could inherit the open file, and starting the script would then fail with ETXTBSY.
+    // The script imitates a build that differs: it runs seed 7 in place of seed 1, and lacks the story for seed 9. A shell
+    // writes it, because a child of this process could inherit the open file, and starting it would fail with ETXTBSY.
     let script = r#"#!/bin/sh
-while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/'; done | ./same "$@""#;
+while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/; /"seed":9,/s/holds/gone/'; done | ./same "$@""#;
     let mut write = std::process::Command::new("sh");
     write.args(["-c", r#"printf '%s\n' "$0" > other && chmod +x other"#, script]);
     assert!(write.current_dir(&folder).status().unwrap().success());
@@ -225,6 +225,7 @@ while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/'; don
         .stdout("the second run");
     let report: Value = serde_json::from_str(&compare("--beside ./other --json").code(1).out).unwrap();
     assert_eq!((&report["seed"], &report["beside"]), (&json!(1), &json!("./other")));
+    compare("--beside ./other --from 9").code(1).stdout("no story is called `rough/gone`");
     compare("--beside ./missing").code(64).stderr("--beside ./missing: No such file");
 }
 
