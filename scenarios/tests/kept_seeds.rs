@@ -8,7 +8,12 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 39] = [
+const KEPT: [(&str, u64, &str); 40] = [
+    (
+        "shardkv/turns",
+        65,
+        "the story counted a group's first election, with a split vote, as time of a change",
+    ),
     (
         "kvraft/lab_versioned_snapshot_unreliable_recover_partition_linearizable",
         8584,

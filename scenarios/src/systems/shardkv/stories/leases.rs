@@ -64,6 +64,8 @@ async fn turns(stage: Stage) {
     cluster.script("boss", |client| async move {
         let mut operators = [Operator::new(client.second()), Operator::new(client)];
         operators[0].init().await;
+        // The groups elect their first leaders, which after a split vote takes longer than a change may.
+        sleep(Duration::from_secs(3)).await;
         for (turn, gid) in [2, 3, 2, 3].into_iter().enumerate() {
             let (operator, world) = (&operators[turn % 2], stage.world());
             let start = world.now();
