@@ -77,7 +77,7 @@ fn a_job_survives_a_killed_coordinator_and_killed_workers() {
 #[test]
 fn a_program_has_its_result_although_each_worker_was_killed() {
     let folder = tempfile::tempdir().unwrap();
-    let output = Process::start(folder.path(), "cluster ray --kill-every 300ms").wait();
+    let output = Process::start(folder.path(), "cluster ray --kill-every 10ms").wait();
     output.code(0).stdout("killed worker-3").stdout("the result is the same as without tasks");
 }
 

@@ -22,7 +22,7 @@ pub(super) fn system() -> System {
 /// The control store, four workers, and a driver that computes a large tree.
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let (control, driver) = (cluster.address()?, cluster.address()?);
-    let line = format!("client ray --control {control} --listen {driver} --height 9 --output result");
+    let line = format!("client ray --control {control} --listen {driver} --height 11 --output result");
     cluster.job(&line, |directory| client::check(&directory.join("result")));
     cluster.server_without_data("control", &format!("serve ray control --listen {control}"));
     for index in 0..4 {
