@@ -8,7 +8,6 @@ pub(crate) mod background;
 mod checksum_machine;
 pub(crate) mod cluster;
 mod costs;
-mod disks;
 mod lab;
 mod lab_agreement;
 mod lab_elections;
@@ -22,6 +21,7 @@ mod partitions;
 mod rare_pairs;
 mod reads;
 mod recovery;
+mod server;
 mod snapshots;
 mod swarm;
 
@@ -33,7 +33,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(messages::stories());
     stories.extend(partitions::stories());
     stories.extend(reads::stories());
-    stories.extend(disks::stories());
+    stories.extend(server::stories());
     stories.extend(snapshots::stories());
     stories.extend(membership::stories());
     stories.push(costs::story());

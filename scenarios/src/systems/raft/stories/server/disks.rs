@@ -7,8 +7,8 @@ use stormglass_sim::fs::{Disk, Fault, FaultRule};
 use stormglass_sim::time::sleep;
 use stormglass_systems::raft::protocol::Change;
 
-use super::background::millis;
-use super::cluster::{Plan, RaftCluster};
+use super::super::background::millis;
+use super::super::cluster::{Plan, RaftCluster};
 use crate::harness::fail_disk;
 use crate::systems::about;
 use crate::{Stage, Story};
