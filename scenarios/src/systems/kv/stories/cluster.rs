@@ -14,7 +14,7 @@ use stormglass_systems::kv::message::{Version, Versioned};
 use stormglass_systems::kv::protocol::PutError;
 use stormglass_systems::kv::server::{self, Storage};
 use stormglass_systems::kv::spec::{self, Probe};
-use stormglass_systems::retry::Unanswered;
+use stormglass_systems::retry::{Retry, Unanswered};
 
 use crate::Stage;
 use crate::harness::{self, ClientHandle, Clients};
@@ -26,6 +26,8 @@ pub(super) struct Cluster {
     pub(super) probe: Probe,
     pub(super) bugs: Bugs,
     pub(super) server: NodeId,
+    /// The time limits of the clients that start from now on.
+    pub(super) retry: Retry,
     clients: Clients,
 }
 
@@ -42,7 +44,14 @@ impl Cluster {
         let config = server::Config { bugs, probe: probe.clone(), ..config };
         let server = harness::start_server(stage.world(), "server", config, server::run);
         harness::check_history(stage, &probe, spec::linearizable);
-        Cluster { stage: stage.clone(), probe, bugs, server, clients: Clients::new(stage) }
+        Cluster {
+            stage: stage.clone(),
+            probe,
+            bugs,
+            server,
+            retry: Retry::default(),
+            clients: Clients::new(stage),
+        }
     }
 
     /// Starts a client on its own node, which executes `work` once.
@@ -50,9 +59,9 @@ impl Cluster {
     where
         T: Future<Output = ()> + 'static,
     {
-        let (bugs, probe) = (self.bugs, self.probe.clone());
+        let (retry, bugs, probe) = (self.retry, self.bugs, self.probe.clone());
         self.clients.start(move |client| {
-            let config = client::Config { bugs, probe: probe.clone(), ..client::Config::default() };
+            let config = client::Config { retry, bugs, probe: probe.clone() };
             let clerk = Rc::new(Clerk::new("server:7000", config));
             work(Client { client, clerk, bugs, probe })
         });
@@ -106,10 +115,9 @@ impl Client {
         format!("{}.{}", self.name(), self.client.next_number())
     }
 
+    /// Returns `None` also if the time limit ends.
     pub(super) async fn get(&self, key: &str) -> Option<Versioned> {
-        let found = self.client.perform(format!("get {key}"), self.clerk.get(key)).await;
-        // Without a time limit, a Get ends only with a reply.
-        found.unwrap_or_default()
+        VersionedKv::get(self, key).await.unwrap_or_default()
     }
 
     pub(super) async fn put(&self, key: &str, value: &str, version: Version) -> Result<(), PutError> {
@@ -143,7 +151,7 @@ impl Client {
 
 impl VersionedKv for Client {
     async fn get(&self, key: &str) -> Result<Option<Versioned>, Unanswered> {
-        Ok(Client::get(self, key).await)
+        self.client.perform(format!("get {key}"), self.clerk.get(key)).await
     }
 
     async fn put(&self, key: &str, value: &str, version: Version) -> Result<(), PutError> {

@@ -8,6 +8,7 @@ use stormglass_systems::kv::server::Storage;
 
 use super::cluster::Cluster;
 use super::power_loss::small_log;
+use crate::harness::{Budget, check_costs};
 use crate::{Stage, Story};
 
 const KEYS: u64 = 40;
@@ -59,6 +60,19 @@ async fn costs(stage: Stage) {
         format!("{PUTS} puts changed the disk {changes} times")
     });
     together(&stage, &cluster).await;
+    free_lock(&stage, &cluster).await;
+}
+
+/// To take a free lock and to free it again cost a get and a put each.
+async fn free_lock(stage: &Stage, cluster: &Cluster) {
+    let stage = stage.clone();
+    cluster.client(|clerk| async move {
+        let (lock, requests) = (clerk.lock("l"), &[("Get", 2, 0), ("Put", 2, 0)]);
+        let budget = Budget { steps: 8, requests, writes: 0..=0 };
+        let turn = async |_| lock.release(lock.acquire().await).await;
+        check_costs(&stage, &[], (10, "a turn with a lock"), budget, turn).await;
+    });
+    cluster.finish(Duration::from_secs(10)).await;
 }
 
 /// Puts of many clients at the same time share a few syncs.

@@ -1,5 +1,6 @@
 //! Stories of the versioned key/value server, its durable variant and its lock.
 
+mod clerks;
 mod cluster;
 mod contended_puts;
 mod costs;
@@ -31,6 +32,7 @@ pub(crate) fn stories() -> Vec<Story> {
         unusual_values::story(),
     ];
     stories.extend(fsync_fails::stories());
+    stories.extend(clerks::stories());
     stories.extend(costs::stories());
     stories.extend(swarm::stories());
     stories.extend(lab_puts::stories());

@@ -8,6 +8,7 @@ use stormglass_sim::rand::below;
 use stormglass_systems::kvonce::client::{self, Clerk};
 use stormglass_systems::kvonce::server;
 use stormglass_systems::kvonce::spec::{self, Probe};
+use stormglass_systems::retry::Retry;
 
 use crate::Stage;
 use crate::harness::{self, ClientHandle, Clients, values};
@@ -36,7 +37,9 @@ impl Cluster {
     {
         let probe = self.probe.clone();
         self.clients.start(move |client| {
-            let clerk = Clerk::new("server:7000", client::Config { probe, ..client::Config::default() });
+            // A clerk must ignore this limit: it may not begin an operation before the last one is answered.
+            let retry = Retry { patience: Some(Duration::from_secs(1)), ..Retry::default() };
+            let clerk = Clerk::new("server:7000", client::Config { retry, probe });
             work(Client { client, clerk })
         });
     }

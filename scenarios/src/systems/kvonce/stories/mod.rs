@@ -1,6 +1,7 @@
 //! Stories of the server that executes each operation exactly once.
 
 mod cluster;
+mod costs;
 mod lab_memory;
 mod lab_own_keys;
 mod late_copies;
@@ -15,7 +16,7 @@ use crate::Story;
 pub(crate) fn stories() -> Vec<Story> {
     let mut stories =
         vec![lost_messages::story(), late_copies::story(), many_clerks::story(), swarm::story()];
-    stories.push(unusual_values::story());
+    stories.extend([unusual_values::story(), costs::story()]);
     stories.extend(lab_own_keys::stories());
     stories.extend(lab_memory::stories());
     stories
