@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::{program, root};
 
-/// Write `docs/bugs/SYSTEM.md`: for every planted bug the story and the check that catch it, and the number of seeds
+/// Write `docs/bugs/SYSTEM.md`: the planted bugs that are hard to catch, with story, check and number of seeds
 #[derive(clap::Args)]
 pub(crate) struct Bugs {
     /// Only these systems; all by default
@@ -29,6 +29,9 @@ pub(crate) struct Bugs {
 
 /// Distance between the first seeds of two campaigns.
 const APART: u64 = 1_000_000;
+
+/// A bug that every campaign catches within this many seeds is only counted.
+const EASY: u64 = 3;
 
 /// The results of all campaigns for one bug or harmless variant in one story.
 #[derive(Default)]
@@ -93,13 +96,23 @@ impl Bugs {
 
     fn page(&self, system: &str, rows: &[Row]) -> String {
         let Bugs { campaigns, seeds, .. } = self;
+        let bugs = rows.iter().filter(|row| !row.harmless);
+        let (easy, hard): (Vec<&Row>, Vec<&Row>) =
+            bugs.partition(|row| row.worst().is_some_and(|worst| worst <= EASY));
+        let (easy, all) = (easy.len(), easy.len() + hard.len());
         let mut page = format!(
             "# Planted bugs of `{system}`\n\n\
              Written by `cargo xtask bugs --system {system} --seeds {seeds} --campaigns {campaigns}`: campaigns with different \
-             first seeds, each of at most {seeds} seeds per bug. The check is the one that failed most often; median and worst count seeds.\n\n\
-             | bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n"
+             first seeds, each of at most {seeds} seeds per bug.\n\n\
+             Every campaign caught {easy} of {all} within {EASY} seeds; `stormglass bugs {system}` lists all.\n"
         );
-        for row in rows.iter().filter(|row| !row.harmless) {
+        if !hard.is_empty() {
+            page.push_str(
+                "\nThese took longer. The check is the one that failed most often; median and worst count seeds.\n\n\
+                 | bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n",
+            );
+        }
+        for row in hard {
             let Row { bug, story, .. } = row;
             let oracle = row.oracles.iter().max_by_key(|(_, times)| **times).map_or("", |(oracle, _)| oracle);
             let oracle = oracle.replace('|', "\\|");
@@ -161,6 +174,15 @@ fn shown(seeds: Option<u64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_bugs_that_are_hard_to_catch_have_a_row() {
+        let row = |bug: &str, worst| Row { bug: bug.into(), seeds: vec![Some(1), worst], ..Row::default() };
+        let bugs = Bugs { system: Vec::new(), campaigns: 2, seeds: 9, jobs: None, program: None };
+        let page = bugs.page("kv", &[row("easy", Some(3)), row("hard", Some(4)), row("missed", None)]);
+        assert!(page.contains("caught 1 of 3 within"), "{page}");
+        assert_eq!(["`easy`", "`hard`", "`missed`"].map(|bug| page.contains(bug)), [false, true, true]);
+    }
 
     #[test]
     fn a_median_counts_misses() {
