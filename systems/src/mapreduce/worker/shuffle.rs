@@ -106,7 +106,9 @@ impl<'a> Shuffle<'a> {
             };
             let fetched = rpc::call(place.address.as_str(), &fetch, self.worker.config.reply).await;
             let Ok(Fetched { pieces }) = fetched else {
-                lost.extend(wanted.iter().map(|part| (part.map, part.attempt)));
+                for part in wanted {
+                    lost.push(part.give_up().await);
+                }
                 return Ok(());
             };
             for piece in pieces {
@@ -123,7 +125,7 @@ impl<'a> Shuffle<'a> {
                     Piece::NotHere if self.worker.config.bugs.has(Bug::MissingPartIsEmpty) => {
                         self.keep(part).await?
                     }
-                    Piece::NotHere => lost.push((part.map, part.attempt)),
+                    Piece::NotHere => lost.push(part.give_up().await),
                 }
             }
         }
@@ -230,6 +232,15 @@ impl<'a> Shuffle<'a> {
 impl Partial {
     fn new((map, attempt): &(u32, Attempt)) -> Partial {
         Partial { map: *map, attempt: *attempt, got: 0, bytes: Vec::new(), file: None }
+    }
+
+    /// Removes what was fetched, because the next fetch begins again. Returns the map task and its attempt.
+    async fn give_up(self) -> (u32, Attempt) {
+        if let Some((_, path)) = self.file {
+            // A file that cannot be removed only uses space.
+            _ = fs::remove_file(path).await;
+        }
+        (self.map, self.attempt)
     }
 }
 
