@@ -1,4 +1,5 @@
-//! What a job leaves on the disks of its workers, and the numbers that its coordinator returns.
+//! How a job divides its input, what it leaves on the disks of its workers, and the numbers that its
+//! coordinator returns.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -9,6 +10,7 @@ use stormglass_systems::mapreduce::coordinator::Summary;
 use stormglass_systems::mapreduce::spec::{Ghost, Probe};
 
 use super::cluster::Cluster;
+use super::setup::Setup;
 use crate::Stage;
 
 impl Cluster {
@@ -47,6 +49,20 @@ impl Cluster {
 /// Returns whether a worker's file is the output of a map task, and not one of the runs that are merged.
 pub(super) fn is_map_output(name: &str) -> bool {
     name.starts_with("map-") && !name.contains("spill")
+}
+
+/// Checks that the splits cover each file exactly, and that none is empty or more than a tenth too long.
+pub(super) fn check_splits(stage: &Stage, setup: &Setup) {
+    let (job, lengths) = (setup.job(), 1..=setup.split + setup.split / 10);
+    for (input, (path, content)) in (0..).zip(&setup.files) {
+        let splits = job.splits.iter().filter(|split| split.input == input);
+        let end = splits.clone().try_fold(0, |end, split| {
+            (split.offset == end && lengths.contains(&split.length)).then(|| end + split.length)
+        });
+        stage.claim(end == Some(content.len() as u64), "the splits cover the input exactly", || {
+            format!("{path} has {} bytes and {:?}", content.len(), splits.collect::<Vec<_>>())
+        });
+    }
 }
 
 /// Checks the numbers that a coordinator returns, unless it was restarted.

@@ -56,12 +56,15 @@ impl Cluster {
             if setup.app != "sort" {
                 written.sort_unstable();
             }
-            let is_right = written == definition(setup.app, &setup.args, &setup.files);
+            let matches = if setup.app == "grep" { written.len() as u64 } else { 0 };
+            let is_right = written == definition(setup.app, &setup.args, &setup.files)
+                && expected.counters.get("matches").copied().unwrap_or(0) == matches;
             stage.claim(is_right, "the application does what its name says", || {
-                format!("{} wrote {written:?}", setup.app)
+                format!("{} wrote {written:?} and counted {:?}", setup.app, expected.counters)
             });
             probe.observe(|| Observation::Expects(expected));
         }
+        checks::check_splits(stage, &setup);
         let setup = Rc::new(setup);
         let store = add_store(world, &setup, bugs, &probe, &seen);
         let coordinator = add_coordinator(stage, &setup, bugs, &probe, &seen);
@@ -172,7 +175,7 @@ fn observe_outputs(world: World, store: NodeId, reduces: u32, probe: &Probe, sho
 }
 
 /// Writes files to a disk and makes them durable.
-fn put_files(world: World, node: NodeId, files: &[File]) {
+pub(super) fn put_files(world: World, node: NodeId, files: &[File]) {
     world.disk(node, |disk| {
         let draw = &mut Calm;
         let put = |disk: &mut stormglass_sim::fs::Disk, draw: &mut Calm| {

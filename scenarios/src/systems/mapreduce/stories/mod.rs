@@ -13,7 +13,9 @@ mod input_shrinks;
 mod lab;
 mod lost_mapper;
 mod next_job;
+mod odd_input;
 mod reference;
+mod scripted;
 mod setup;
 mod short_patience;
 mod small_disks;
@@ -50,6 +52,8 @@ pub(crate) fn stories() -> Vec<Story> {
         costs::limits(),
     ];
     stories.extend(coordinator_restarts::stories());
+    stories.extend(odd_input::stories());
+    stories.extend(scripted::stories());
     stories.extend(swarm::stories());
     stories.extend(lab::stories());
     stories

@@ -13,6 +13,8 @@ pub(super) type File = (String, Vec<u8>);
 struct Pairs {
     by_key: BTreeMap<Vec<u8>, Vec<Vec<u8>>>,
     emitted: u64,
+    /// The counters of the application.
+    counts: BTreeMap<&'static str, u64>,
 }
 
 impl Emit for Pairs {
@@ -21,7 +23,9 @@ impl Emit for Pairs {
         self.by_key.entry(key.to_vec()).or_default().push(value.to_vec());
     }
 
-    fn count(&mut self, _: &'static str, _: u64) {}
+    fn count(&mut self, name: &'static str, by: u64) {
+        *self.counts.entry(name).or_default() += by;
+    }
 }
 
 /// Returns the output and counters of a sequential run, without the records that `skip` selects.
@@ -44,18 +48,22 @@ pub(super) fn sequential(
         }
     }
     let mut output: BTreeMap<u32, Vec<u8>> = (0..reduces).map(|reduce| (reduce, Vec::new())).collect();
-    let counted = [
+    let mut counted = pairs.counts;
+    counted.extend([
         ("records read", records),
         ("pairs emitted", pairs.emitted),
         ("keys reduced", pairs.by_key.len() as u64),
-    ];
+    ]);
+    if !app.combines() {
+        counted.insert("values reduced", pairs.emitted);
+    }
     for (key, values) in pairs.by_key {
         let out = output.entry(app.partition(&key, reduces)).or_default();
         let mut state = Vec::new();
         values.iter().for_each(|value| app.reduce(&key, value, &mut state, out));
         app.finish(&key, &state, out);
     }
-    Expected { output, counters: counted.map(|(name, times)| (name.to_owned(), times)).into() }
+    Expected { output, counters: counted.into_iter().map(|(name, times)| (name.to_owned(), times)).collect() }
 }
 
 /// Returns the sorted lines that a built-in application must write, by its definition and not by its code.
@@ -63,11 +71,16 @@ pub(super) fn definition(app: &str, args: &[Bytes], files: &[File]) -> Vec<Strin
     let lines = |content: &[u8]| {
         String::from_utf8_lossy(content).split_terminator('\n').map(str::to_owned).collect::<Vec<_>>()
     };
-    let name = |path: &str| path.rsplit('/').next().unwrap_or(path).to_owned();
+    let last_part = |path: &str| path.rsplit('/').next().unwrap_or(path).to_owned();
+    let name = |path: &str| {
+        let is_unique = files.iter().filter(|(other, _)| last_part(other) == last_part(path)).count() == 1;
+        if is_unique { last_part(path) } else { path.to_owned() }
+    };
     let text = args.first().map(|Bytes(text)| String::from_utf8_lossy(text)).unwrap_or_default();
     let mut words: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut written = Vec::new();
     for (path, content) in files {
+        let name = name(path);
         match app {
             "sort" => written.extend(lines(content)),
             "grep" => {
@@ -78,7 +91,7 @@ pub(super) fn definition(app: &str, args: &[Bytes], files: &[File]) -> Vec<Strin
                 .iter()
                 .flat_map(|line| line.split(|letter: char| !letter.is_ascii_alphabetic()))
                 .filter(|word| !word.is_empty())
-                .for_each(|word| words.entry(word.to_owned()).or_default().push(name(path))),
+                .for_each(|word| words.entry(word.to_owned()).or_default().push(name.clone())),
         }
     }
     written.extend(words.into_iter().map(|(word, mut files)| {

@@ -1,0 +1,214 @@
+//! A real store, whose reducers the story plays: they compete, repeat requests, leave gaps, and work for other
+//! jobs. Then each write and each sync of the store fails in turn.
+
+use stormglass_sim::fs::Fault;
+use stormglass_sim::net::rpc::Request;
+use stormglass_sim::{NodeId, World};
+use stormglass_systems::mapreduce::message::{Answer, Attempt, Bytes, CommitOutput, ReadInput, WriteOutput};
+use stormglass_systems::mapreduce::spec::Probe;
+use stormglass_systems::mapreduce::store;
+
+use super::super::cluster::put_files;
+use super::super::setup::ID;
+use super::{EIO, add_caller, call, clear, expect, fail_nth, files, restart};
+use crate::{Stage, Story, harness};
+
+/// The number of pieces of an output.
+const PIECES: u64 = 3;
+
+pub(super) fn story() -> Story {
+    let claim = "A store confirms only a complete and durable output of its job, and keeps nothing else";
+    Story::new("mapreduce/commits", claim, run)
+}
+
+async fn run(stage: Stage) {
+    let reducers = Reducers::new(&stage);
+    if stage.step_enabled("wrong requests") {
+        reducers.send_wrong_requests().await;
+    }
+    if stage.step_enabled("competition") {
+        reducers.compete().await;
+    }
+    for fault in stage.each("errors", [Fault::WriteError, Fault::SyncError]) {
+        let mut n = 1;
+        while reducers.fail_once(fault, n).await {
+            n += 1;
+        }
+    }
+}
+
+struct Reducers {
+    stage: Stage,
+    world: World,
+    store: NodeId,
+    caller: NodeId,
+    /// The length of a piece.
+    piece: u64,
+}
+
+impl Reducers {
+    fn new(stage: &Stage) -> Reducers {
+        let (world, bugs) = (stage.world(), harness::planted_bugs(stage));
+        let inputs = vec!["in/0.txt".to_owned()];
+        let config = store::Config { inputs, output: "out".into(), bugs, probe: Probe::disabled() };
+        let checked = stage.clone();
+        let store = world.node("store", move || {
+            let stage = checked.clone();
+            harness::supervise(config.clone(), move |config| {
+                let stage = stage.clone();
+                async move {
+                    let ended = store::run("0.0.0.0:7001".to_owned(), ID, config).await;
+                    let is_named = ended.as_ref().is_err_and(|error| error.to_string().contains(EIO));
+                    stage.claim(is_named, "a store ends with the error of its disk", || format!("{ended:?}"));
+                    ended
+                }
+            })
+        });
+        // Some outputs have several blocks.
+        let piece = world.stream("pieces").log_uniform(10.0, 5000.0) as u64;
+        Reducers { stage: stage.clone(), world, store, caller: add_caller(world), piece }
+    }
+
+    async fn call<T, R: Request<Reply = Answer<T>>>(&self, request: R) -> Answer<T> {
+        let reply = call(self.world, self.caller, "store:7001", request).await;
+        self.stage.claim(reply.is_some(), "a store answers", || format!("no reply to a {}", R::NAME));
+        reply.unwrap_or(Err(String::new()))
+    }
+
+    /// Returns a piece of an attempt's output. All pieces of all attempts differ.
+    fn piece(&self, number: u32, index: u64) -> WriteOutput {
+        let bytes = Bytes(vec![1 + (u64::from(number) * PIECES + index) as u8; self.piece as usize]);
+        WriteOutput {
+            job: ID,
+            reduce: 0,
+            attempt: Attempt { epoch: 1, number },
+            offset: index * self.piece,
+            bytes,
+        }
+    }
+
+    fn commit(&self, number: u32) -> CommitOutput {
+        CommitOutput {
+            job: ID,
+            reduce: 0,
+            attempt: Attempt { epoch: 1, number },
+            length: PIECES * self.piece,
+        }
+    }
+
+    async fn write(&self, number: u32, pieces: impl IntoIterator<Item = u64>) {
+        for index in pieces {
+            expect(
+                &self.stage,
+                "a store accepts the next piece",
+                self.call(self.piece(number, index)).await,
+                Ok(()),
+            );
+        }
+    }
+
+    /// Checks that the output of this attempt is durable, and is the only file.
+    fn expect_output(&self, number: u32) {
+        let output: Vec<u8> = (0..PIECES).flat_map(|index| self.piece(number, index).bytes.0).collect();
+        let path = format!("out/{}", store::name(0));
+        let found = self.world.disk(self.store, |disk| {
+            (disk.platter_content(&path).is_ok_and(|found| found == output), disk.is_durable(&path).ok())
+        });
+        expect(&self.stage, "a confirmed output is complete and durable", found, (true, Some(true)));
+        let names = files(self.world, self.store, "out");
+        expect(&self.stage, "a store removes the files of other attempts", names, vec![store::name(0)]);
+    }
+
+    async fn send_wrong_requests(&self) {
+        let stage = &self.stage;
+        clear(self.world, self.store);
+        put_files(self.world, self.store, &[("in/0.txt".to_owned(), b"sea and sail".to_vec())]);
+        restart(self.world, self.store).await;
+        let read = ReadInput { job: ID, input: 0, offset: 8, length: 100 };
+        expect(stage, "a read ends with its file", self.call(read).await, Ok(Bytes(b"sail".to_vec())));
+        let refused = |what: &str, is_refused| {
+            stage.claim(is_refused, "a wrong request is refused", || what.to_owned())
+        };
+        refused("a read of no input", self.call(ReadInput { input: 1, ..read }).await.is_err());
+        refused("a read for another job", self.call(ReadInput { job: ID + 1, ..read }).await.is_err());
+        refused(
+            "a write for another job",
+            self.call(WriteOutput { job: ID + 1, ..self.piece(0, 0) }).await.is_err(),
+        );
+        self.write(0, [0]).await;
+        refused("a write after a gap", self.call(self.piece(0, 2)).await.is_err());
+        refused("a commit of a part", self.call(self.commit(0)).await.is_err());
+        self.write(0, 1..PIECES).await;
+        refused(
+            "a commit for another job",
+            self.call(CommitOutput { job: ID + 1, ..self.commit(0) }).await.is_err(),
+        );
+        restart(self.world, self.store).await;
+        refused("a commit of what an earlier process received", self.call(self.commit(0)).await.is_err());
+        expect(
+            stage,
+            "a store removes what an earlier process received",
+            files(self.world, self.store, "out"),
+            vec![],
+        );
+    }
+
+    async fn compete(&self) {
+        let stage = &self.stage;
+        clear(self.world, self.store);
+        restart(self.world, self.store).await;
+        self.write(0, 0..1).await;
+        self.write(1, 0..PIECES).await;
+        self.write(2, 0..PIECES).await;
+        let commit = async |number| {
+            expect(
+                stage,
+                "a commit of a task with an output succeeds",
+                self.call(self.commit(number)).await,
+                Ok(()),
+            );
+            self.expect_output(1);
+            self.world.disk(self.store, |disk| disk.revision())
+        };
+        let first = commit(1).await;
+        expect(stage, "a repeated commit writes nothing", commit(2).await, first);
+        self.write(3, 0..PIECES).await;
+        commit(3).await;
+        restart(self.world, self.store).await;
+        let first = commit(1).await;
+        expect(stage, "a repeated commit writes nothing", commit(1).await, first);
+    }
+
+    /// Commits, and once more after an error. Returns whether that has succeeded.
+    async fn try_commit(&self, number: u32) -> bool {
+        let is_confirmed =
+            self.call(self.commit(number)).await.is_ok() || self.call(self.commit(number)).await.is_ok();
+        if is_confirmed {
+            self.expect_output(number);
+        }
+        is_confirmed
+    }
+
+    /// Lets the `n`th operation fail. Returns whether there were as many.
+    async fn fail_once(&self, fault: Fault, n: u64) -> bool {
+        clear(self.world, self.store);
+        let has_failed = fail_nth(self.world, self.store, fault, n);
+        restart(self.world, self.store).await;
+        // A late copy of the first piece is among them. The reducer does not see its error, and continues.
+        for index in [0, 1, 0, 2] {
+            if self.call(self.piece(0, index)).await.is_err_and(|why| why.contains(EIO)) {
+                let names = files(self.world, self.store, "out");
+                expect(&self.stage, "a failed write frees the space of its attempt", names, vec![]);
+            }
+        }
+        let mut number = 0;
+        if !self.try_commit(number).await {
+            number = 1;
+            self.write(number, 0..PIECES).await;
+            expect(&self.stage, "one error fails at most one attempt", self.try_commit(number).await, true);
+        }
+        restart(self.world, self.store).await;
+        expect(&self.stage, "a commit can be repeated after a restart", self.try_commit(number).await, true);
+        has_failed()
+    }
+}
