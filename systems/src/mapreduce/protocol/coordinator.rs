@@ -130,6 +130,7 @@ impl Coordinator {
     pub fn tick(&mut self, now: Now) -> Effects {
         let time = self.time(now);
         let asleep = self.own_sleep(now.monotonic.saturating_sub(self.ticked));
+        // mutants(boundary): a sleep of zero moves no time
         if asleep > Duration::ZERO {
             self.workers.values_mut().for_each(|worker| worker.heard = (worker.heard + asleep).min(time));
         }

@@ -122,6 +122,7 @@ impl MapTask {
             *records += 1;
             bytes += line.len();
             app.map(&Record { file, offset, line }, &mut out);
+            // mutants(boundary): other tasks may wait for one more record
             let enough = bytes >= BYTES_PER_YIELD || *records - first >= RECORDS_PER_YIELD;
             if enough || out.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
@@ -210,10 +211,12 @@ impl MapTask {
             }
             while let Some((key, value)) = merge.pair() {
                 encode(&mut out, key, value);
+                // mutants(boundary): a piece may have one more pair
                 if out.len() >= worker.config.chunk {
                     file.write_all_at(&out, written).await.map_err(TaskError::disk)?;
                     written += out.len() as u64;
                     out.clear();
+                    // mutants(call left out): other tasks can run during the write, too
                     yield_now().await;
                 }
                 merge.advance().await?;

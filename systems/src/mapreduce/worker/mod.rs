@@ -233,6 +233,7 @@ impl Worker {
             self.outputs.borrow().values().map(|output| output.path.clone()).collect();
         for entry in entries {
             let path = self.file(&entry.name);
+            // mutants(negated condition): the result of the removal only counts an event for the simulator
             if !used.contains(&path) && fs::remove_file(&path).await.is_ok() {
                 reachable!("mapreduce: a worker removed what an attempt had left");
             }

@@ -75,10 +75,8 @@ impl<'a> Shuffle<'a> {
             let located = rpc::call(&self.worker.config.coordinator, &locate, self.worker.config.reply).await;
             lost = Vec::new();
             match located {
-                // mutants(jump left out): the reply to the next ping cancels the attempt, too
                 Ok(Located::Cancel) => return Err(TaskError::Cancelled),
                 Ok(Located::Here { places, of }) => {
-                    self.have.resize(self.have.len().max(of as usize), false);
                     for place in &places {
                         self.fetch_from(place, &mut lost).await?;
                     }
@@ -134,6 +132,7 @@ impl<'a> Shuffle<'a> {
 
     /// Adds bytes to a part. Returns whether it is complete.
     async fn append(&mut self, part: &mut Partial, bytes: Vec<u8>, of: u64) -> Result<bool, TaskError> {
+        // mutants(boundary): a part of exactly this size may be in either place
         let large = of > (self.worker.config.memory / 4) as u64;
         if large && part.file.is_none() {
             let (file, path) = self.create().await?;
@@ -167,6 +166,7 @@ impl<'a> Shuffle<'a> {
                 self.memory.push(part.bytes);
             }
         }
+        // mutants(boundary): the limit on memory is approximate
         if self.held > self.worker.config.memory / 2 {
             let memory = std::mem::take(&mut self.memory);
             self.held = 0;
@@ -199,6 +199,7 @@ impl<'a> Shuffle<'a> {
                 file.write_all_at(&buffer, written).await.map_err(TaskError::disk)?;
                 written += buffer.len() as u64;
                 buffer.clear();
+                // mutants(call left out): other tasks can run during the write, too
                 yield_now().await;
             }
             merge.advance().await?;
