@@ -81,13 +81,17 @@ impl Router {
             self.groups.insert(gid, (servers.to_vec(), Client::new(servers.to_vec())));
         }
         let (_, client) = self.groups.get_mut(&gid).expect("it was inserted if it was missing");
-        match client.call(request, tries.reply()).await {
+        let reply = match client.call(request, tries.reply()).await {
             CallOutcome::Done(Ok(answer)) => GroupReply::Executed(answer),
             CallOutcome::Done(Err(NotServed::WrongGroup)) => GroupReply::Elsewhere,
             CallOutcome::Done(Err(NotServed::Forgotten { writes })) => GroupReply::Forgotten { writes },
             CallOutcome::Done(Err(NotServed::Old)) | CallOutcome::Silence => GroupReply::NoReply,
             CallOutcome::Refused => GroupReply::Refused,
+        };
+        if !matches!(reply, GroupReply::Refused | GroupReply::NoReply) {
+            self.failures = 0;
         }
+        reply
     }
 
     /// Chooses the target of the next request, and pauses if all of them have been tried. Returns `false` if
