@@ -32,8 +32,9 @@ pub fn refusals_are_certain(past: &Ghost, seen: &Observation) -> Result<(), Stri
 
 /// K12: a request to change the configuration creates one configuration, however often it is sent, and its
 /// client receives that number; or it creates none, and its client receives a reason that was valid at some
-/// time since the request was sent. A query returns a configuration that was created; a query for the latest
-/// returns none older than the latest at the time of the query.
+/// time since the request was sent. Only a possible change creates a configuration, which is the requested
+/// one. A query returns a configuration that was created; a query for the latest returns none older than the
+/// latest at the time of the query.
 pub fn decrees_are_carried_out_once(past: &Ghost, seen: &Observation) -> Result<(), String> {
     match seen {
         Observation::Configured { by, rule, config } => {
@@ -43,6 +44,11 @@ pub fn decrees_are_carried_out_once(past: &Ghost, seen: &Observation) -> Result<
             })?;
             ensure(!past.was_objected_to(*by), || {
                 format!("{rule:?} created configuration {num} after it had been refused")
+            })?;
+            let empty = Config::empty(config.shards.len());
+            let before = if num == 1 { Some(&empty) } else { past.config(num.saturating_sub(1)) };
+            ensure(before.is_none_or(|before| is_as_requested(before, rule, config)), || {
+                format!("{rule:?} created {config:?} from {before:?}")
             })
         }
         Observation::Decreed { by, rule, told: Ok(num), .. } => {
@@ -67,6 +73,19 @@ pub fn decrees_are_carried_out_once(past: &Ghost, seen: &Observation) -> Result<
         Observation::Queried { since, num, config } => query_result(past, *since, *num, config),
         _ => Ok(()),
     }
+}
+
+/// Returns whether the change was possible in `before`, and `after` has the groups and the move that it requests.
+fn is_as_requested(before: &Config, rule: &ConfigChange, after: &Config) -> bool {
+    let mut groups = before.groups.clone();
+    let is_possible = match rule {
+        ConfigChange::Join(new) => {
+            new.iter().all(|(gid, servers)| *gid != 0 && groups.insert(*gid, servers.clone()).is_none())
+        }
+        ConfigChange::Leave(gids) => gids.iter().all(|gid| groups.remove(gid).is_some()),
+        ConfigChange::Move(shard, gid) => groups.contains_key(gid) && after.shards.get(*shard) == Some(gid),
+    };
+    is_possible && groups == after.groups
 }
 
 /// Returns whether the reason was valid in any configuration since `since`.
