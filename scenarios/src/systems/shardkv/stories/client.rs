@@ -66,6 +66,14 @@ impl Client {
         let description = format!("put {key} = {value:?} over version {version}");
         let outcome = self.handle.perform(description, self.clerk.put(key, value, version)).await;
         match outcome {
+            Ok(()) => {
+                let latest = self.cluster.probe.ghost(|ghost| ghost.version(key)).unwrap_or(Version::MAX);
+                self.stage().claim(latest > version, "a put that succeeds was executed", || {
+                    format!(
+                        "a put of {key} over version {version} succeeded, and the key has version {latest}"
+                    )
+                });
+            }
             Err(PutError::NotDone) => self.stage().sometimes("a put was given up for certain"),
             Err(PutError::Unknown) => self.stage().sometimes("a put was given up in doubt"),
             _ => {}

@@ -19,6 +19,7 @@ use stormglass_systems::shardkv::client::{
     Directory, LEASE, NEXT, parse, parse_lease,
 };
 use stormglass_systems::shardkv::message::{Config, Gid};
+use stormglass_systems::shardkv::protocol::LeaseConfig;
 use stormglass_systems::shardkv::server::{ControllerConfig, GroupConfig, run};
 use stormglass_systems::shardkv::spec::{self, Observation, Probe};
 
@@ -102,7 +103,7 @@ impl Cluster {
         let group = GroupConfig {
             founder: self.store.is_some() && gid == 1,
             controller: self.controller_addresses(),
-            patience: REPLY,
+            patience: self.plan.patience,
             reads: self.plan.reads,
             limits: self.plan.limits,
             bugs: self.bugs,
@@ -112,7 +113,7 @@ impl Cluster {
         if group.founder {
             self.probe.observe(|| Observation::Founded { gid, shards: self.plan.shards });
         }
-        let started = members(&format!("g{gid}s"), self.plan.members, |id, peers| {
+        let started = members(&format!("g{gid}s"), self.plan.size(gid), |id, peers| {
             let server = self.plan.dress(group.server(self.plan.protocol(id), peers));
             let (queue, group) = (server.door.clone(), group.clone());
             let runs = move || {
@@ -129,7 +130,7 @@ impl Cluster {
 
     /// Returns the addresses of a group's servers.
     pub(super) fn addresses(&self, gid: Gid) -> Vec<String> {
-        (1..=self.plan.members).map(|id| format!("g{gid}s{id}:7000")).collect()
+        (1..=self.plan.size(gid)).map(|id| format!("g{gid}s{id}:7000")).collect()
     }
 
     /// Returns groups with the addresses of their servers, as a join needs them.
@@ -209,6 +210,11 @@ impl Cluster {
         self.clerk_of(self.directory(), Retry { reply, patience: Some(patience), ..prompt() })
     }
 
+    /// Creates a clerk with its own timeouts and pauses. Must be called on the clerk's node.
+    pub(super) fn clerk_with_retry(&self, retry: Retry) -> Clerk {
+        self.clerk_of(self.directory(), retry)
+    }
+
     fn directory(&self) -> Directory {
         if self.store.is_some() {
             Directory::Store(self.store_clerk())
@@ -242,7 +248,12 @@ impl Cluster {
 
     /// Creates a controller that moves shards itself. Must be called on the controller's node.
     pub(super) fn controller(&self) -> Controller<kv::client::Clerk> {
-        let (lease, probe) = (self.plan.lease, self.probe.clone());
+        self.controller_with_lease(self.plan.lease)
+    }
+
+    /// Creates such a controller with a lease other than that of the plan.
+    pub(super) fn controller_with_lease(&self, lease: Option<LeaseConfig>) -> Controller<kv::client::Clerk> {
+        let probe = self.probe.clone();
         Controller::new(self.store_clerk(), OperatorConfig { retry: prompt(), lease, bugs: self.bugs, probe })
     }
 
@@ -270,10 +281,10 @@ impl Cluster {
 }
 
 /// The timeout of a message. It is short, so that lost messages are soon repeated.
-const REPLY: Duration = Duration::from_millis(200);
+pub(super) const REPLY: Duration = Duration::from_millis(200);
 
 /// Returns short timeouts and pauses, so that clients soon find a new leader.
-fn prompt() -> Retry {
+pub(super) fn prompt() -> Retry {
     let backoff = Backoff { first: Duration::from_millis(20), most: Duration::from_millis(200) };
     Retry { reply: REPLY, backoff, patience: None }
 }

@@ -16,6 +16,7 @@ use super::admin::{Operator, brisk, millis, rough};
 use super::cluster::Cluster;
 use super::controllers::{self, GROUPS, hold_up};
 use super::plan::Plan;
+use super::scripted::{Sent, expect, scripted};
 use crate::systems::about;
 use crate::{Stage, Story};
 
@@ -36,6 +37,12 @@ pub(super) fn stories() -> Vec<Story> {
             "shardkv/turns",
             "A controller that has made its change leaves the lease to the next at once",
             turns,
+        )
+        .requires_fair_schedule(),
+        Story::new(
+            "shardkv/long_change",
+            "A controller keeps its lease as long as it works, and a rival waits with few messages",
+            long_change,
         )
         .requires_fair_schedule(),
         Story::new(
@@ -78,6 +85,54 @@ async fn turns(stage: Stage) {
         }
     });
     cluster.finish(CALM).await;
+}
+
+/// A change lasts for several leases, because the new group is down. Another controller waits meanwhile.
+async fn long_change(stage: Stage) {
+    let draw = stage.world().stream("plan");
+    let duration = millis(1500 + draw.below(1000));
+    let lease = Some(LeaseConfig { duration, drift_ppm: 1000 });
+    let plan = Plan { lease, groups: vec![1, 2], shards: 2, ..Plan::store() }.members(1);
+    scripted(&stage, plan, async move |client| {
+        let (cluster, sent) = (client.cluster.clone(), Sent::by(&client));
+        let (stage, world, start) = (cluster.stage.clone(), cluster.world, cluster.world.now());
+        // The holder's lease counts, even for a rival whose own is shorter than the time between two renewals.
+        let shorter = [1, 3][draw.below(2) as usize];
+        let own = LeaseConfig { duration: duration / shorter, drift_ppm: 1000 };
+        let rival = cluster.controller_with_lease(Some(own));
+        cluster.shut(2);
+        let holder = cluster.meanwhile("holder", async |client| {
+            let sent = Sent::by(&client);
+            let outcome = Operator::new(client).join(&[2]).await;
+            (outcome, sent.take().iter().filter(|request| request.kind == "Put").count())
+        });
+        let waits = async {
+            sleep(millis(200)).await;
+            client.perform("recovery", rival.recover()).await;
+            world.now()
+        };
+        let ends = async {
+            sleep(duration * 5 + about(draw, duration)).await;
+            cluster.restart(2);
+            (holder.result().await, world.now())
+        };
+        let (recovered, ((outcome, puts), changed)) = join(waits, ends).await;
+        let taken = cluster.probe.ghost(|ghost| ghost.counts().successions).unwrap_or_default();
+        let kept = "a controller that reaches the store keeps its lease";
+        expect(&stage, kept, (outcome, taken), (ChangeOutcome::Changed, 0));
+        // Twice as many as two renewals and eight looks in each lease.
+        let (leases, looks) = (1 + (changed - start).div_duration_f64(duration) as usize, sent.take().len());
+        stage.claim(
+            puts <= 4 * leases && looks <= 16 * leases * shorter as usize,
+            "a lease costs few messages",
+            || format!("in {leases} leases the holder sent {puts} puts, and the rival {looks} requests"),
+        );
+        let late = recovered.saturating_sub(changed);
+        stage.claim(late <= duration / 4, "a released lease is soon taken", || {
+            format!("the rival finished {late:?} after the holder; the lease lasts {duration:?}")
+        });
+    })
+    .await;
 }
 
 fn cluster(stage: &Stage) -> Cluster {

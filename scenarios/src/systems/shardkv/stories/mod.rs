@@ -1,11 +1,14 @@
 //! Stories of the sharded store.
 
 mod admin;
+mod clerks;
 mod client;
 mod cluster;
 mod controllers;
 mod costs;
 mod decrees;
+mod diagnostics;
+mod followers;
 mod give_up;
 mod lab;
 mod lab_challenges;
@@ -16,9 +19,14 @@ mod lab_groups;
 mod lab_recovery;
 mod leases;
 mod moves;
+mod outcomes;
 mod parts;
 mod plan;
+mod results;
+mod routes;
+mod scripted;
 mod sizes;
+mod steps;
 mod swarm;
 
 use crate::Story;
@@ -26,13 +34,20 @@ use crate::Story;
 /// Returns the stories in the recommended order of reading.
 pub(crate) fn stories() -> Vec<Story> {
     let mut stories = moves::stories();
+    stories.extend(results::stories());
+    stories.extend(clerks::stories());
     stories.extend(sizes::stories());
     stories.extend(costs::stories());
+    stories.extend(routes::stories());
     stories.extend(parts::stories());
+    stories.extend(steps::stories());
+    stories.extend(followers::stories());
     stories.extend(controllers::stories());
+    stories.extend(outcomes::stories());
     stories.extend(leases::stories());
     stories.extend(decrees::stories());
     stories.extend(give_up::stories());
+    stories.extend(diagnostics::stories());
     stories.extend(swarm::stories());
     stories.extend(lab_controller::stories());
     stories.extend(lab_groups::stories());

@@ -11,7 +11,7 @@ use stormglass_systems::raft::storage;
 use stormglass_systems::shardkv::message::Gid;
 use stormglass_systems::shardkv::protocol::{LeaseConfig, Limits};
 
-use super::cluster::Member;
+use super::cluster::{Member, REPLY};
 use crate::systems::raft::stories::cluster::with_small_limits;
 
 /// How shards are moved.
@@ -32,11 +32,15 @@ pub(super) struct Plan {
     pub(super) groups: Vec<Gid>,
     /// The number of servers in each group.
     pub(super) members: u64,
+    /// A group that has only one server, however many the others have.
+    pub(super) single: Option<Gid>,
     /// The number of entries after which a snapshot is taken.
     pub(super) snapshots: Option<u64>,
     pub(super) reads: Option<ReadProof>,
     pub(super) limits: Limits,
     pub(super) heartbeat: Duration,
+    /// The timeout of a group's first message to another one.
+    pub(super) patience: Duration,
     /// The lease that controllers of [`Design::Store`] share.
     pub(super) lease: Option<LeaseConfig>,
 }
@@ -54,10 +58,12 @@ impl Plan {
             shards: 12,
             groups: vec![1],
             members: 3,
+            single: None,
             snapshots: None,
             reads: Some(ReadProof::Quorum),
             limits: Limits::default(),
             heartbeat: Duration::from_millis(100),
+            patience: REPLY,
             lease: None,
         }
     }
@@ -73,6 +79,11 @@ impl Plan {
             *controllers = members;
         }
         self
+    }
+
+    /// Returns the number of servers of a group.
+    pub(super) fn size(&self, gid: Gid) -> u64 {
+        if self.single == Some(gid) { 1 } else { self.members }
     }
 
     /// Returns the Raft configuration of server `id` of a group or of the controller.

@@ -2,8 +2,10 @@
 
 use stormglass_sim::net::{Bandwidth, LinkConfig};
 use stormglass_sim::time::sleep;
+use stormglass_systems::rsm::encode;
+use stormglass_systems::shardkv::client::WriteError;
 use stormglass_systems::shardkv::message::ConfigChange;
-use stormglass_systems::shardkv::protocol::{Limits, shard_of};
+use stormglass_systems::shardkv::protocol::{Limits, PutError, shard_of};
 use stormglass_systems::shardkv::spec::Phase;
 
 use super::admin::{Admin, Operator, brisk, millis, rough};
@@ -11,6 +13,7 @@ use super::client::{Client, key_of};
 use super::cluster::Cluster;
 use super::moves::{CALM, GROUPS, plan};
 use super::plan::Plan;
+use super::scripted::{expect, scripted};
 use crate::{Stage, Story};
 
 pub(super) fn stories() -> Vec<Story> {
@@ -21,6 +24,12 @@ pub(super) fn stories() -> Vec<Story> {
             full,
         )
         .sometimes("shardkv: a write was refused by a full shard"),
+        Story::new(
+            "shardkv/last_byte",
+            "A shard refuses only the writes for which it has no room",
+            last_byte,
+        )
+        .requires_fair_schedule(),
         Story::new("shardkv/heavy_shards", "A large shard moves, however long the transfer takes", heavy)
             .sometimes("a shard moved"),
     ]
@@ -56,6 +65,45 @@ async fn full(stage: Stage) {
         });
     });
     cluster.finish(CALM).await;
+}
+
+/// One client overwrites a key, fills the shard, makes room, and fills it again.
+async fn last_byte(stage: Stage) {
+    let bytes = 100 + stage.world().stream("plan").below(200);
+    let plan = Plan { limits: Limits { bytes, ..Limits::default() }, shards: 1, ..Plan::store() }.members(1);
+    scripted(&stage, plan, async move |mut client| {
+        let (stage, cluster) = (client.stage().clone(), client.cluster.clone());
+        let accepted = "a write for which there is room is accepted";
+        let quarter = "v".repeat(bytes as usize / 4);
+        for _ in client.steps(0..8) {
+            expect(&stage, accepted, client.clerk.set("k", &quarter).await, Ok(()));
+        }
+        fill(&mut client).await;
+        let refused = "a full shard refuses a new key";
+        expect(&stage, refused, client.clerk.set("set", "").await, Err(WriteError::Full));
+        expect(&stage, refused, client.clerk.cas("cas", None, "").await, Err(WriteError::Full));
+        expect(&stage, refused, client.put("put", "", 0).await, Err(PutError::Full));
+        let length = client.get("k").await.map_or(0, |found| found.value.len());
+        expect(&stage, accepted, client.clerk.set("k", &"w".repeat(length)).await, Ok(()));
+        expect(&stage, accepted, client.clerk.set("k", "").await, Ok(()));
+        expect(&stage, accepted, client.put("put", &quarter, 0).await, Ok(()));
+        fill(&mut client).await;
+        let content = cluster.freeze_and_read(1, 0, 2).await;
+        let encoded = encode(&content.data).len() as u64;
+        stage.claim(
+            content.bytes == bytes && encoded <= bytes,
+            "a shard can be filled up to its limit",
+            || format!("it counts {} bytes and has {encoded}; {bytes} are allowed", content.bytes),
+        );
+    })
+    .await;
+}
+
+/// Appends to a key until not one more byte fits.
+async fn fill(client: &mut Client) {
+    for power in (0..9).rev() {
+        _ = client.clerk.append("k", &"a".repeat(1 << power)).await;
+    }
 }
 
 /// The size of a large value in bytes.
