@@ -56,6 +56,7 @@ impl PutCall {
         if gid != self.group && self.bugs.has(Bug::CertainAfterSwitch) {
             self.doubt = false;
         }
+        // mutants: only a planted bug looks at the group
         self.group = gid;
     }
 

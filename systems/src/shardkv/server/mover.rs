@@ -61,6 +61,7 @@ impl Mover {
     /// Does one round of work. Returns whether the next round should follow at once.
     async fn round(self: &Rc<Self>, controller: &mut Client, moves: &mut JoinSet<()>) -> Result<bool, Error> {
         if !self.raft.status().is_some_and(|status| status.leads) {
+            // mutants: only the leader gets an answer to the query below
             return Ok(false);
         }
         while moves.try_join_next().is_some() {}
@@ -185,6 +186,7 @@ impl Mover {
                 }
                 CallOutcome::Done(StepResult::Never) | CallOutcome::Refused | CallOutcome::Silence => {}
             }
+            // mutants: only a planted bug counts failures
             failures += 1;
             if bugs.has(Bug::HandsOverInRounds) && failures > to.len() {
                 return None;
