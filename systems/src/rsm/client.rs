@@ -194,8 +194,11 @@ impl Client {
             Ok(Reply::Unknown) | Err(rpc::Error::Unknown(_)) => (CallOutcome::Silence, None),
             Err(rpc::Error::Refused(_)) => (CallOutcome::Refused, None),
         };
-        // Two servers may each name the other as the leader, so every few failures the hint is ignored.
-        let next = next.filter(|_| self.failures % (self.servers.len() + 1) < self.servers.len());
+        // Hints may lead in a circle. So the last one of each round is ignored, then the last two, and so on, until the
+        // client has asked all servers in a row.
+        let count = self.servers.len();
+        let (round, step) = (self.failures / (count + 1), self.failures % (count + 1));
+        let next = next.filter(|_| step + round % count < count);
         self.target = next.unwrap_or_else(|| self.next_server());
         self.failures += 1;
         outcome
