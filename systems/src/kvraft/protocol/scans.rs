@@ -22,7 +22,7 @@ pub(super) fn page(map: &BTreeMap<String, Versioned>, range: &Range) -> Page {
 
 impl Range {
     /// Returns whether the key lies before the end of the range.
-    pub(in crate::kvraft) fn ends_after(&self, key: &str) -> bool {
+    fn ends_after(&self, key: &str) -> bool {
         self.to.as_deref().is_none_or(|to| key < to)
     }
 }

@@ -33,15 +33,16 @@ impl Moments {
             .count()
     }
 
-    /// Returns whether the page shows its range as it was after the entry `moment`, and ends no earlier than
-    /// its limits demand.
+    /// Returns whether the page shows its range as it was after the entry `moment`, and ends where its limits
+    /// demand.
     pub fn show(&self, range: &Range, moment: Index, page: &Page) -> bool {
         let mut there = self.keys(range).filter_map(|(key, changes)| {
             let until = changes.partition_point(|(index, _)| *index <= moment);
             let (_, fingerprint) = changes[..until].last()?;
             Some((key, *fingerprint))
         });
-        page.entries.len() <= range.limit.max(1)
+        page.entries.len() <= range.limit.clamp(1, PAGE_KEYS)
+            && (page.entries.len() == 1 || bytes(page) <= PAGE_BYTES)
             && page
                 .entries
                 .iter()
@@ -53,14 +54,19 @@ impl Moments {
     }
 
     fn keys<'a>(&'a self, range: &'a Range) -> impl Iterator<Item = (&'a str, &'a [(Index, Fingerprint)])> {
-        let keys = self.0.range(range.from.clone()..).take_while(|(key, _)| range.ends_after(key));
+        let keys = self.0.range(range.from.clone()..);
+        let keys = keys.take_while(|(key, _)| range.to.as_ref().is_none_or(|to| *key < to));
         keys.map(|(key, changes)| (key.as_str(), changes.as_slice()))
     }
 }
 
 /// Returns whether the next key exceeds the limits of the page.
 fn is_full(range: &Range, page: &Page, next: &str, found: Fingerprint) -> bool {
-    let bytes: usize = page.entries.iter().map(|(key, found)| key.len() + found.value.len()).sum();
-    let too_long = !page.entries.is_empty() && bytes + next.len() + found.bytes > PAGE_BYTES;
+    let too_long = !page.entries.is_empty() && bytes(page) + next.len() + found.bytes > PAGE_BYTES;
     page.entries.len() == range.limit.clamp(1, PAGE_KEYS) || too_long
+}
+
+/// Returns the length of the keys and values of a page.
+fn bytes(page: &Page) -> usize {
+    page.entries.iter().map(|(key, found)| key.len() + found.value.len()).sum()
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 use stormglass_systems::kvraft::message::ReadPath;
+use stormglass_systems::kvraft::spec::Ghost;
 use stormglass_systems::retry::Retry;
 
 use super::cluster::{Client, Cluster};
@@ -183,4 +184,7 @@ async fn idle(stage: Stage) {
     stage.claim(more <= 2, "only the idle client opens another session", || {
         format!("clients asked {more} times")
     });
+    // The observer can check which sessions end only if it learns of each.
+    let open = cluster.probe.ghost(Ghost::by_use).unwrap_or_default();
+    stage.claim(open.len() <= 2, "each session that ends is reported", || format!("{open:?} seem open"));
 }

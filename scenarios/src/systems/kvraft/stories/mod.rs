@@ -1,5 +1,6 @@
 //! Stories of the replicated key/value store.
 
+mod clerks;
 mod cluster;
 mod costs;
 mod lab;
@@ -7,6 +8,7 @@ mod lab_rsm;
 mod lab_singular;
 mod leaders;
 mod messages;
+mod results;
 mod scans;
 mod sessions;
 mod swarm;
@@ -19,6 +21,8 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(sessions::stories());
     stories.extend(leaders::stories());
     stories.extend(scans::stories());
+    stories.extend(results::stories());
+    stories.extend(clerks::stories());
     stories.extend(costs::stories());
     stories.extend(swarm::stories());
     stories.extend(lab_rsm::stories());
