@@ -1,10 +1,25 @@
 //! Stories of what surrounds the protocol in a server: its files, its calls and its connections.
 
+mod calls;
+mod damage;
 mod disks;
+mod follower;
+mod host;
+mod large;
+mod operator;
+mod peers;
+mod scripted_leader;
 
 use crate::Story;
 
 /// Returns the stories, in the order in which to read them.
 pub(super) fn stories() -> Vec<Story> {
-    disks::stories()
+    let mut stories = disks::stories();
+    stories.extend(follower::stories());
+    stories.extend(damage::stories());
+    stories.extend(large::stories());
+    stories.extend(calls::stories());
+    stories.extend(peers::stories());
+    stories.extend(operator::stories());
+    stories
 }

@@ -1,0 +1,165 @@
+//! How much data a server keeps, and commands and snapshots that exceed a frame, a chunk or a timeout.
+
+use std::time::Duration;
+
+use stormglass_sim::fs::{Fault, FaultRule};
+use stormglass_sim::net::{Bandwidth, Latency, LinkConfig};
+use stormglass_sim::time::sleep;
+use stormglass_systems::frames;
+use stormglass_systems::raft::protocol::Refusal;
+use stormglass_systems::raft::server::{Error, SnapshotPolicy, SubmitError};
+
+use super::super::background::millis;
+use super::super::checksum_machine::command;
+use super::super::cluster::{Plan, RaftCluster};
+use super::host::{DISK_WORK, Host, SEGMENT, SNAPSHOT, answer, count, named};
+use crate::{Stage, Story};
+
+const RECOVERY: Duration = Duration::from_secs(10);
+
+const MIB: usize = 1 << 20;
+
+pub(super) fn stories() -> Vec<Story> {
+    vec![
+        Story::new(
+            "raft/snapshot_policy",
+            "A server makes a snapshot when its limit of entries or bytes is reached, and no earlier",
+            policy,
+        )
+        .requires_fair_schedule(),
+        Story::new("raft/large_files", "Logs and snapshots of more than a MiB survive a power loss", files)
+            .requires_fair_schedule(),
+        Story::new(
+            "raft/large_transfers",
+            "A large entry is sent once over a slow link, and a snapshot is read once for all its chunks",
+            transfers,
+        )
+        .requires_fair_schedule(),
+    ]
+}
+
+/// Three clusters of one server: with a limit of entries, of bytes, and with both. A limit of 0 counts as 1.
+async fn policy(stage: Stage) {
+    let draw = stage.world().stream("plan");
+    for id in stage.each("policies", 1..=3) {
+        let entries = (id != 2).then(|| draw.below(7));
+        let bytes = (id != 1).then(|| 10 * draw.below(10));
+        let host =
+            Host::start(&stage, id, &[id], |config| config.snapshots = SnapshotPolicy { entries, bytes });
+        host.leads().await;
+        let (mut end, mut applied_bytes) = (host.status().await.snapshot, 0);
+        for _ in stage.each("commands", 0..20) {
+            let length = 10 * draw.below(4);
+            host.submit(vec![1; length as usize]).await;
+            sleep(DISK_WORK).await;
+            let status = host.status().await;
+            applied_bytes += length;
+            let reaches = |used, limit: Option<u64>| limit.is_some_and(|limit| used >= limit.max(1));
+            let used = (status.applied - end, applied_bytes);
+            if reaches(used.0, entries) || reaches(used.1, bytes) {
+                (end, applied_bytes) = (status.applied, 0);
+            }
+            stage.claim(status.snapshot == end, "snapshots are made as the policy says", || {
+                format!("entries and bytes: {used:?} since the last, with limits of {entries:?} and {bytes:?}: {status:?}")
+            });
+        }
+        unwritable_snapshot(&host).await;
+        host.world.crash(host.node);
+    }
+}
+
+/// A server that went on without its snapshots would fill its disk with the log.
+async fn unwritable_snapshot(host: &Host) {
+    host.fault(FaultRule::new(Fault::WriteError).when(|path| path.to_string_lossy().contains("snapshot")));
+    // More than any limit.
+    for _ in 0..10 {
+        _ = answer(&host.stage, host.queue.submit(vec![1; 10])).await;
+    }
+    sleep(DISK_WORK).await;
+    let is_stopped = matches!(*host.error.borrow(), Some(Error::Storage(_)));
+    host.stage
+        .claim(is_stopped, "a server stops if it cannot write a snapshot that is due", || host.describe());
+}
+
+async fn files(stage: Stage) {
+    let host = Host::start(&stage, 1, &[1], |_| {});
+    host.leads().await;
+    let refused = answer(&stage, host.queue.submit(vec![0; 16 * MIB + 1])).await;
+    let is_refused = matches!(refused, Err(SubmitError::Refused(Refusal::Pointless(_))));
+    stage.claim(is_refused, "a command of more than 16 MiB is refused", || format!("{refused:?}"));
+    let commands = [vec![1; MIB + 1], vec![2; MIB / 8], vec![], vec![3; MIB / 8]];
+    for command in &commands {
+        host.submit(command.clone()).await;
+    }
+    let state = commands.concat();
+    let recover = async || {
+        host.world.power_off(host.node);
+        host.restart().await;
+        host.leads().await;
+        host.check_state(&state);
+    };
+    recover().await;
+    // A frame holds at most 64 MiB. If records grew with the log, a server with a longer one could not start.
+    let files = host.files();
+    let segments = named(&files, SEGMENT).into_iter().filter_map(|name| frames::decode(&files[&name]).ok());
+    let longest = segments.flat_map(|segment| segment.payloads).map(<[u8]>::len).max().unwrap_or(0);
+    stage.claim(longest < MIB + MIB / 16, "a record has a MiB of commands at most, or a single one", || {
+        format!("one has {longest} bytes")
+    });
+    let made = answer(&stage, host.queue.snapshot_now()).await;
+    stage.claim(made.is_ok(), "a large state is written to a snapshot", || host.describe());
+    recover().await;
+}
+
+async fn transfers(stage: Stage) {
+    let mut plan = Plan::of(&stage, 3);
+    plan.bulk = 2000;
+    plan.protocol.chunk = 200;
+    let cluster = RaftCluster::new(&stage, plan);
+    let link = LinkConfig::with_latency(Latency::Constant(millis(2)));
+    cluster.world.links(link.clone());
+    let leader = cluster.agree(&cluster.all(), RECOVERY).await;
+    let (node, follower) = (cluster.node(leader), (leader + 1) % 3);
+
+    // The entry is under way for longer than a heartbeat's reply may take.
+    let bandwidth = Some(Bandwidth { bytes_per_second: 2 * MIB as u64, queue_bytes: 4 * MIB as u64 });
+    cluster.world.link(node, cluster.node(follower), LinkConfig { bandwidth, ..link });
+    let sent = || cluster.world.sent(node, cluster.node(follower)).bytes as usize;
+    let (before, length) = (sent(), MIB / 3);
+    cluster.propose_bytes(leader, command(cluster.fresh(), length)).await;
+    cluster.agree(&cluster.all(), RECOVERY).await;
+    stage.claim(sent() - before < 2 * length, "a large entry is sent once", || {
+        format!("{} bytes were sent for {length}", sent() - before)
+    });
+
+    let leader = outrun(&cluster, follower).await;
+    let reads = count(cluster.world, cluster.node(leader), Fault::ReadError, SNAPSHOT);
+    compact(&cluster, leader).await;
+    cluster.restart(follower);
+    cluster.agree(&cluster.all(), RECOVERY).await;
+    stage.claim(reads.get() <= 2, "a snapshot is read once for all its chunks", || {
+        format!("it was read {} times for 11 chunks", reads.get())
+    });
+
+    // A leader that went on would leave its follower behind indefinitely. One that stops makes room for another.
+    let leader = outrun(&cluster, follower).await;
+    let unreadable = FaultRule::new(Fault::ReadError).when(|path| path.to_string_lossy().contains(SNAPSHOT));
+    cluster.world.disk(cluster.node(leader), |disk| disk.fault(unreadable));
+    compact(&cluster, leader).await;
+    cluster.restart(follower);
+    let others: Vec<usize> = cluster.all().into_iter().filter(|&at| at != leader).collect();
+    cluster.agree(&others, RECOVERY).await;
+}
+
+/// Stops a follower, and commits an entry that it lacks. Returns the leader.
+async fn outrun(cluster: &RaftCluster, follower: usize) -> usize {
+    cluster.crash(follower);
+    let others: Vec<usize> = cluster.all().into_iter().filter(|&at| at != follower).collect();
+    cluster.commits(&others, RECOVERY).await;
+    cluster.agree(&others, RECOVERY).await
+}
+
+async fn compact(cluster: &RaftCluster, at: usize) {
+    _ = answer(&cluster.stage, cluster.servers[at].queue.snapshot_now()).await;
+    sleep(DISK_WORK).await;
+}

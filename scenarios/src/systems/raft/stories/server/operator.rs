@@ -1,0 +1,142 @@
+//! An operator's commands, sent over the network.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule, rpc};
+use stormglass_sim::time::sleep;
+use stormglass_systems::list;
+use stormglass_systems::raft::admin::{self, Inspect, Order, OrderError};
+use stormglass_systems::raft::message::{Index, ServerId};
+use stormglass_systems::raft::server::{self, Status};
+
+use super::super::background::millis;
+use super::super::cluster::{Plan, RaftCluster};
+use crate::{Stage, Story};
+
+const RECOVERY: Duration = Duration::from_secs(10);
+
+/// The operator's time limit.
+const PATIENCE: Duration = millis(1010);
+
+pub(super) fn stories() -> Vec<Story> {
+    vec![
+        Story::new(
+            "raft/operator",
+            "An operator's command reaches the leader, is executed once, and reports what is known of its outcome",
+            operator,
+        )
+        .requires_fair_schedule(),
+    ]
+}
+
+async fn operator(stage: Stage) {
+    let plan = Plan { joiners: 1, ..Plan::of(&stage, 3) };
+    let cluster = RaftCluster::of(&stage, plan, |protocol, peers| server::Config {
+        serve: admin::serve(peers.clone()),
+        ..list::server::config(protocol, peers)
+    });
+    // So short that the operator's time does not end while a refusal is under way.
+    cluster.world.links(LinkConfig::with_latency(Latency::Constant(Duration::from_micros(10))));
+    cluster.agree(&cluster.all(), RECOVERY).await;
+    stage.client("operator", async move {
+        members(&cluster).await;
+        single_servers(&cluster).await;
+        failures(&cluster).await;
+    });
+    stage.clients_finish(3 * RECOVERY).await;
+}
+
+fn address(at: usize) -> String {
+    format!("s{}:7000", at + 1)
+}
+
+/// Sends a command, to the leader last. Returns its result and the number of requests.
+async fn order(cluster: &RaftCluster, order: &Order) -> (Result<Index, OrderError>, u64) {
+    let (mut servers, leader) = (cluster.all(), cluster.leader(&cluster.all()));
+    servers.sort_by_key(|&at| Some(at) == leader);
+    let servers: Vec<String> = servers.into_iter().map(address).collect();
+    let sent = || cluster.world.counters().kinds.get("Order").map_or(0, |tally| tally.messages);
+    let (before, start) = (sent(), cluster.world.now());
+    let result = admin::order(&servers, order, PATIENCE).await;
+    let took = cluster.world.now() - start;
+    cluster.stage.claim(took <= PATIENCE + millis(50), "an operator's time limit is kept", || {
+        format!("{order:?} took {took:?}")
+    });
+    (result, sent() - before)
+}
+
+/// Waits until the servers agree, and asks the leader for its status.
+async fn inspect(cluster: &RaftCluster) -> Option<Status> {
+    let leader = cluster.agree(&cluster.all(), RECOVERY).await;
+    let told = rpc::call(address(leader), &Inspect, PATIENCE).await.ok().flatten();
+    cluster
+        .stage
+        .claim(told == cluster.status(leader), "a server reports its status", || format!("{told:?}"));
+    told
+}
+
+/// Adds the fourth server and removes it, step by step and all at once.
+async fn members(cluster: &RaftCluster) {
+    let set = |ids: &[ServerId]| ids.iter().copied().collect::<BTreeSet<_>>();
+    let (three, four) = (set(&[1, 2, 3]), set(&[1, 2, 3, 4]));
+    for (command, voters, learners) in [
+        (Order::AddLearner(4), &three, set(&[4])),
+        (Order::Promote(4), &four, set(&[])),
+        (Order::Remove(4), &three, set(&[])),
+        (Order::Replace(four.clone()), &four, set(&[])),
+    ] {
+        let (result, requests) = order(cluster, &command).await;
+        let Some(Status { configuration: members, last_index, .. }) = inspect(cluster).await else { return };
+        let is_done = result == Ok(last_index) && (&members.voters, &members.learners) == (voters, &learners);
+        cluster.stage.claim(is_done, "a change of members is executed, and returns its index", || {
+            format!("{command:?} returned {result:?}; the log ends at {last_index}, with {members:?}")
+        });
+        cluster.stage.claim(requests <= 2, "a follower sends an operator to the leader", || {
+            format!("{command:?} took {requests} requests")
+        });
+        let (again, requests) = order(cluster, &command).await;
+        let is_refused = matches!(again, Err(OrderError::Refused(_))) && requests <= 2;
+        cluster.stage.claim(is_refused, "a pointless command is refused", || {
+            format!("a second {command:?} returned {again:?} after {requests} requests")
+        });
+    }
+}
+
+/// Asks a follower for a snapshot, and makes it the leader.
+async fn single_servers(cluster: &RaftCluster) {
+    let at = (cluster.agree(&cluster.all(), RECOVERY).await + 1) % 3;
+    let made = admin::order(&[address(at)], &Order::Snapshot, PATIENCE).await;
+    sleep(millis(10)).await;
+    let status = cluster.status(at);
+    let is_made =
+        status.as_ref().is_some_and(|status| made == Ok(status.applied) && made == Ok(status.snapshot));
+    cluster.stage.claim(is_made, "a follower makes a snapshot itself", || format!("{made:?}: {status:?}"));
+    let (result, _) = order(cluster, &Order::Transfer(Some(cluster.servers[at].id))).await;
+    let leader = cluster.agree(&cluster.all(), RECOVERY).await;
+    cluster.stage.claim(result.is_ok() && leader == at, "the chosen server takes over", || {
+        format!("{result:?}; {}", cluster.standing(&cluster.all()))
+    });
+}
+
+/// The first server that is asked is down, and the leader's reply is lost. Then all servers are down.
+async fn failures(cluster: &RaftCluster) {
+    let leader = cluster.agree(&cluster.all(), RECOVERY).await;
+    cluster.crash(usize::from(leader == 0));
+    cluster.world.rule(Rule::new(Fate::Drop).from(cluster.node(leader)).kind("Order reply").first(1));
+    let (result, _) = order(cluster, &Order::AddLearner(5)).await;
+    let is_done = cluster.status(leader).is_some_and(|status| status.configuration.learners.contains(&5));
+    cluster.stage.claim(
+        is_done && result == Err(OrderError::Unknown),
+        "a lost reply leaves the outcome open",
+        || format!("the command returned {result:?}, and was executed: {is_done}"),
+    );
+    cluster.all().into_iter().for_each(|at| cluster.crash(at));
+    let (result, requests) = order(cluster, &Order::Remove(5)).await;
+    let is_given_up = result == Err(OrderError::NoLeader) && (4..=200).contains(&requests);
+    cluster.stage.claim(
+        is_given_up,
+        "without a leader an operator tries at a moderate pace, and gives up",
+        || format!("the command returned {result:?} after {requests} requests"),
+    );
+}
