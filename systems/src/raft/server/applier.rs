@@ -44,6 +44,7 @@ impl Waiter {
         // The caller may have stopped waiting, here and below.
         match self {
             Waiter::Result(to) => _ = to.send(Err(error)),
+            // mutants(call left out): its only error is `Unknown`, which a dropped sender means, too
             Waiter::Index(to) => _ = to.send(Err(error)),
         }
     }
@@ -129,6 +130,7 @@ impl<S: StateMachine> Applier<S> {
             }
             Work::Restore(snapshot) => {
                 self.restore(&snapshot)?;
+                // mutants(call left out): the protocol counts an installed snapshot as applied, and no other is due
                 self.after_progress().await?;
             }
             Work::Await { index, term, waiter } => {
@@ -147,6 +149,7 @@ impl<S: StateMachine> Applier<S> {
             }
             Work::Deposed => {
                 for (_, (_, waiter)) in std::mem::take(&mut self.waiting) {
+                    // mutants(call left out): a dropped sender means `Unknown`, too
                     waiter.fail(SubmitError::Unknown);
                 }
             }
@@ -189,6 +192,7 @@ impl<S: StateMachine> Applier<S> {
         let index = snapshot.meta.last_index;
         restore(&self.config, &self.replica, snapshot)?;
         (self.snapshot_end, self.bytes) = (index, 0);
+        // mutants(early return, off by one): only a deposed leader has waiters here, and `Deposed` fails them all
         let later = self.waiting.split_off(&(index + 1));
         for (_, (_, waiter)) in std::mem::replace(&mut self.waiting, later) {
             waiter.fail(SubmitError::Unknown);

@@ -32,12 +32,11 @@ struct Deferred {
     reply_to: Option<oneshot::Sender<Reply>>,
 }
 
-/// Returns whether there is an effect that [`EventLoop::carry_out`] carries out.
+/// Returns whether [`EventLoop::carry_out`] has work after a step without a request. Only a request leads to a reply or
+/// to a snapshot that must be restored.
 fn has_deferred(effects: &Effects) -> bool {
-    let Effects { send, reply, restore, apply, answers, send_chunk, .. } = effects;
+    let Effects { send, apply, answers, send_chunk, .. } = effects;
     !(send.is_empty() && apply.is_empty() && answers.is_empty() && send_chunk.is_empty())
-        || reply.is_some()
-        || restore.is_some()
 }
 
 pub(super) struct EventLoop<S> {
@@ -229,6 +228,7 @@ impl<S: StateMachine> EventLoop<S> {
                 self.send_chunk(chunk);
             }
         }
+        // mutants(assignment left out): saves an allocation
         self.spare = deferred;
         // Last, so that it also fails callers whose commands were proposed in the same group.
         if std::mem::take(&mut self.is_deposed) {
@@ -244,6 +244,7 @@ impl<S: StateMachine> EventLoop<S> {
 
     fn handle_call(&mut self, call: Call) {
         let unapplied = self.shared.raft.borrow().commit().saturating_sub(self.replica.applied.get());
+        // mutants(boundary): one entry more or less bounds the backlog as well
         let is_busy = self.leads.is_some() && unapplied > self.config.queue as u64;
         match call {
             Call::Propose { reply, .. } if is_busy => _ = reply.send(Err(Refusal::Busy.into())),
@@ -317,6 +318,7 @@ impl<S: StateMachine> EventLoop<S> {
             }
             Answer::NotTransferred { ticket } => {
                 if let Some(caller) = self.callers.remove(&ticket) {
+                    // mutants(call left out): a dropped sender means `Unknown`, too
                     caller.fail(SubmitError::Unknown);
                 }
             }

@@ -109,6 +109,7 @@ fn serve_message<M: Message>(
     server.on_maybe(move |sender, envelope: Envelope<M>| {
         let (reply, answer) = oneshot::channel();
         let Envelope { cluster, from, to, message } = envelope;
+        // mutants(negated condition): decides only about a warning; the message is refused below
         if cluster != own.0 && !has_warned.replace(true) {
             tracing::warn!(
                 "refusing messages of server {from} of cluster {cluster} at {}: they are meant for its server {to}, but this \
@@ -179,6 +180,7 @@ impl Transport {
     /// Reports to the protocol that a request to this server had no reply, because it could not be sent.
     pub(super) fn report_silence(&self, to: ServerId) {
         let events = self.events.clone();
+        // mutants(call left out): the next round begins to send the later snapshot in any case
         drop(spawn(async move { _ = events.send(Event::Input(Input::Silence(to))).await }));
     }
 

@@ -86,6 +86,7 @@ impl Storage {
         if records.is_empty() {
             return Ok(());
         }
+        // mutants(opposite, negated condition): only a planted bug depends on it
         let is_vote_only = records.iter().all(|record| matches!(record, Record::Hard(_)));
         let synced = !(self.bugs.has(Bug::VoteNotSynced) && is_vote_only);
         self.segments.append(&self.config, self.bugs, self.hard, records, synced).await
@@ -115,7 +116,6 @@ impl Storage {
     /// Deletes what the durable snapshot up to `index` replaces: earlier snapshots, and segments that hold no
     /// later entry.
     async fn delete_replaced(&mut self, index: Index) -> Result<(), StorageError> {
-        self.snapshots.insert(index);
         self.segments.delete_replaced(&self.config.directory, index).await?;
         let kept = self.snapshots.split_off(&index);
         let old = std::mem::replace(&mut self.snapshots, kept);
@@ -186,6 +186,7 @@ impl Segments {
         self.length += bytes.len() as u64;
         for record in records {
             match record {
+                // mutants(assignment left out, off by one): the entries that replace the removed ones follow in this write
                 Record::Truncate(from) => self.last = from.saturating_sub(1),
                 Record::Append(entries) => self.last = entries.last().map_or(self.last, |entry| entry.index),
                 Record::Base(base) => self.last = *base,
