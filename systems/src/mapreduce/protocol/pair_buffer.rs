@@ -174,6 +174,7 @@ impl PairBuffer {
     /// Returns whether the arena has space for `bytes` more bytes, and remembers if it has not.
     #[inline]
     fn has_room(&mut self, bytes: usize) -> bool {
+        // mutants(assignment left out, wrong sign): a story would need 4 GiB of pairs; the test below lowers the limit
         self.overflowed |= bytes > self.limit - self.arena.len();
         !self.overflowed
     }

@@ -28,6 +28,7 @@ pub(super) async fn in_background<F: Future>(
 where
     F::Output: Send + 'static,
 {
+    // mutants: the simulator refuses the thread below, and the run is undecided
     if is_simulated() {
         return Ok(make().await);
     }

@@ -32,11 +32,14 @@ struct Deferred {
     reply_to: Option<oneshot::Sender<Reply>>,
 }
 
-/// Returns whether [`EventLoop::carry_out`] has work after a step without a request. Only a request leads to a reply or
-/// to a snapshot that must be restored.
+/// Returns whether there is an effect that [`EventLoop::carry_out`] carries out.
 fn has_deferred(effects: &Effects) -> bool {
-    let Effects { send, apply, answers, send_chunk, .. } = effects;
+    let Effects { send, reply, restore, apply, answers, send_chunk, .. } = effects;
     !(send.is_empty() && apply.is_empty() && answers.is_empty() && send_chunk.is_empty())
+        // mutants(negated condition): a guard; so far only requests lead to a reply, and they are always deferred
+        || reply.is_some()
+        // mutants(negated condition): the same holds for a snapshot that must be restored
+        || restore.is_some()
 }
 
 pub(super) struct EventLoop<S> {
