@@ -202,8 +202,13 @@ impl Raft {
             return;
         }
         let is_member = |id: &ServerId| config.voters.contains(id) || config.learners.contains(id);
-        let Some(leader_state) = self.leader_state.as_deref() else { return };
-        let removed: Vec<ServerId> = leader_state.peers.keys().filter(|id| !is_member(id)).copied().collect();
+        let Some(leader_state) = self.leader_state.as_deref_mut() else { return };
+        let mut removed = Vec::new();
+        for (id, progress) in leader_state.peers.iter_mut().filter(|(id, _)| !is_member(id)) {
+            // A heartbeat commits only what the receiver has acknowledged, and its reply may be on its way.
+            progress.on_lost();
+            removed.push(*id);
+        }
         let is_removed = !config.voters.contains(&self.config.id);
         if is_removed || !removed.is_empty() {
             // A last round tells the removed servers that the change is committed.
