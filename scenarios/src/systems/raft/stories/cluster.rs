@@ -126,11 +126,13 @@ impl RaftCluster {
     pub(crate) fn new(stage: &Stage, plan: Plan) -> RaftCluster {
         let (log, bulk, snapshots) = (AppliedLog::default(), plan.bulk, plan.snapshots);
         let shared = log.clone();
-        RaftCluster::start(stage, plan, log, move |protocol, peers| {
+        let cluster = RaftCluster::start(stage, plan, log, move |protocol, peers| {
             let (log, id) = (shared.clone(), protocol.id);
             let config = server::Config::new(protocol, peers, move || ChecksumMachine::new(&log, id, bulk));
             server::Config { snapshots, ..config }
-        })
+        });
+        cluster.watch_statuses();
+        cluster
     }
 
     /// Starts servers that replicate the list. The clients' history is checked when the run is over.
@@ -140,6 +142,7 @@ impl RaftCluster {
             move |protocol, peers| server::Config { snapshots, ..list::server::config(protocol, peers) };
         let cluster = RaftCluster::start(stage, plan, AppliedLog::default(), make);
         harness::check_history(stage, &cluster.probe, spec::linearizable);
+        cluster.watch_statuses();
         cluster
     }
 

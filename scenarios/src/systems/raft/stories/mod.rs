@@ -17,12 +17,15 @@ mod leaders;
 mod losses;
 mod membership;
 mod messages;
+mod operator;
 mod partitions;
 mod rare_pairs;
 mod reads;
 mod recovery;
+mod scripted;
 mod server;
 mod snapshots;
+mod statuses;
 mod swarm;
 
 use crate::Story;
@@ -36,9 +39,11 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(server::stories());
     stories.extend(snapshots::stories());
     stories.extend(membership::stories());
+    stories.extend(operator::stories());
     stories.push(costs::story());
     stories.extend(rare_pairs::stories());
     stories.extend(losses::stories());
+    stories.extend(scripted::stories());
     stories.extend(swarm::stories());
     stories.extend(lab_elections::stories());
     stories.extend(lab_agreement::stories());
