@@ -112,12 +112,15 @@ impl Raft {
         self.transfer_tick();
         let Some(leader_state) = &self.leader_state else { return };
         if self.now < leader_state.heartbeat_due {
+            // mutants(jump left out): one round would begin early when a transfer is given up
             return;
         }
         let since_contact = self.now.saturating_sub(leader_state.last_quorum_contact());
         let checks = self.config.check_quorum && !self.config.bugs.has(Bug::NoCheckQuorum);
+        // mutants(boundary): at the very end of the timeout either choice is right
         if checks && since_contact > *self.config.election.end() {
             self.become_follower(self.hard_state.term, None);
+            // mutants(jump left out): a follower begins no round
             return;
         }
         self.begin_round();
@@ -133,6 +136,7 @@ impl Raft {
         leader_state.reads.begin_round(leader_state.round, self.commit_index);
         let reply_timeout = *self.config.election.end();
         for progress in leader_state.peers.values_mut() {
+            // mutants(boundary): at the very end of the timeout either choice is right
             if progress.is_waiting() && self.now > progress.sent_at.saturating_add(reply_timeout) {
                 progress.on_lost();
             }
@@ -184,6 +188,7 @@ impl Raft {
         let heartbeat = self.config.heartbeat;
         let Some(leader_state) = self.leader_state.as_deref_mut() else { return };
         let Some(progress) = leader_state.peers.get_mut(&from) else { return };
+        // mutants(boundary): at the very end of the time for the transfer either choice is right
         if self.now < progress.sent_at {
             // A heartbeat timed out behind a large entry that is still on its way.
             return;
@@ -191,6 +196,7 @@ impl Raft {
         progress.unanswered = progress.unanswered.saturating_add(1);
         progress.on_lost();
         // A peer that refuses connections fails at once. It is tried again no earlier than in the next round.
+        // mutants(boundary): at the very end of the interval either choice is right
         if self.now >= progress.sent_at.saturating_add(heartbeat) {
             self.replicate(from);
         }

@@ -67,6 +67,7 @@ impl Log {
     /// Returns the entries from `from` on for one message: at most `max_entries`, with at most `max_bytes` of
     /// commands unless the first command alone is longer.
     pub(super) fn batch(&self, from: Index, max_entries: usize, max_bytes: usize) -> Vec<Entry> {
+        // mutants(boundary): the entries from the end on are none, too
         let Some(start) = self.position(from).filter(|&start| start < self.entries.len()) else {
             return Vec::new();
         };

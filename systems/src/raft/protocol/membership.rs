@@ -48,14 +48,17 @@ impl Membership {
     /// Removes the configurations from index `from` on. Returns whether there were any.
     pub(super) fn truncate(&mut self, from: Index) -> bool {
         let before = self.0.len();
+        // mutants(boundary): a guard: the first configuration is committed, so it lies before `from`
         while self.0.len() > 1 && self.latest().0 >= from {
             self.0.pop();
         }
+        // mutants(boundary): the observer would only be told the same configuration again
         self.0.len() < before
     }
 
     /// Removes the configurations that were replaced up to `index`.
     pub(super) fn compact(&mut self, index: Index) {
+        // mutants(boundary): to keep one more configuration only takes memory
         let first = self.0.iter().rposition(|(at, _)| *at <= index).unwrap_or(0);
         // mutants(call left out): saves memory
         self.0.drain(..first);

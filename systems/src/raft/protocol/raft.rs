@@ -193,6 +193,7 @@ impl Raft {
             if !self.config.bugs.has(Bug::IgnoresTermInReplies) {
                 self.become_follower(reply.term(), None);
             }
+            // mutants(jump left out): a follower ignores all replies
             return;
         }
         match reply {
@@ -208,9 +209,11 @@ impl Raft {
         self.stop_leading();
         if term > self.hard_state.term {
             self.enter_term(HardState { term, voted_for: None });
+            // mutants(call left out): the timeout drawn before is as random, and a campaign draws again
             self.randomize_election_timeout();
         }
         self.role = Role::Follower;
+        // mutants(assignment left out): a follower is ticked only to campaign, which begins with no votes
         self.campaign = Campaign::default();
         self.leader = leader;
     }
@@ -231,6 +234,7 @@ impl Raft {
     /// since.
     pub(super) fn enter_term(&mut self, hard_state: HardState) {
         self.hard_state = hard_state;
+        // mutants(assignment left out): whatever removes entries also lowers it
         self.durable_index = 0;
         self.observe(|id, raft| Observation::TermRose { server: id, term: raft.hard_state.term });
     }

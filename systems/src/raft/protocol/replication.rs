@@ -175,6 +175,7 @@ impl Raft {
             Mode::Replicate { .. } => refused < progress.next_index,
             Mode::Snapshot { .. } => false,
         };
+        // mutants(boundary): after a late refusal at matchIndex, the next round would probe
         if !is_current || refused <= progress.match_index {
             return;
         }
@@ -209,6 +210,7 @@ impl Raft {
             None => 0,
         };
         let replicated = self.quorum_value(match_index).min(self.log.last_index());
+        // mutants(boundary): to commit the same index again changes nothing
         if replicated > self.commit_index && self.is_committable(replicated) {
             self.set_commit_index(replicated);
             self.retry_early_reads();
@@ -247,6 +249,7 @@ impl Raft {
     pub(super) fn hand_out_committed(&mut self) {
         let last = self.commit_index.min(self.log.last_index());
         let first = self.handed_out.max(self.log.base_index());
+        // mutants(boundary, jump left out): a short cut: the range below would be empty
         if first >= last {
             return;
         }
