@@ -170,12 +170,16 @@ impl Raft {
         let next_log_index = self.log.next_index();
         let Some(leader_state) = self.leader_state.as_deref_mut() else { return };
         let Some(progress) = leader_state.peers.get_mut(&from) else { return };
+        let is_pipelined = matches!(progress.mode, Mode::Replicate { .. }) && progress.is_waiting();
+        if is_pipelined && refused == progress.match_index {
+            // The request overtook the one before it. No other reply may follow that asks for its entries.
+            progress.on_lost();
+        }
         let is_current = match progress.mode {
             Mode::Probe { .. } => refused == progress.next_index.saturating_sub(1),
             Mode::Replicate { .. } => refused < progress.next_index,
             Mode::Snapshot { .. } => false,
         };
-        // mutants(boundary): after a late refusal at matchIndex, the next round would probe
         if !is_current || refused <= progress.match_index {
             return;
         }

@@ -26,6 +26,7 @@ pub(super) async fn story(stage: Stage) {
     play(&stage, ("pipeline", 3), limits, pipeline).await;
     play(&stage, ("busy", 3), backlog, busy).await;
     play(&stage, ("gap", 3), |_| {}, gap).await;
+    play(&stage, ("overtaking", 3), |_| {}, overtaking).await;
     play(&stage, ("silence", 3), |_| {}, silence).await;
     play(&stage, ("large", 3), |_| {}, large).await;
     play(&stage, ("earlier-term", 3), |_| {}, earlier_term).await;
@@ -157,6 +158,28 @@ async fn gap(script: &Script) {
     let claim = "the entries from a lost request on are sent again at once, and only once";
     let again = script.only(claim, Sent::has_entries).await;
     script.claim(again.indexes().into_iter().eq(last + 1 - count..=last), claim);
+}
+
+/// A request overtakes the one before it and is refused. The two replies arrive in either order.
+async fn overtaking(script: &Script) {
+    script.lead().await;
+    for is_refusal_late in [false, true] {
+        script.next_round().await;
+        let last = script.propose(&[1, 1]).await;
+        sleep(HOP).await;
+        let requests = script.take(Sent::has_entries).into_iter().rev();
+        let mut replies: Vec<_> =
+            requests.filter_map(|sent| Some((script.peers.deliver(&sent)?, sent))).collect();
+        if is_refusal_late {
+            replies.reverse();
+        }
+        for (reply, sent) in replies {
+            sent.reply(reply);
+            sleep(HOP).await;
+        }
+        script.take(Sent::has_entries).into_iter().for_each(|sent| script.peers.answer(sent));
+        script.claim(script.peers.progress(2).0 == last, "entries that were refused are sent again at once");
+    }
 }
 
 /// Loses a request with one entry, which must come again when its timeout ends.
