@@ -8,7 +8,29 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 40] = [
+const KEPT: [(&str, u64, &str); 45] = [
+    (
+        "raft/operator",
+        603_959_089,
+        "a removed voter never learnt that its removal was committed, and kept campaigning",
+    ),
+    (
+        "raft/costs",
+        2_269_874_045,
+        "a leader ignored a refusal that arrived after the acknowledgement of the request before it; the entries waited for an \
+         election timeout",
+    ),
+    ("kvraft/redirects", 915_005_423, "hints led in a circle, and the client never asked the leader"),
+    (
+        "shardkv/leader_search",
+        0,
+        "a clerk never reset its count of failures, so it paused at every third redirect",
+    ),
+    (
+        "mapreduce/task_errors",
+        934_297_283,
+        "the file of a large part whose fetch broke off stayed on the reducer's disk",
+    ),
     (
         "shardkv/turns",
         65,

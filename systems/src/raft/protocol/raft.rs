@@ -247,6 +247,7 @@ impl Raft {
         if term != self.hard_state.term {
             return;
         }
+        // mutants(opposite): matters only to a caller that writes in the background; the server reports its whole log
         self.durable_index = self.durable_index.max(index.min(self.log.last_index()));
         match self.role {
             Role::Candidate => self.count_own_vote(),

@@ -1,12 +1,12 @@
 //! Stories of what surrounds the protocol in a server: its files, its calls and its connections.
 
+mod admin_calls;
 mod calls;
 mod damage;
 mod disks;
 mod follower;
 mod host;
 mod large;
-mod operator;
 mod peers;
 mod scripted_leader;
 
@@ -20,6 +20,6 @@ pub(super) fn stories() -> Vec<Story> {
     stories.extend(large::stories());
     stories.extend(calls::stories());
     stories.extend(peers::stories());
-    stories.extend(operator::stories());
+    stories.extend(admin_calls::stories());
     stories
 }

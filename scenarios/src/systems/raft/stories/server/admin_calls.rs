@@ -22,7 +22,7 @@ const PATIENCE: Duration = millis(1010);
 pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
-            "raft/operator",
+            "raft/admin_calls",
             "An operator's command reaches the leader, is executed once, and reports what is known of its outcome",
             operator,
         )
