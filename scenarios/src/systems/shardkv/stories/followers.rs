@@ -7,7 +7,7 @@ use stormglass_sim::time::sleep;
 use stormglass_systems::shardkv::message::Gid;
 use stormglass_systems::shardkv::protocol::Limits;
 
-use super::admin::{Admin, millis};
+use super::admin::Admin;
 use super::cluster::Cluster;
 use super::moves::GROUPS;
 use super::plan::Plan;
