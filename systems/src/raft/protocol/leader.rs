@@ -136,7 +136,7 @@ impl Raft {
         leader_state.reads.begin_round(leader_state.round, self.commit_index);
         let reply_timeout = *self.config.election.end();
         for progress in leader_state.peers.values_mut() {
-            // mutants(boundary): at the very end of the timeout either choice is right
+            // mutants: a guard; the server also reports each request that gets no reply, see `on_silence`
             if progress.is_waiting() && self.now > progress.sent_at.saturating_add(reply_timeout) {
                 progress.on_lost();
             }

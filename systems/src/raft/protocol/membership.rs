@@ -66,6 +66,7 @@ impl Membership {
 
     /// Replaces the configurations up to `index` by that of a snapshot.
     pub(super) fn install(&mut self, index: Index, config: Configuration) {
+        // mutants(boundary): a configuration at `index` equals that of the snapshot
         self.0.retain(|(at, _)| *at > index);
         self.0.insert(0, (index, config));
     }

@@ -177,6 +177,7 @@ impl Raft {
         }
         let is_current = match progress.mode {
             Mode::Probe { .. } => refused == progress.next_index.saturating_sub(1),
+            // mutants(boundary): an old refusal that is taken for a current one costs one probe
             Mode::Replicate { .. } => refused < progress.next_index,
             Mode::Snapshot { .. } => false,
         };

@@ -165,6 +165,7 @@ impl<S: StateMachine> EventLoop<S> {
             self.transport.send(to, request);
         }
         self.persist.append(&mut effects.persist);
+        // mutants(negated condition): a request has a reply among its effects, and to defer nothing does no harm
         if reply_to.is_some() || has_deferred(&effects) {
             self.deferred.push(Deferred { effects, reply_to });
         }

@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Fault, FaultRule};
+use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
+use stormglass_systems::kv::log;
+use stormglass_systems::kv::server::Storage;
 
 use super::cluster::Cluster;
 use super::power_loss::small_log;
@@ -21,6 +24,8 @@ pub(super) fn stories() -> Vec<Story> {
             .sometimes("the server restarted"),
         Story::new("kv/disk_errors", "A put whose write or sync failed is not acknowledged", errors)
             .sometimes("the server restarted"),
+        Story::new("kv/compaction_fails", "Puts after a compaction that failed are durable", compactions)
+            .sometimes("kv: the log was compacted"),
     ]
 }
 
@@ -46,4 +51,25 @@ async fn errors(stage: Stage) {
         fail_disk(&stage, cluster.server).await;
     }
     cluster.finish(Duration::from_secs(60)).await;
+}
+
+/// The log is compacted as often as possible, and syncs fail. The power often fails right after a reply, before another
+/// compaction can make up for the one that failed.
+async fn compactions(stage: Stage) {
+    let storage = Storage::Durable(log::Config { compact_after: 0, ..log::Config::default() });
+    let (world, cluster) = (stage.world(), Cluster::new(&stage, storage));
+    let server = cluster.server;
+    world.links(LinkConfig::with_latency(Latency::Constant(Duration::from_micros(10))));
+    world.disk(server, |disk| disk.fault(FaultRule::new(Fault::SyncError).rate(Ratio::percent(15))));
+    cluster.client(move |clerk| async move {
+        for _ in clerk.steps(0..60) {
+            let version = clerk.get("x").await.map_or(0, |found| found.version);
+            _ = clerk.put("x", &clerk.fresh_value(), version).await;
+            if world.stream("power").below(3) == 0 && stage.fault_enabled("power loss") {
+                world.power_off(server);
+                world.restart(server);
+            }
+        }
+    });
+    cluster.finish(Duration::from_secs(600)).await;
 }
