@@ -41,6 +41,9 @@ const LINES: [(&str, Option<&str>); 18] = [
 /// Tables whose keys are data: events, schedules, signatures, streams.
 const TABLES: [&str; 6] = [".seen", ".schedules", ".failures", ".points", ".decided_by", ".counters"];
 
+/// A finding whose run passes through a fault that Raft no longer has: a leader ignored a refusal that arrived late.
+const MENDED: &str = "raft.figure_7-1-conflict-hint-off-by-one.min.json";
+
 /// Replays findings of version 0.1.0. Those in `reworded` have claims or messages that have other texts today, and
 /// two of them were reduced by `shrink`. Runs under a schedule that was removed cannot be repeated.
 #[test]
@@ -57,11 +60,16 @@ fn released_findings_repeat_their_failures() {
             assert_eq!(output.status.code(), Some(70));
             continue;
         }
+        if path.ends_with(MENDED) {
+            let stalls = String::from_utf8_lossy(&output.stdout).contains("STALLED");
+            assert!(stalls && errors.contains("the code may have changed since"), "{errors}");
+            continue;
+        }
         let is_failure = matches!(output.status.code(), Some(1 | 2));
         assert!(is_failure && errors.is_empty(), "{}: {}\n{errors}", path.display(), output.status);
         replayed += 1;
     }
-    assert_eq!(replayed, 18);
+    assert_eq!(replayed, 17);
 }
 
 /// `UPDATE_GOLDENFILES=1` adds new keys to the list.

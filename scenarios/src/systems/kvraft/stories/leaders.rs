@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_sim::rand::below;
-use stormglass_sim::time::sleep;
+use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_systems::kvraft::message::ReadPath;
 use stormglass_systems::retry::Retry;
 
@@ -20,7 +20,13 @@ pub(super) fn stories() -> Vec<Story> {
         Story::new(
             "kvraft/old_leader",
             "A leader that is cut off returns no outdated data, and no client receives another's result",
-            old_leader,
+            |stage| old_leader(stage, false),
+        )
+        .sometimes("leadership changed"),
+        Story::new(
+            "kvraft/stopped_clock",
+            "Reads that ask a quorum are fresh although the clock of a deposed leader stands still",
+            |stage| old_leader(stage, true),
         )
         .sometimes("leadership changed"),
         Story::new(
@@ -37,7 +43,7 @@ pub(super) fn stories() -> Vec<Story> {
 
 /// Cuts off leaders, alone or with a follower, from the other servers but not from the clients. Leaders do
 /// not step down by themselves.
-async fn old_leader(stage: Stage) {
+async fn old_leader(stage: Stage, stops_clock: bool) {
     let mut plan = Plan::of(&stage, 5);
     plan.protocol.check_quorum = false;
     let cluster = Cluster::new(&stage, plan, 64);
@@ -63,7 +69,14 @@ async fn old_leader(stage: Stage) {
         let minority: &[usize] = if stream.below(2) == 0 { &[leader] } else { &[leader, with] };
         let others: Vec<usize> = cluster.all().into_iter().filter(|at| !minority.contains(at)).collect();
         cluster.split(&[minority, &others]);
+        let node = cluster.nodes()[leader];
+        if stops_clock {
+            cluster.world.skew(node, ClockFault::Freeze);
+        }
         sleep(millis(400 + stream.below(500))).await;
+        if stops_clock {
+            cluster.world.skew(node, ClockFault::Thaw);
+        }
         cluster.world.heal();
         sleep(millis(100)).await;
     }

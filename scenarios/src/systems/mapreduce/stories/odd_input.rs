@@ -23,7 +23,7 @@ pub(super) fn stories() -> Vec<Story> {
 fn line(world: World) -> String {
     let draw = world.stream("odd lines");
     let letters = |count| (0..count).map(|_| char::from(b'a' + draw.below(3) as u8)).collect::<String>();
-    match draw.below(8) {
+    match draw.below(10) {
         0 => String::new(),
         1 => "\0 ключ\tsea\u{10ffff}".to_owned(),
         // Around the length whose encoding needs a second byte.
@@ -31,6 +31,8 @@ fn line(world: World) -> String {
         3 => format!("{} sea", letters(draw.below(600))),
         // Equal in their first eight bytes.
         4 | 5 => format!("seafarer{}", letters(draw.below(4))),
+        // Equal if they are filled up with zeros.
+        6 | 7 => format!("a{}", "\0".repeat(draw.below(9) as usize)),
         _ => letters(draw.below(12)),
     }
 }

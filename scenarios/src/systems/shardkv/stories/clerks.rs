@@ -11,7 +11,7 @@ use stormglass_systems::shardkv::message::{ConfigChange, Write};
 use stormglass_systems::shardkv::protocol::{Limits, PutError};
 
 use super::admin::{Operator, millis};
-use super::client::Client;
+use super::client::{Client, key_of};
 use super::cluster::prompt;
 use super::plan::Plan;
 use super::scripted::{Message, Sent, expect, scripted, until};
@@ -29,6 +29,12 @@ pub(super) fn stories() -> Vec<Story> {
             "shardkv/copies_of_writes",
             "A write is executed once and reported truly, whether its copy comes early or late",
             copies,
+        )
+        .requires_fair_schedule(),
+        Story::new(
+            "shardkv/busy_and_quiet",
+            "What a clerk knows of a busy shard does not make a quiet one execute a write again",
+            busy_and_quiet,
         )
         .requires_fair_schedule(),
     ]
@@ -141,4 +147,27 @@ async fn crowd_out(client: &Client) {
     for _ in 0..CLERKS {
         _ = client.cluster.clerk().set("other", "").await;
     }
+}
+
+/// The reply of the quiet shard is lost, and the shard drops the clerk before it sends its write again.
+async fn busy_and_quiet(stage: Stage) {
+    scripted(&stage, Plan { shards: 2, ..plan(CLERKS) }, async |mut client| {
+        let cluster = client.cluster.clone();
+        let [busy, quiet, other] = [(0, 0), (1, 0), (1, 1)].map(|(shard, nth)| key_of(shard, 2, nth));
+        let mut clerk = cluster.clerk_with_retry(Retry { reply: millis(2000), ..prompt() });
+        for n in client.steps(0..20) {
+            _ = clerk.set(&busy, &format!("{n}")).await;
+        }
+        _ = clerk.set(&quiet, "first").await;
+        cluster.world.rule(Rule::new(Fate::Drop).matching(|it| it.reply && it.kind == "Write").first(1));
+        let crowd = async {
+            sleep(millis(200)).await;
+            for _ in 0..CLERKS {
+                _ = cluster.clerk().set(&other, "").await;
+            }
+        };
+        _ = join(clerk.append(&quiet, "once"), crowd).await;
+        client.read_all(&[quiet]).await;
+    })
+    .await;
 }

@@ -8,6 +8,7 @@ use stormglass_sim::fs::{Disk, Fault};
 use stormglass_sim::time::sleep;
 use stormglass_systems::mapreduce::coordinator::{CheckpointError, Config, Error};
 use stormglass_systems::mapreduce::message::{Bytes, Joined, WriteOutput};
+use stormglass_systems::mapreduce::protocol::Job;
 use stormglass_systems::mapreduce::store;
 
 use super::fake_workers::FakeWorkers;
@@ -43,10 +44,31 @@ async fn run(stage: Stage) {
         let (job, attempt) = (config.job.id, workers.take(0).await.attempt);
         let write = WriteOutput { job, reduce: 0, attempt, offset: 0, bytes: Bytes::default() };
         expect(&stage, "a coordinator serves its store", workers.call(write).await, Some(Ok(())));
-        workers.restart(&workers.config(0, 3)).await;
+        other_jobs(&workers).await;
+    }
+}
+
+/// Each job differs from that of the checkpoint in one respect.
+async fn other_jobs(workers: &FakeWorkers) {
+    let config = workers.config(2, 2);
+    workers.begin(&config, 1).await;
+    let changes: [fn(&mut Job); 6] = [
+        |job| job.reduces += 1,
+        |job| job.args.push(Bytes::default()),
+        |job| job.inputs[0].version += 1,
+        |job| job.inputs[0].length += 1,
+        |job| job.inputs[0].path.push('2'),
+        |job| _ = job.splits.pop(),
+    ];
+    for change in changes {
+        let mut other = config.clone();
+        change(&mut other.job);
+        workers.restart(&other).await;
         let error = workers.error();
         let is_refused = matches!(error, Some(Error::Checkpoint(CheckpointError::OtherJob { .. })));
-        stage.claim(is_refused, "the checkpoint of another job is refused", || format!("{error:?}"));
+        workers.stage.claim(is_refused, "the checkpoint of another job is refused", || {
+            format!("{error:?} for {:?}", other.job)
+        });
     }
 }
 

@@ -16,6 +16,7 @@ pub(super) async fn story(stage: Stage) {
     let draw = stage.world().stream("limits");
     let (drift, batch) = (draw.below(400_000) as u32, 2 + draw.below(4) as usize);
     play(&stage, ("early", 3), |_| {}, early).await;
+    play(&stage, ("deposed", 3), |_| {}, deposed).await;
     play(&stage, ("rounds", 3), |_| {}, rounds).await;
     play(&stage, ("frozen", 3), |_| {}, frozen).await;
     play(&stage, ("lease", 3), |config| config.protocol.drift_ppm = drift, lease).await;
@@ -47,6 +48,21 @@ async fn early(script: &Script) {
     followers_answer(script, Answers::All);
     for read in reads {
         script.succeeds(read, "a read at a new leader is served once its first entry has committed").await;
+    }
+}
+
+/// A leader is deposed before its first entry has committed.
+async fn deposed(script: &Script) {
+    let entries = log(&[1, 1]);
+    script.feed(2, append(1, &entries, 0, 1)).await;
+    script.elect().await;
+    let reads = [ReadProof::Quorum, ReadProof::Lease].map(|proof| read(script, proof));
+    sleep(HOP).await;
+    script.feed(3, append(3, &entries, 2, 1)).await;
+    sleep(HOP).await;
+    for read in reads {
+        let has_failed = read.is_finished() && matches!(read.await, Ok(Err(_)));
+        script.claim(has_failed, "the reads that wait at a leader fail when it is deposed");
     }
 }
 

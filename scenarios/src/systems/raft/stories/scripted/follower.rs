@@ -23,7 +23,7 @@ pub(super) async fn story(stage: Stage) {
 }
 
 /// Returns the state after these entries.
-fn state_after(entries: &[Entry]) -> Vec<u8> {
+pub(super) fn state_after(entries: &[Entry]) -> Vec<u8> {
     let commands = entries.iter().filter_map(|entry| match &entry.payload {
         Payload::Command(command) => Some(command.to_vec()),
         Payload::Noop | Payload::Config(_) => None,
@@ -32,7 +32,12 @@ fn state_after(entries: &[Entry]) -> Vec<u8> {
 }
 
 /// Returns a request with a part of the snapshot that replaces `entries`.
-fn chunk(term: Term, entries: &[Entry], config: &Configuration, part: Range<usize>) -> InstallSnapshot {
+pub(super) fn chunk(
+    term: Term,
+    entries: &[Entry],
+    config: &Configuration,
+    part: Range<usize>,
+) -> InstallSnapshot {
     let (last_index, last_term) = entries.last().map_or((0, 0), |entry| (entry.index, entry.term));
     let (state, meta) =
         (state_after(entries), SnapshotMeta { last_index, last_term, config: config.clone() });

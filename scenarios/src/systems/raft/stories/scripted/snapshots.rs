@@ -5,8 +5,9 @@ use stormglass_systems::raft::message::{Entry, Payload};
 use stormglass_systems::raft::protocol::ReadProof;
 use stormglass_systems::raft::server::Config;
 
+use super::follower;
 use super::peers::{Answers, Sent};
-use super::script::{HEARTBEAT, HOP, MOMENT, PATIENCE, Script, Tape, append, log, play};
+use super::script::{HEARTBEAT, HOP, MOMENT, PATIENCE, Script, Tape, append, log, members, play};
 use crate::Stage;
 
 /// The bytes of a chunk: the commands of two entries.
@@ -25,10 +26,20 @@ pub(super) async fn story(stage: Stage) {
     play(&stage, ("needless", 3), small, needless).await;
 }
 
-/// Makes the server a leader whose snapshot replaces `entries`. Peer 3 has them, and peer 2 none.
+/// Makes the server a leader whose snapshot replaces `entries`. Peer 3 has them, and peer 2 none. The server has made
+/// the snapshot or received it, and may have restarted since.
 async fn lead_with_snapshot(script: &Script, entries: Vec<Entry>) {
-    script.feed(3, append(1, &entries, 0, entries.len() as u64)).await;
-    _ = script.queue.snapshot_now().await;
+    if script.draw.below(2) == 0 {
+        script.feed(3, append(1, &entries, 0, entries.len() as u64)).await;
+        _ = script.queue.snapshot_now().await;
+    } else {
+        let whole = 0..follower::state_after(&entries).len();
+        script.ask(3, follower::chunk(1, &entries, &members(&[1, 2, 3], &[]), whole)).await;
+    }
+    if script.draw.below(3) == 0 {
+        script.restart().await;
+        script.feed(3, append(1, &entries, entries.len(), entries.len() as u64)).await;
+    }
     script.peers.set_log(3, entries);
     [2, 3].into_iter().for_each(|id| script.answers(id, Answers::All));
     script.elect().await;
