@@ -1,7 +1,8 @@
-//! What the server remembers of its clerks, and clerks whose operations have a time limit.
+//! What the server remembers of its clerks, and clerks that do not wait: for a reply, or beyond a time limit.
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
@@ -18,6 +19,7 @@ pub(super) fn stories() -> Vec<Story> {
             "A copy of a put is not answered after a restart either",
             copies,
         ),
+        Story::new("kv/puts_in_a_row", "Versions of one key that share a sync are all durable", in_a_row),
         Story::new("kv/many_clerks", "The server remembers only as many clerks as it is told to", many),
         Story::new(
             "kv/impatient_clerks",
@@ -46,6 +48,25 @@ async fn copies(stage: Stage) {
         }
     }
     cluster.finish(Duration::from_secs(120)).await;
+}
+
+/// A client sends puts for the next versions without waiting for replies. Then the power fails.
+async fn in_a_row(stage: Stage) {
+    let (world, cluster) = (stage.world(), Cluster::new(&stage, small_log()));
+    let server = cluster.server;
+    world.links(LinkConfig::with_latency(Latency::Constant(Duration::from_millis(1))));
+    cluster.client(move |clerk| async move {
+        for _ in clerk.steps(0..8) {
+            let first = clerk.get("x").await.map_or(0, |found| found.version);
+            let put = async |version| clerk.put("x", &clerk.fresh_value(), version).await;
+            join_all((first..first + 4).map(put)).await;
+            if stage.fault_enabled("power loss") {
+                world.power_off(server);
+                world.restart(server);
+            }
+        }
+    });
+    cluster.finish(Duration::from_secs(60)).await;
 }
 
 async fn many(stage: Stage) {

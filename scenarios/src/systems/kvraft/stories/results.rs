@@ -140,7 +140,7 @@ async fn pages(stage: Stage) {
             client.scan(from, None, usize::MAX).await;
         }
         // Ranges without keys, and a limit of no keys.
-        for (from, to, limit) in client.steps([("e", "e", 9), ("e", "a", 9), ("e", "f", 0)]) {
+        for (from, to, limit) in client.steps([("", "", 9), ("e", "e", 9), ("e", "a", 9), ("e", "f", 0)]) {
             client.scan(from, Some(to), limit).await;
         }
     });

@@ -31,6 +31,8 @@ pub(super) fn stories() -> Vec<Story> {
         )
         .sometimes("a snapshot was restored")
         .sometimes("a copy was not executed again"),
+        Story::new("kvraft/new_session", "A clerk whose session has ended opens another for its next write", renewed)
+            .requires_fair_schedule(),
     ]
 }
 
@@ -95,6 +97,27 @@ async fn carried(stage: Stage) {
             cluster.reconnect(any)
         }
         sleep(millis(50 + stream.below(200))).await;
+    }
+    cluster.finish(CALM).await;
+}
+
+/// While a client pauses, others take all sessions.
+async fn renewed(stage: Stage) {
+    let cluster = Cluster::new(&stage, Plan::of(&stage, 1), 2);
+    cluster.agree(&cluster.all(), CALM).await;
+    cluster.client(cluster.any_path(), |mut client| async move {
+        _ = client.put("x", "first").await;
+        sleep(millis(2000)).await;
+        // This one may fail, since the clerk cannot know whether a copy was executed.
+        _ = client.put("y", "second").await;
+        let result = client.put("x", "third").await;
+        client
+            .stage()
+            .claim(result.is_ok(), "the end of a session fails only one write", || format!("{result:?}"));
+    });
+    for key in ["a", "b"] {
+        sleep(millis(400)).await;
+        cluster.client(cluster.any_path(), move |mut client| async move { _ = client.put(key, "").await });
     }
     cluster.finish(CALM).await;
 }

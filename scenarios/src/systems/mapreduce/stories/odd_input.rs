@@ -65,7 +65,21 @@ async fn run(stage: Stage) {
         1 | 2 => (setup.app, setup.args) = ("grep", vec![Bytes(b"sea".to_vec())]),
         _ => (setup.app, setup.args) = ("indexer", alike(setup.files.iter().map(|(path, _)| path.as_str()))),
     }
-    Cluster::new(&stage, setup).finish(Duration::from_secs(120)).await;
+    let (is_grep, reduces, mut files) = (setup.app == "grep", setup.reduces, setup.files.clone());
+    let cluster = Cluster::new(&stage, setup);
+    cluster.finish(Duration::from_secs(120)).await;
+
+    files.sort();
+    for reduce in (0..reduces).filter(|_| is_grep) {
+        let output = cluster.probe.ghost(|ghost| ghost.visible(reduce).map(<[u8]>::to_vec)).flatten();
+        let output = String::from_utf8(output.unwrap_or_default()).unwrap_or_default();
+        let mut input = files.iter().flat_map(|(path, content)| {
+            let lines = str::from_utf8(content).unwrap_or_default().lines();
+            lines.map(move |line| format!("{path}:{line}"))
+        });
+        let is_ordered = output.lines().all(|found| input.any(|line| line == found));
+        stage.claim(is_ordered, "grep keeps the order of files and lines", || format!("{output:?}"));
+    }
 }
 
 async fn sort(stage: Stage) {

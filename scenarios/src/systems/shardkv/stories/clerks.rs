@@ -155,9 +155,11 @@ async fn busy_and_quiet(stage: Stage) {
         let cluster = client.cluster.clone();
         let [busy, quiet, other] = [(0, 0), (1, 0), (1, 1)].map(|(shard, nth)| key_of(shard, 2, nth));
         let mut clerk = cluster.clerk_with_retry(Retry { reply: millis(2000), ..prompt() });
-        for n in client.steps(0..20) {
-            _ = clerk.set(&busy, &format!("{n}")).await;
+        for _ in client.steps(0..20) {
+            client.set(&busy).await;
         }
+        // With its first write, a clerk learns how many writes the shard has had.
+        _ = clerk.set(&busy, "first").await;
         _ = clerk.set(&quiet, "first").await;
         cluster.world.rule(Rule::new(Fate::Drop).matching(|it| it.reply && it.kind == "Write").first(1));
         let crowd = async {
