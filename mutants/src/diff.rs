@@ -19,7 +19,9 @@ pub(crate) fn lines(text: &str, part: Range<usize>, edits: &[Edit]) -> Lines {
     let end = text[part.end..].find('\n').map_or(text.len(), |at| part.end + at);
     let changed = apply(text, start..end, edits);
     let mut old: Vec<&str> = text[start..end].lines().collect();
-    let mut new: Vec<&str> = changed.lines().filter(|line| !line.trim().is_empty()).collect();
+    // A statement that is left out leaves its indentation behind.
+    let is_kept = |line: &&str| !line.trim().is_empty() || old.contains(line);
+    let mut new: Vec<&str> = changed.lines().filter(is_kept).collect();
     let mut first = text[..start].matches('\n').count() + 1;
     while !old.is_empty() && !new.is_empty() && old[0] == new[0] {
         (old, new) = (old.split_off(1), new.split_off(1));

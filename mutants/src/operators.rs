@@ -18,10 +18,25 @@ pub(crate) const JUMP: &str = "jump left out";
 pub(crate) const ERROR: &str = "error ignored";
 pub(crate) const RETURN: &str = "early return";
 pub(crate) const NEW_ID: &str = "new id for each attempt";
+pub(crate) const AWAIT_MOVED: &str = "await moved";
+pub(crate) const STALE_COPY: &str = "stale copy kept";
 
 /// The names of all operators, as comments and reports use them.
-pub(crate) const ALL: [&str; 11] =
-    [BOUNDARY, NEGATED, OFF_BY_ONE, SIGN, OPPOSITE, CALL, ASSIGNMENT, JUMP, ERROR, RETURN, NEW_ID];
+pub(crate) const ALL: [&str; 13] = [
+    BOUNDARY,
+    NEGATED,
+    OFF_BY_ONE,
+    SIGN,
+    OPPOSITE,
+    CALL,
+    ASSIGNMENT,
+    JUMP,
+    ERROR,
+    RETURN,
+    NEW_ID,
+    AWAIT_MOVED,
+    STALE_COPY,
+];
 
 /// Methods whose closure is a condition.
 const WITH_CONDITION: [&str; 12] = [

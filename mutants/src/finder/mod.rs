@@ -2,6 +2,7 @@
 //!
 //! Left alone are constants, patterns, types, `unsafe` code, tests, and the text that `Debug` and `Display` produce.
 
+mod order;
 mod unused;
 
 use std::collections::BTreeMap;
@@ -120,12 +121,17 @@ impl Finder<'_> {
 
     /// Reads an item, to which the comments above the given token apply.
     fn marked(&mut self, token: &impl Spanned, name: String, read: impl FnOnce(&mut Self)) {
-        let line = token.span().start().line;
+        self.names.push(name);
+        self.accepting(token, read);
+        self.names.pop();
+    }
+
+    /// Reads code to which the comments above the given syntax apply.
+    fn accepting(&mut self, syntax: &impl Spanned, read: impl FnOnce(&mut Self)) {
+        let line = syntax.span().start().line;
         let known = self.accepted.len();
         self.accepted.extend(self.comments.on(line..=line));
-        self.names.push(name);
         read(self);
-        self.names.pop();
         self.accepted.truncate(known);
     }
 
@@ -153,13 +159,11 @@ impl Finder<'_> {
 
     fn block(&mut self, block: &Block, tail: Tail) {
         for (index, statement) in block.stmts.iter().enumerate() {
-            let line = statement.span().start().line;
-            let known = self.accepted.len();
-            self.accepted.extend(self.comments.on(line..=line));
-            self.statement(statement, if index + 1 == block.stmts.len() { tail } else { Tail::Unit });
-            self.accepted.truncate(known);
+            let tail = if index + 1 == block.stmts.len() { tail } else { Tail::Unit };
+            self.accepting(statement, |finder| finder.statement(statement, tail));
         }
         self.new_ids(block);
+        self.moved_awaits(block);
     }
 
     fn statement(&mut self, statement: &Stmt, tail: Tail) {
@@ -200,15 +204,13 @@ impl Finder<'_> {
             Expr::Match(choice) => {
                 self.scrutinee(&choice.expr);
                 for arm in &choice.arms {
-                    let line = arm.pat.span().start().line;
-                    let known = self.accepted.len();
-                    self.accepted.extend(self.comments.on(line..=line));
-                    self.visit_pat(&arm.pat);
-                    if tail == Tail::Unit {
-                        self.leave_out(&arm.body, range(&*arm.body), "{}");
-                    }
-                    self.branches(&arm.body, tail);
-                    self.accepted.truncate(known);
+                    self.accepting(&arm.pat, |finder| {
+                        finder.visit_pat(&arm.pat);
+                        if tail == Tail::Unit {
+                            finder.leave_out(&arm.body, range(&*arm.body), "{}");
+                        }
+                        finder.branches(&arm.body, tail);
+                    });
                 }
             }
             Expr::Block(inner) => self.block(&inner.block, tail),
@@ -225,14 +227,14 @@ impl Finder<'_> {
             Expr::Let(binding) => self.scrutinee(&binding.expr),
             Expr::ForLoop(each) => {
                 self.visit_expr(&each.expr);
-                self.block(&each.body, Tail::Unit);
+                self.turns(expression, &each.body);
             }
             Expr::While(each) => {
                 self.condition(&each.cond);
                 self.visit_expr(&each.cond);
-                self.block(&each.body, Tail::Unit);
+                self.turns(expression, &each.body);
             }
-            Expr::Loop(each) => self.block(&each.body, Tail::Unit),
+            Expr::Loop(each) => self.turns(expression, &each.body),
             Expr::Closure(closure) if closure.constness.is_some() => {}
             Expr::Closure(closure) => self.visit_expr(&closure.body),
             _ => {
@@ -241,6 +243,12 @@ impl Finder<'_> {
                 visit::visit_expr(self, expression);
             }
         }
+    }
+
+    /// Reads the body of a loop.
+    fn turns(&mut self, each: &Expr, body: &Block) {
+        self.block(body, Tail::Unit);
+        self.stale_copies(each, body);
     }
 
     /// Reads the value of a `match`, an `if let` or a `while let`. A guard in it lives as long as the branch; behind a switch it
@@ -282,14 +290,14 @@ impl Finder<'_> {
 
     /// Adds a change that inserts a statement before the one that begins at `at`.
     fn insert(&mut self, at: usize, operator: &'static str, statement: &str) {
+        self.add(Kind::Insertion, at..at, operator, vec![self.line_before(at, statement)]);
+    }
+
+    /// Returns the edit that puts a statement on a line of its own before the one that begins at `at`.
+    fn line_before(&self, at: usize, statement: &str) -> Edit {
         let line = &self.text[self.text[..at].rfind('\n').map_or(0, |end| end + 1)..at];
         let indentation = &line[..line.len() - line.trim_start().len()];
-        self.add(
-            Kind::Insertion,
-            at..at,
-            operator,
-            vec![Edit::insert(at, format!("{statement}\n{indentation}"))],
-        );
+        Edit::insert(at, format!("{statement}\n{indentation}"))
     }
 
     /// Adds the changes in which a random id is drawn again by each turn of a loop that uses it.

@@ -214,6 +214,7 @@ impl Worker {
                 self.remove_unused_files().await;
                 self.ask_until_answered(&Failed { worker, task, attempt, culprit, why }).await?;
                 // A pause, in case the cause is on this machine and temporary.
+                // mutants(await moved): the failure is reported, so the attempt is over during the pause
                 sleep(self.config.poll).await;
                 self.heartbeat.set_running(None);
             }

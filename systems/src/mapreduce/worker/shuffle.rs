@@ -70,6 +70,7 @@ impl<'a> Shuffle<'a> {
     pub(super) async fn fetch_all(&mut self) -> Result<(), TaskError> {
         let (mut lost, mut waits) = (Vec::new(), false);
         loop {
+            // mutants(stale copy kept): a worker gets another id only between attempts
             let worker = self.worker.id();
             let locate = Locate { worker, reduce: self.reduce, attempt: self.attempt, lost, waits };
             let located = rpc::call(&self.worker.config.coordinator, &locate, self.worker.config.reply).await;
@@ -205,6 +206,7 @@ impl<'a> Shuffle<'a> {
             merge.advance().await?;
         }
         file.write_all_at(&buffer, written).await.map_err(TaskError::disk)?;
+        // mutants(await moved): the merge has read these files to their ends
         remove(&disk).await?;
         self.disk.push(Stored { path, length: written + buffer.len() as u64 });
         Ok(())

@@ -226,6 +226,7 @@ impl<S: StateMachine> Applier<S> {
         });
         let snapshot = Snapshot { meta, bytes };
         storage::write_snapshot(&self.config.storage, &snapshot, self.bugs()).await?;
+        // mutants(await moved): only this task reads them, and an error ends it
         (self.snapshot_end, self.bytes) = (index, 0);
         let (meta, length) = (snapshot.meta, snapshot.bytes.len() as u64);
         _ = self.events.send(Event::Input(Input::Snapshotted { meta, length })).await;

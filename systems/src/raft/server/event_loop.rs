@@ -96,11 +96,10 @@ impl<S: StateMachine> EventLoop<S> {
 
     /// Runs until an error stops the server.
     pub(super) async fn run(mut self, mut events: mpsc::Receiver<Event>) -> Error {
-        let mut group = Vec::new();
+        let (mut group, max_events) = (Vec::new(), self.config.group.max(1));
         self.shared.log_bytes.set(self.storage.log_bytes());
         loop {
             let deadline = self.shared.raft.borrow().deadline().min(self.now() + MAX_WAIT);
-            let max_events = self.config.group.max(1);
             // A timeout means that a tick is due.
             _ = timeout_at(self.started + deadline, events.recv_many(&mut group, max_events)).await;
             if let Err(error) = self.process(&mut group).await {

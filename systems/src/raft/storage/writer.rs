@@ -242,6 +242,7 @@ impl Segments {
         while let Some(complete) = self.complete.front().filter(|complete| complete.last <= index) {
             let path = segment_path(directory, complete.number);
             fs::remove_file(&path).await.map_err(io_error("remove", &path))?;
+            // mutants(await moved): an error stops the server
             self.complete.pop_front();
         }
         Ok(())

@@ -140,6 +140,7 @@ impl Router {
     /// Reads the current configuration and the next one.
     async fn read_directory(&mut self) {
         self.configs = self.directory.ask(self.timeout).await;
+        // mutants(await moved): the old configuration may be tried from its start, too
         self.config_index = 0;
     }
 }
