@@ -79,7 +79,7 @@ async fn run(stage: Stage) {
     let lines = setup.files.iter().flat_map(|(_, content)| content.split(|byte| *byte == b'\n'));
     expected.counters.insert("records skipped".to_owned(), lines.filter(|line| bad(line)).count() as u64);
     expected.counters.insert("keys skipped".to_owned(), 1);
-    expected.counters.remove("keys reduced");
+    expected.counters.entry("keys reduced".to_owned()).and_modify(|keys| *keys -= 1);
     let cluster = Cluster::new(&stage, setup);
     if skips {
         cluster.probe.observe(|| Observation::Expects(expected));

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use stormglass_sim::fs::{Calm, Fault, FaultRule};
 use stormglass_systems::mapreduce::coordinator::Summary;
-use stormglass_systems::mapreduce::spec::{Ghost, Probe};
+use stormglass_systems::mapreduce::spec::{Expected, Ghost, Probe};
 
 use super::cluster::Cluster;
 use super::setup::Setup;
@@ -61,6 +61,19 @@ pub(super) fn check_splits(stage: &Stage, setup: &Setup) {
         });
         stage.claim(end == Some(content.len() as u64), "the splits cover the input exactly", || {
             format!("{path} has {} bytes and {:?}", content.len(), splits.collect::<Vec<_>>())
+        });
+    }
+}
+
+/// Checks that the first word of each output is where the labs put it. Workers of different versions must agree on that.
+pub(super) fn check_parts(stage: &Stage, setup: &Setup, expected: &Expected) {
+    for (reduce, output) in expected.output.iter().filter(|_| setup.app == "wc") {
+        let word = output.iter().take_while(|byte| **byte != b' ');
+        let fnv =
+            word.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
+        let part = (fnv & 0x7fff_ffff) % setup.reduces;
+        stage.claim(output.is_empty() || part == *reduce, "a key's part is given by its FNV-1a hash", || {
+            format!("the first word of output {reduce} belongs to output {part}")
         });
     }
 }

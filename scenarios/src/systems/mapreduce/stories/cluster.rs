@@ -52,7 +52,7 @@ impl Cluster {
             // A sequential run uses the same application.
             let written: Vec<u8> = expected.output.values().flatten().copied().collect();
             let mut written: Vec<String> =
-                String::from_utf8_lossy(&written).lines().map(str::to_owned).collect();
+                String::from_utf8_lossy(&written).split_terminator('\n').map(str::to_owned).collect();
             if setup.app != "sort" {
                 written.sort_unstable();
             }
@@ -62,6 +62,7 @@ impl Cluster {
             stage.claim(is_right, "the application does what its name says", || {
                 format!("{} wrote {written:?} and counted {:?}", setup.app, expected.counters)
             });
+            checks::check_parts(stage, &setup, &expected);
             probe.observe(|| Observation::Expects(expected));
         }
         checks::check_splits(stage, &setup);
@@ -183,6 +184,10 @@ pub(super) fn put_files(world: World, node: NodeId, files: &[File]) {
                 disk.create_dir("in", draw)?;
             }
             for (path, content) in files {
+                let directory = path.rsplit_once('/').map(|(directory, _)| directory);
+                if let Some(directory) = directory.filter(|directory| disk.metadata(directory).is_err()) {
+                    disk.create_dir_all(directory, draw)?;
+                }
                 let handle = disk.open(path, OpenOptions::new().write(true).create(true), draw)?;
                 disk.write_all_at(handle, content, 0, draw)?;
                 disk.sync_file(handle, draw)?;

@@ -15,7 +15,7 @@ use crate::{Stage, Story};
 const TASK: u64 = 100;
 
 /// The largest size of what surrounds the data in a message.
-const HEADERS: usize = 100;
+pub(super) const HEADERS: usize = 100;
 
 pub(super) fn story() -> Story {
     Story::new(

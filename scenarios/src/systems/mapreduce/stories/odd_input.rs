@@ -23,7 +23,7 @@ pub(super) fn stories() -> Vec<Story> {
 fn line(world: World) -> String {
     let draw = world.stream("odd lines");
     let letters = |count| (0..count).map(|_| char::from(b'a' + draw.below(3) as u8)).collect::<String>();
-    match draw.below(10) {
+    match draw.below(13) {
         0 => String::new(),
         1 => "\0 ключ\tsea\u{10ffff}".to_owned(),
         // Around the length whose encoding needs a second byte.
@@ -33,6 +33,9 @@ fn line(world: World) -> String {
         4 | 5 => format!("seafarer{}", letters(draw.below(4))),
         // Equal if they are filled up with zeros.
         6 | 7 => format!("a{}", "\0".repeat(draw.below(9) as usize)),
+        8 => "sea".to_owned(),
+        9 => "Sea, sea's 4seas_SEA\r".to_owned(),
+        10 => "\r".to_owned(),
         _ => letters(draw.below(12)),
     }
 }
@@ -40,7 +43,8 @@ fn line(world: World) -> String {
 fn draw(stage: &Stage) -> Setup {
     let (world, draw) = (stage.world(), stage.world().stream("sizes"));
     let mut setup = Setup::new(stage, 2);
-    for path in stage.each("odd files", ["0.txt", "in/2.txt", "in/a b", "in/ключ", "in/5"]) {
+    // One name is the end of another.
+    for path in stage.each("odd files", ["0.txt", "in/a/b/2.txt", "in/a b", "in/яключ", "in/ключ"]) {
         let lines: Vec<String> = (0..1 + draw.below(10)).map(|_| line(world)).collect();
         let end = if draw.below(3) == 0 { "\n" } else { "" };
         setup.files.push((path.to_owned(), (lines.join("\n") + end).into_bytes()));
@@ -63,7 +67,10 @@ async fn run(stage: Stage) {
     match stage.world().stream("application").below(5) {
         0 => {}
         1 | 2 => (setup.app, setup.args) = ("grep", vec![Bytes(b"sea".to_vec())]),
-        _ => (setup.app, setup.args) = ("indexer", alike(setup.files.iter().map(|(path, _)| path.as_str()))),
+        _ => {
+            setup.files.iter_mut().for_each(|(path, _)| *path = path.replace(' ', "\n"));
+            (setup.app, setup.args) = ("indexer", alike(setup.files.iter().map(|(path, _)| path.as_str())));
+        }
     }
     let (is_grep, reduces, mut files) = (setup.app == "grep", setup.reduces, setup.files.clone());
     let cluster = Cluster::new(&stage, setup);
@@ -74,10 +81,10 @@ async fn run(stage: Stage) {
         let output = cluster.probe.ghost(|ghost| ghost.visible(reduce).map(<[u8]>::to_vec)).flatten();
         let output = String::from_utf8(output.unwrap_or_default()).unwrap_or_default();
         let mut input = files.iter().flat_map(|(path, content)| {
-            let lines = str::from_utf8(content).unwrap_or_default().lines();
+            let lines = str::from_utf8(content).unwrap_or_default().split_terminator('\n');
             lines.map(move |line| format!("{path}:{line}"))
         });
-        let is_ordered = output.lines().all(|found| input.any(|line| line == found));
+        let is_ordered = output.split_terminator('\n').all(|found| input.any(|line| line == found));
         stage.claim(is_ordered, "grep keeps the order of files and lines", || format!("{output:?}"));
     }
 }

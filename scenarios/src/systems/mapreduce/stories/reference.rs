@@ -80,7 +80,7 @@ pub(super) fn definition(app: &str, args: &[Bytes], files: &[File]) -> Vec<Strin
     let mut words: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut written = Vec::new();
     for (path, content) in files {
-        let name = name(path);
+        let name = name(path).replace('\n', " ");
         match app {
             "sort" => written.extend(lines(content)),
             "grep" => {

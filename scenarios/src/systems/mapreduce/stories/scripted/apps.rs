@@ -8,13 +8,16 @@ use stormglass_sim::World;
 use stormglass_systems::mapreduce::app::{self, Application, Emit, Record, WordCount};
 use stormglass_systems::mapreduce::message::Bytes;
 use stormglass_systems::mapreduce::protocol::hash;
+use stormglass_systems::mapreduce::worker::Config;
 
+use super::super::costs::HEADERS;
 use super::super::reference::sequential;
 use super::expect;
 use super::fake_coordinator::FakeCoordinator;
+use crate::harness::Sizes;
 use crate::{Stage, Story};
 
-/// Lines on which a function of the application "copy" panics.
+/// The beginnings of lines on which a function of the application "copy" panics.
 pub(super) const BAD_MAP: &str = "bad map";
 pub(super) const BAD_PARTITION: &str = "bad partition";
 pub(super) const BAD_REDUCE: &str = "bad reduce";
@@ -51,6 +54,7 @@ pub(super) fn find(name: &str, args: &[Bytes]) -> Result<Rc<dyn Application>, St
     match name {
         "copy" => Ok(Rc::new(CopyLines)),
         "initials" => Ok(Rc::new(Initials)),
+        "least" => Ok(Rc::new(Least)),
         _ => app::built_in(name, args),
     }
 }
@@ -75,9 +79,14 @@ pub(super) fn sorted(content: &[u8]) -> Vec<u8> {
 }
 
 fn panic_on(bad: &str, found: &[u8]) {
-    if found == bad.as_bytes() {
-        // A panic without its message on stderr.
-        std::panic::resume_unwind(Box::new("a dragon"));
+    if found.starts_with(bad.as_bytes()) {
+        // A panic without its message on stderr. A message with arguments is a `String`.
+        let message = "a dragon";
+        std::panic::resume_unwind(if bad == BAD_REDUCE {
+            Box::new(message.to_owned())
+        } else {
+            Box::new(message)
+        });
     }
 }
 
@@ -141,6 +150,55 @@ impl Application for Initials {
     }
 }
 
+/// Finds the least value of each key, in lines with a key, a space and a value. A combined value may shrink.
+struct Least;
+
+impl Application for Least {
+    fn map(&self, record: &Record<'_>, out: &mut dyn Emit) {
+        let mut parts = record.line.splitn(2, |byte| *byte == b' ');
+        out.emit(parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    }
+
+    fn reduce(&self, key: &[u8], value: &[u8], state: &mut Vec<u8>, _out: &mut Vec<u8>) {
+        // The space tells an empty value from none.
+        let value = [b" ", value].concat();
+        if state.is_empty() {
+            state.clone_from(&value);
+        }
+        self.combine(key, state, &value);
+    }
+
+    fn finish(&self, key: &[u8], state: &[u8], out: &mut Vec<u8>) {
+        out.extend([key, state, b"\n"].concat());
+    }
+
+    fn combines(&self) -> bool {
+        true
+    }
+
+    fn combine(&self, _key: &[u8], sum: &mut Vec<u8>, value: &[u8]) {
+        if value < sum.as_slice() {
+            *sum = value.to_vec();
+        }
+    }
+}
+
+/// Returns input for [`Least`] whose lengths need one to three bytes. The last pair is empty, and follows a spill.
+fn odd_pairs(world: World) -> Vec<u8> {
+    let draw = world.stream("odd pairs");
+    let length = |lengths: [usize; 5]| lengths[draw.below(5) as usize];
+    let mut pairs: Vec<_> =
+        (0..12).map(|_| (length([1, 1, 8, 9, 128]), length([0, 1, 5, 127, 128]))).collect();
+    pairs.extend([
+        (length([600, 16_383, 16_384, 65_536, 70_000]), 1),
+        (2, length([600, 16_383, 16_384, 65_536, 70_000])),
+    ]);
+    draw.shuffle(&mut pairs);
+    pairs.push((3, 2000));
+    let pair = |(key, value)| [vec![b'k'; key], vec![b' '], lines(world, 1, value)].concat();
+    pairs.into_iter().flat_map(pair).chain(*b"\n").collect()
+}
+
 pub(super) fn combiners() -> Story {
     let claim = "A map task sends each key once, however many and long the keys are, and if values grow";
     Story::new("mapreduce/combiners", claim, async |stage: Stage| {
@@ -152,6 +210,19 @@ pub(super) fn combiners() -> Story {
         }
         if stage.step_enabled("growing values") {
             combine(&coordinator, ("initials", &Initials), lines(world, 300, 5)).await;
+        }
+        if stage.step_enabled("odd pairs") {
+            let (content, fan_in) = (odd_pairs(world), world.stream("limits").below(4) as usize);
+            let config = Config { memory: 2000, chunk: 16 << 10, fan_in, ..coordinator.config() };
+            let sizes = Sizes::observe(world);
+            coordinator.begin(&config, "least", 1).await;
+            coordinator.reduce(0, &[coordinator.map(0, &content).await]).await;
+            coordinator
+                .expect_output(&sequential(&Least, &[(String::new(), content)], 1, |_| false).output[&0]);
+            coordinator.expect_files(1);
+            for kind in ["Fetch reply", "WriteOutput"] {
+                sizes.check(&stage, kind, config.chunk + HEADERS);
+            }
         }
     })
 }

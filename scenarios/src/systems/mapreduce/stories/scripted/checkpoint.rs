@@ -1,19 +1,24 @@
-//! Each write and each sync of a coordinator fails in turn, at its start, for a request, and for a death. Then a
-//! checkpoint is damaged, or is of another job. The coordinator must end and say why. A job that resumes keeps
-//! its id.
+//! Each read, write and sync of a coordinator fails in turn, at its start, for a request, and for a death. Then a
+//! checkpoint is damaged, or is of another job or version. The coordinator must end and say why. A job that resumes
+//! keeps its id, however often its start is interrupted. Requests that wait for the disk together share a sync.
 
 use std::collections::BTreeSet;
 
-use stormglass_sim::fs::{Disk, Fault};
+use futures::future::join_all;
+use stormglass_sim::fs::{Disk, Fault, FaultRule};
 use stormglass_sim::time::sleep;
-use stormglass_systems::mapreduce::coordinator::{CheckpointError, Config, Error};
-use stormglass_systems::mapreduce::message::{Bytes, Joined, WriteOutput};
+use stormglass_systems::frames;
+use stormglass_systems::mapreduce::coordinator::{CheckpointError, Config, Error, MadeFor};
+use stormglass_systems::mapreduce::message::{Bytes, Joined, Ping, WriteOutput};
 use stormglass_systems::mapreduce::protocol::Job;
 use stormglass_systems::mapreduce::store;
 
+use super::super::cluster::put_files;
 use super::fake_workers::FakeWorkers;
 use super::{EIO, clear, expect, expect_in, fail_nth, ms};
 use crate::{Stage, Story};
+
+const PATH: &str = "checkpoint/checkpoint";
 
 pub(super) fn story() -> Story {
     let claim = "A coordinator that cannot rely on its checkpoint ends with the reason, and forgets nothing";
@@ -27,23 +32,28 @@ async fn run(stage: Stage) {
     config.policy.dead_after = ms(900);
     let (bugs, probe) = (config.bugs, config.probe.clone());
     config.store = Some(store::Config { inputs: Vec::new(), output: "out".into(), bugs, probe });
-    for fault in stage.each("errors", [Fault::WriteError, Fault::SyncError]) {
+    for fault in stage.each("errors", [Fault::WriteError, Fault::SyncError, Fault::ReadError]) {
         let mut n = 1;
         while fail_once(&workers, &config, fault, n).await {
             n += 1;
         }
     }
     if stage.step_enabled("ids") {
-        keep_ids(&workers).await;
+        keep_ids(&workers, config.store.clone()).await;
+    }
+    if stage.step_enabled("interrupted starts") {
+        interrupt_starts(&workers).await;
+    }
+    if stage.step_enabled("slow disk") {
+        share_syncs(&workers).await;
+    }
+    if stage.step_enabled("other version") {
+        add_unknown_record(&workers, &config).await;
     }
     if stage.step_enabled("damage") {
         damage(&workers, &config).await;
     }
     if stage.step_enabled("other job") {
-        workers.begin(&config, 1).await;
-        let (job, attempt) = (config.job.id, workers.take(0).await.attempt);
-        let write = WriteOutput { job, reduce: 0, attempt, offset: 0, bytes: Bytes::default() };
-        expect(&stage, "a coordinator serves its store", workers.call(write).await, Some(Ok(())));
         other_jobs(&workers).await;
     }
 }
@@ -52,7 +62,9 @@ async fn run(stage: Stage) {
 async fn other_jobs(workers: &FakeWorkers) {
     let config = workers.config(2, 2);
     workers.begin(&config, 1).await;
-    let changes: [fn(&mut Job); 6] = [
+    let changes: [fn(&mut Job); 8] = [
+        |job| job.app.push('2'),
+        |job| job.splits[0].length += 1,
         |job| job.reduces += 1,
         |job| job.args.push(Bytes::default()),
         |job| job.inputs[0].version += 1,
@@ -106,8 +118,8 @@ async fn fail_once(workers: &FakeWorkers, config: &Config, fault: Fault, n: u64)
 }
 
 /// Each start draws another id for its job, as the command does.
-async fn keep_ids(workers: &FakeWorkers) {
-    let mut config = workers.config(0, 3);
+async fn keep_ids(workers: &FakeWorkers, store: Option<store::Config>) {
+    let mut config = Config { store, ..workers.config(0, 3) };
     let (first, mut attempts) = (config.job.id, BTreeSet::new());
     workers.begin(&config, 1).await;
     for _ in 0..3 {
@@ -116,22 +128,80 @@ async fn keep_ids(workers: &FakeWorkers) {
             _ => None,
         };
         expect(&workers.stage, "a resumed job keeps its id", job, Some(first));
-        attempts.insert(workers.complete(0).await.attempt);
+        let held = workers.take(0).await;
+        let (attempt, bytes) = (held.attempt, Bytes::default());
+        let written = workers.call(WriteOutput { job: first, reduce: 0, attempt, offset: 0, bytes }).await;
+        expect(&workers.stage, "a coordinator serves the store of its job", written, Some(Ok(())));
+        workers.done(&held).await;
+        attempts.insert(attempt);
+        let expected = Some(MadeFor(config.job.fingerprint()));
+        expect(&workers.stage, "a checkpoint names its job", MadeFor::read(&content(workers)), expected);
         config.job.id += 1;
         workers.restart(&config).await;
     }
     expect(&workers.stage, "no attempt has the id of one before a restart", attempts.len(), 3);
 }
 
+fn content(workers: &FakeWorkers) -> Vec<u8> {
+    workers.world.disk(workers.coordinator, |disk| disk.content(PATH)).unwrap_or_default()
+}
+
+/// The power fails during each operation of a start in turn.
+async fn interrupt_starts(workers: &FakeWorkers) {
+    let (world, node, config) = (workers.world, workers.coordinator, workers.config(3, 1));
+    workers.begin(&config, 1).await;
+    workers.complete(0).await;
+    world.disk(node, |disk| disk.fault(FaultRule::new(Fault::Stall(ms(10)))));
+    for operations in 0..16 {
+        world.power_off(node);
+        world.restart(node);
+        sleep(ms(10 * operations + 5)).await;
+    }
+    world.power_off(node);
+    world.disk(node, Disk::clear_faults);
+    workers.restart(&config).await;
+    expect(&workers.stage, "a confirmed task stays completed", workers.next_progress().await.maps, (1, 3));
+}
+
+/// With a sync for each of them, the last workers would not be answered within their time limit of a second.
+async fn share_syncs(workers: &FakeWorkers) {
+    workers.begin(&workers.config(1, 1), 0).await;
+    let delay = ms(50);
+    workers.world.disk(workers.coordinator, |disk| disk.fault(FaultRule::new(Fault::Stall(delay))));
+    let replies = join_all((0..30).map(|worker| workers.join(worker, worker))).await;
+    expect(&workers.stage, "requests that wait together share a sync", replies.iter().flatten().count(), 30);
+    let start = workers.world.now();
+    workers.call(Ping { worker: 0, running: None }).await;
+    expect_in(
+        &workers.stage,
+        "a ping does not wait for the disk",
+        workers.world.now() - start,
+        ms(0)..=delay,
+    );
+}
+
+async fn add_unknown_record(workers: &FakeWorkers, config: &Config) {
+    workers.begin(config, 1).await;
+    workers.world.crash(workers.coordinator);
+    let mut bytes = content(workers);
+    let end = bytes.len() as u64;
+    frames::encode(&mut bytes, end, end, b"x").expect("the record is short");
+    put_files(workers.world, workers.coordinator, &[(PATH.to_owned(), bytes)]);
+    workers.restart(config).await;
+    let error = workers.error();
+    let is_refused = matches!(error, Some(Error::Checkpoint(CheckpointError::Foreign { .. })));
+    workers.stage.claim(is_refused, "a checkpoint of another version is refused", || format!("{error:?}"));
+}
+
 async fn damage(workers: &FakeWorkers, config: &Config) {
-    let (world, path) = (workers.world, "checkpoint/checkpoint");
+    let world = workers.world;
     workers.begin(config, 1).await;
     // Later records show that these bytes were durable.
-    let durable = world.disk(workers.coordinator, |disk| disk.content(path)).unwrap_or_default().len();
+    let durable = content(workers).len();
     workers.complete(0).await;
     world.crash(workers.coordinator);
     let at = world.stream("damage").below(durable.max(1) as u64);
-    let flipped = world.disk(workers.coordinator, |disk| disk.flip_bit(path, at, 0));
+    let flipped = world.disk(workers.coordinator, |disk| disk.flip_bit(PATH, at, 0));
     world.disk(workers.coordinator, Disk::drop_caches);
     workers.restart(config).await;
     let error = workers.error();

@@ -1,10 +1,14 @@
 //! Reducers report failed fetches. The coordinator blames the mapper or the reducer by who reports whom, after
 //! exactly as many reports as its policy says, and gives the work to others.
 
+use stormglass_sim::time::sleep;
+use stormglass_systems::mapreduce::coordinator::Config;
 use stormglass_systems::mapreduce::message::{Assignment, Task, WorkerId};
+use stormglass_systems::mapreduce::protocol::Backups;
 
-use super::expect;
+use super::super::setup::address;
 use super::fake_workers::{FakeWorkers, Held};
+use super::{MARGIN, expect, ms};
 use crate::{Stage, Story};
 
 pub(super) fn story() -> Story {
@@ -20,8 +24,14 @@ async fn run(stage: Stage) {
     for mappers in stage.each("two reducers", [1, 2]) {
         script.two_reducers_report(mappers).await;
     }
-    if stage.step_enabled("cut off") {
-        script.reducers_report_all().await;
+    for mappers in stage.each("cut off", [2, 4]) {
+        script.reducers_report_all(mappers).await;
+    }
+    if stage.step_enabled("dead reducer") {
+        script.dead_reducer_reported().await;
+    }
+    if stage.step_enabled("several outputs") {
+        script.several_outputs_are_lost().await;
     }
     if stage.step_enabled("one worker") {
         script.only_worker_reports_itself().await;
@@ -38,11 +48,16 @@ struct Script {
 }
 
 impl Script {
+    /// Returns a job that fails if a cancelled attempt or an unreachable worker is taken for a failure of its task.
+    fn config(&self, maps: u32, reduces: u32) -> Config {
+        let mut config = self.workers.config(maps, reduces);
+        (config.policy.complaints, config.policy.max_failures) = (self.limit as u32, 1);
+        config
+    }
+
     /// Starts a job in which each of the first workers has completed one map task. Returns these attempts.
     async fn begin(&self, workers: WorkerId, mappers: u32, reduces: u32) -> Vec<Held> {
-        let mut config = self.workers.config(mappers, reduces);
-        config.policy.complaints = self.limit as u32;
-        self.workers.begin(&config, workers).await;
+        self.workers.begin(&self.config(mappers, reduces), workers).await;
         let mut maps = Vec::new();
         for worker in 0..mappers {
             maps.push(self.workers.complete(worker.into()).await);
@@ -101,16 +116,62 @@ impl Script {
         expect(stage, "another worker repeats the map task", workers.take(1).await.task, maps[0].task);
     }
 
-    async fn reducers_report_all(&self) {
+    async fn reducers_report_all(&self, mappers: u32) {
         let workers = &self.workers;
-        let maps = self.begin(4, 2, 2).await;
+        let maps = self.begin(4, mappers, 2).await;
         let reducers = [workers.take(2).await, workers.take(3).await];
         for reducer in reducers.iter().cycle().take(2 * self.limit as usize) {
-            workers.report(reducer, &maps).await;
+            // A reducer that is cut off still has its own outputs.
+            let lost: Vec<Held> = maps.iter().filter(|map| map.worker != reducer.worker).cloned().collect();
+            workers.report(reducer, &lost).await;
         }
         self.expect_dead("reducers that reach no worker make none dead", 0);
         workers.complete(0).await;
         workers.complete(1).await;
+    }
+
+    async fn dead_reducer_reported(&self) {
+        let (workers, mut config) = (&self.workers, self.config(1, 2));
+        config.policy.max_failures = 2;
+        workers.begin(&config, 3).await;
+        let maps = [workers.complete(0).await];
+        let reducers = [workers.take(1).await, workers.take(2).await];
+        self.report(self.limit - 1, &reducers[0], &maps).await;
+        workers.gone(1).await;
+        self.report(1, &reducers[1], &maps).await;
+        self.expect_dead("the reports of a dead reducer do not count", 1);
+    }
+
+    /// The unreachable worker has the outputs of both map tasks, and copies of their input.
+    async fn several_outputs_are_lost(&self) {
+        let (workers, stage, mut config) = (&self.workers, &self.workers.stage, self.config(2, 3));
+        config.job.inputs.iter_mut().for_each(|input| input.copies = vec![address(0)]);
+        config.policy.backups = Some(Backups { least: ms(500), percent_of_mean: 100 });
+        workers.begin(&config, 4).await;
+        let maps = [workers.complete(0).await, workers.complete(0).await];
+        let reducers = [workers.take(1).await, workers.take(2).await, workers.take(3).await];
+        self.report(self.limit - 1, &reducers[0], &maps).await;
+        // Neither a question before any fetch nor the success of another reducer takes a report back.
+        workers.locate(&reducers[0], &[], false).await;
+        self.report(1, &reducers[1], &[]).await;
+        workers.report(&reducers[2], &maps).await;
+        self.expect_dead("a worker that two reducers cannot reach is dead", 1);
+
+        workers.join(10, 0).await;
+        let claim = "a map task does not return to an unreachable address";
+        workers.take(3).await;
+        expect(stage, claim, workers.ask(10).await, Some(Assignment::Wait));
+        let found = (workers.locate(&reducers[0], &[], false).await, workers.report(&reducers[0], &[]).await);
+        expect(
+            stage,
+            "only a waiting reducer yields to a map task that no free worker may get",
+            found,
+            (true, false),
+        );
+        workers.take(1).await;
+        sleep(ms(500) + MARGIN).await;
+        expect(stage, claim, workers.ask(10).await, Some(Assignment::Wait));
+        expect(stage, "the progress has the running tasks of both phases", workers.progress().running, 3);
     }
 
     /// The disk of the only worker has lost an output.
@@ -134,6 +195,7 @@ impl Script {
         workers.gone(0).await;
         let continues = workers.report(&reducer, &[]).await;
         expect(stage, "a reducer does not wait for a map task that only it can execute", continues, false);
+        workers.maybe_resume(&self.config(1, 1)).await;
         expect(stage, "the reducer's worker repeats the map task", workers.take(1).await.task, Task::Map(0));
     }
 }

@@ -34,7 +34,7 @@ pub(super) type Report = Result<Counters, Failed>;
 #[derive(Default)]
 pub(super) struct Orders {
     config: Option<Config>,
-    job: Option<JobInfo>,
+    pub(super) job: Option<JobInfo>,
     /// The reply to the next request for a task.
     pub(super) next: Option<Assignment>,
     /// How long each task waits before it begins.
@@ -299,6 +299,9 @@ impl Shared {
 
     fn serve_store(&self, server: &mut Server) {
         self.on(server, |read: ReadInput, orders, heard| {
+            if read.input != 0 || orders.job.as_ref().is_none_or(|job| job.job != read.job) {
+                return Err(format!("there is no input for {read:?}"));
+            }
             let rest = orders.input.get(read.offset as usize..).unwrap_or_default();
             let bytes = &rest[..rest.len().min(read.length as usize)];
             heard.reads.push(bytes.len());

@@ -16,11 +16,11 @@ use stormglass_systems::mapreduce::message::{
 use stormglass_systems::mapreduce::protocol::{Job, Policy, Progress};
 
 use super::super::setup::{ID, address};
-use super::{add_caller, call, clear, ms, restart};
+use super::{add_caller, call, clear, expect, ms, restart};
 use crate::{Stage, harness};
 
 /// An attempt that a worker has got.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub(super) struct Held {
     pub(super) worker: WorkerId,
     pub(super) task: Task,
@@ -109,6 +109,19 @@ impl FakeWorkers {
         restart(self.world, self.coordinator).await;
     }
 
+    /// Cuts the coordinator's power in one of two cases. The next process must know what the last one has reported.
+    pub(super) async fn maybe_resume(&self, config: &Config) {
+        if self.world.stream("restarts").below(2) == 0 {
+            return;
+        }
+        // The times at which the running attempts began are not in the checkpoint.
+        let before = Progress { stragglers: 0, ..self.next_progress().await };
+        self.world.power_off(self.coordinator);
+        self.restart(config).await;
+        let after = Progress { stragglers: 0, ..self.next_progress().await };
+        expect(&self.stage, "a restart does not change the progress", after, before);
+    }
+
     /// Returns the last progress that the coordinator has reported.
     pub(super) fn progress(&self) -> Progress {
         self.process.borrow().progress.clone()
@@ -128,6 +141,11 @@ impl FakeWorkers {
     /// Returns the error with which the coordinator has ended.
     pub(super) fn error(&self) -> Option<Error> {
         self.process.borrow_mut().ended.take()?.err()
+    }
+
+    /// Returns the result with which the coordinator has ended.
+    pub(super) fn summary(&self) -> Option<Summary> {
+        self.process.borrow_mut().ended.take()?.ok()
     }
 
     pub(super) async fn call<R: Request>(&self, request: R) -> Option<R::Reply> {
@@ -161,9 +179,11 @@ impl FakeWorkers {
         Ok(Held { worker, task, attempt, skip })
     }
 
-    /// Asks for a task, which the worker must get.
+    /// Asks for a task, which the worker must get. Asks twice, as if the first reply were lost.
     pub(super) async fn take(&self, worker: WorkerId) -> Held {
-        match self.try_take(worker).await {
+        let (first, second) = (self.try_take(worker).await, self.try_take(worker).await);
+        expect(&self.stage, "a repeated request gets the same attempt", &second, &first);
+        match second {
             Ok(held) => held,
             Err(reply) => {
                 self.stage.fail("a free worker gets a task that waits for one", reply);
@@ -174,8 +194,13 @@ impl FakeWorkers {
 
     /// Reports the completion of an attempt. Returns whether its output is used.
     pub(super) async fn done(&self, held: &Held) -> bool {
+        self.done_with(held, &[]).await
+    }
+
+    pub(super) async fn done_with(&self, held: &Held, counters: &[(&str, u64)]) -> bool {
         let Held { worker, task, attempt, .. } = *held;
-        self.call(Done { worker, task, attempt, counters: Vec::new() }).await == Some(Kept(true))
+        let counters = counters.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
+        self.call(Done { worker, task, attempt, counters }).await == Some(Kept(true))
     }
 
     /// Asks for a task and completes it.
@@ -196,13 +221,17 @@ impl FakeWorkers {
 
     /// Reports that a reducer has fetched all outputs except these. Returns whether it may continue.
     pub(super) async fn report(&self, reducer: &Held, lost: &[Held]) -> bool {
+        self.locate(reducer, lost, true).await
+    }
+
+    pub(super) async fn locate(&self, reducer: &Held, lost: &[Held], waits: bool) -> bool {
         let (Task::Map(reduce) | Task::Reduce(reduce)) = reducer.task;
         let lost = lost.iter().map(|held| {
             let (Task::Map(map) | Task::Reduce(map)) = held.task;
             (map, held.attempt)
         });
         let Held { worker, attempt, .. } = *reducer;
-        let locate = Locate { worker, reduce, attempt, lost: lost.collect(), waits: true };
+        let locate = Locate { worker, reduce, attempt, lost: lost.collect(), waits };
         matches!(self.call(locate).await, Some(Located::Here { .. }))
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Fate, Rule};
 use stormglass_sim::time::sleep;
-use stormglass_systems::mapreduce::message::{Assignment, Attempt, Task};
+use stormglass_systems::mapreduce::message::{Assignment, Attempt, Located, Place, Task};
 use stormglass_systems::mapreduce::worker::{Config, Error};
 
 use super::apps::{BAD_MAP, lines};
@@ -136,17 +136,20 @@ async fn end_attempt(coordinator: &FakeCoordinator, end: End) {
     coordinator.map(1, INPUT).await;
 }
 
-/// A reducer has written one part to its disk, and the other is not where it is said to be.
+/// A reducer has written one part to its disk, and two others are not at the two places where they are said to be.
 async fn cancel_waiting_reducer(coordinator: &FakeCoordinator, by_ping: bool) {
     let config = Config { memory: 400, ..coordinator.config() };
     coordinator.begin(&config, "copy", 1).await;
     let output = coordinator.map(0, &lines(coordinator.world, 3, 50)).await;
-    let missing = (1, output.1);
-    let attempt = coordinator.assign_reduce(0, &[output, missing], 2);
+    let missing = vec![(1, output.1), (2, output.1)];
+    let attempt = coordinator.assign_reduce(0, &[output, missing[0]], 3);
+    if let Some(Located::Here { places, .. }) = &mut coordinator.orders().located {
+        places.push(Place { maps: vec![missing[1]], ..places[0].clone() });
+    }
     sleep(ROUND).await;
     expect_rate(coordinator, "Locate", config.poll).await;
     let lost = coordinator.heard(|heard| heard.lost.clone());
-    expect(&coordinator.stage, "a reducer reports the outputs that it cannot fetch", lost, vec![missing]);
+    expect(&coordinator.stage, "a reducer reports the outputs that it cannot fetch", lost, missing);
     if by_ping {
         coordinator.orders().cancelled = Some(attempt);
     } else {
@@ -273,6 +276,11 @@ async fn lose_one_kind(coordinator: &FakeCoordinator, config: &Config, kind: &st
     coordinator.stage.claim(ended.is_none(), "a worker that gets some replies continues", || {
         format!("{ended:?} while each {kind} was lost")
     });
+    if kind == "Done" {
+        // The cancellations, which came too late for their attempt, do not end the next one.
+        coordinator.completion().await;
+        coordinator.map(1, INPUT).await;
+    }
 }
 
 async fn lose_store(coordinator: &FakeCoordinator, config: &Config) {

@@ -4,11 +4,13 @@
 //! Each step starts a new process on an empty disk, so that any step can be left out.
 
 mod apps;
+mod attempts;
 mod checkpoint;
 mod complaints;
 mod fake_coordinator;
 mod fake_workers;
 mod heartbeats;
+mod jobs;
 mod resources;
 mod retries;
 mod scheduling;
@@ -32,11 +34,15 @@ use crate::{Stage, Story};
 /// How the error of a failing disk appears in messages.
 const EIO: &str = "os error 5";
 
+/// More than the few messages take by which the story's times differ from the coordinator's.
+const MARGIN: Duration = Duration::from_millis(300);
+
 pub(super) fn stories() -> Vec<Story> {
     let stories = [
         retries::story(),
         scheduling::story(),
         scheduling::silence(),
+        attempts::story(),
         complaints::story(),
         checkpoint::story(),
         store::story(),
@@ -45,6 +51,7 @@ pub(super) fn stories() -> Vec<Story> {
         task_errors::story(),
         resources::story(),
         apps::combiners(),
+        jobs::story(),
     ];
     // The scripts wait for fixed times.
     stories.map(Story::requires_fair_schedule).into()

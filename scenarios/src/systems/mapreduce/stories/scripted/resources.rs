@@ -35,8 +35,8 @@ pub(super) fn story() -> Story {
         for size in stage.each("turns", [(2500, 3), (150, 1000)]) {
             meter.take_turns(size).await;
         }
-        if stage.step_enabled("splits") {
-            meter.read_splits().await;
+        for chunk in stage.each("splits", [meter.draw(50, 200), 1 << 20]) {
+            meter.read_splits(chunk).await;
         }
     })
 }
@@ -168,9 +168,12 @@ impl Meter {
         let (coordinator, length) = (&self.coordinator, 30);
         let config = Config { memory: 1000, chunk: self.draw(128, 256), fan_in, ..coordinator.config() };
         self.begin(&config).await;
-        let mut contents: Vec<Vec<u8>> = (0..12).map(|_| lines(coordinator.world, 6, length)).collect();
+        // With a small fan-in, there are enough runs for several merges.
+        let parts = if fan_in < 12 { 24 } else { 12 };
+        let mut contents: Vec<Vec<u8>> = (0..parts).map(|_| lines(coordinator.world, 6, length)).collect();
         let small = contents.len() * 6 * (length + LENGTHS);
-        contents.insert(0, lines(coordinator.world, 60, length));
+        // All pairs of the large part have the same key.
+        contents.insert(0, lines(coordinator.world, 1, length).repeat(60));
         let mut outputs = Vec::new();
         for (map, content) in (0..).zip(&contents) {
             outputs.push(coordinator.map(map, content).await);
@@ -192,6 +195,10 @@ impl Meter {
                 used.files.len(),
                 small / (config.memory / 2) + 2,
             );
+            // A run has half of the memory and at most one more part, which has at most a quarter.
+            let runs = used.files.iter().filter(|path| !path.ends_with("worker")).count();
+            let least = 1 + small / (config.memory * 3 / 4);
+            self.at_most("a reducer keeps only half of its memory of small parts", least, runs);
         }
     }
 
@@ -211,19 +218,24 @@ impl Meter {
         check();
     }
 
-    /// A file has one long line and many short ones, and grows during the job.
-    async fn read_splits(&self) {
-        let (coordinator, chunk) = (&self.coordinator, self.draw(50, 200));
+    /// A file has one long line and many short ones, and grows during the job. Its last line has no newline.
+    async fn read_splits(&self, chunk: usize) {
+        let coordinator = &self.coordinator;
         // The worker expects the file on its own disk, and must turn to the store.
         self.begin(&Config { chunk, near_store: true, ..coordinator.config() }).await;
-        let content = [lines(coordinator.world, 1, 2999), lines(coordinator.world, 300, 9)].concat();
-        for (offset, records) in [(500, 0), (2600, 10), (4000, 50), (5500, 50)] {
-            let output = coordinator.assign_split(0, &content, offset, 500);
+        let content = [lines(coordinator.world, 1, 2999), lines(coordinator.world, 2200, 9)].concat();
+        let splits = [(0, 0, 0), (500, 500, 0), (2600, 500, 10), (4000, 500, 50), (24_500, 499, 50)];
+        for (offset, length, records) in splits {
+            let output = coordinator.assign_split(0, &content[..content.len() - 1], offset, length);
             coordinator.orders().input.extend(b"appended\n");
             coordinator.completion().await;
             let reads = coordinator.heard(|heard| heard.reads.clone());
             self.at_most("a read has at most one chunk", reads.iter().copied().max().unwrap_or(0), chunk);
-            self.at_most("a task reads little more than its split", reads.iter().sum(), 501 + chunk);
+            self.at_most(
+                "a task reads little more than its split",
+                reads.iter().sum(),
+                501 + chunk.min(16 << 10),
+            );
             coordinator.reduce(0, &[output]).await;
             let first = offset.max(3000) as usize;
             coordinator.expect_output(&sorted(&content[first..first + records * 10]));

@@ -4,16 +4,13 @@
 use std::time::Duration;
 
 use stormglass_sim::time::sleep;
-use stormglass_systems::mapreduce::message::{Assignment, Joined, Ping, Pong, Task};
+use stormglass_systems::mapreduce::message::{Assignment, Join, Joined, Ping, Pong, Task};
 use stormglass_systems::mapreduce::protocol::Backups;
 
 use super::super::setup::address;
 use super::fake_workers::FakeWorkers;
-use super::{expect, expect_in, ms};
+use super::{MARGIN, expect, expect_in, ms};
 use crate::{Stage, Story};
-
-/// More than the few messages take by which the story's times differ from the coordinator's.
-const MARGIN: Duration = Duration::from_millis(300);
 
 pub(super) fn story() -> Story {
     let claim = "Workers get the tasks whose input they have, and slow tasks get a backup on time";
@@ -38,6 +35,9 @@ pub(super) fn silence() -> Story {
         if stage.step_enabled("pause") {
             stay_silent_in_a_pause(&workers).await;
         }
+        if stage.step_enabled("ping in a pause") {
+            ping_in_a_pause(&workers).await;
+        }
         if stage.step_enabled("successor") {
             workers.begin(&workers.config(2, 1), 1).await;
             workers.complete(0).await;
@@ -45,6 +45,11 @@ pub(super) fn silence() -> Story {
             let progress = workers.progress();
             let found = (progress.workers, progress.buried, progress.maps.0);
             expect(&stage, "a worker is dead when another joins at its address", found, (1, 1, 0));
+            for (worker, address) in [(2, "w0:7101"), (3, "w0:710"), (4, "w0:71000"), (4, "w0:71000")] {
+                workers.call(Join { worker, address: address.to_owned() }).await;
+            }
+            let progress = workers.progress();
+            expect(&stage, "a machine may have several workers", (progress.workers, progress.buried), (4, 1));
         }
     })
 }
@@ -52,16 +57,20 @@ pub(super) fn silence() -> Story {
 async fn prefer_local_input(workers: &FakeWorkers) {
     let draw = workers.world.stream("copies");
     let mut config = workers.config(8, 1);
-    // The task and the worker that has its input.
-    let mut idle: Vec<(Task, u64)> = (0..8).map(|map| (Task::Map(map), draw.below(3))).collect();
-    for (input, (_, owner)) in config.job.inputs.iter_mut().zip(&idle) {
-        input.copies = vec![address(*owner as usize)];
+    // A file has any number of splits and of copies.
+    config.job.splits.iter_mut().for_each(|split| split.input = draw.below(8) as u32);
+    for input in &mut config.job.inputs {
+        input.copies = (0..draw.below(3)).map(|_| address(draw.below(3) as usize)).collect();
     }
+    let copies = config.job.splits.iter().map(|split| &config.job.inputs[split.input as usize].copies);
+    let mut idle: Vec<(Task, &Vec<String>)> = (0..).map(Task::Map).zip(copies).collect();
     workers.begin(&config, 3).await;
     for _ in 0..8 {
         let worker = draw.below(3);
         let task = workers.complete(worker).await.task;
-        let is_best = idle.contains(&(task, worker)) || idle.iter().all(|(_, owner)| *owner != worker);
+        let local = idle.iter().filter(|(_, copies)| copies.contains(&address(worker as usize)));
+        let local: Vec<Task> = local.map(|(task, _)| *task).collect();
+        let is_best = local.is_empty() || local.contains(&task);
         workers.stage.claim(is_best, "a worker gets a task whose input it has, if there is one", || {
             format!("worker {worker} got {task}; the idle tasks and their workers are {idle:?}")
         });
@@ -172,4 +181,17 @@ async fn stay_silent_in_a_pause(workers: &FakeWorkers) {
     // The usual interval between checks may count as silence.
     let expected = half - config.policy.look_every() - MARGIN..=half + MARGIN;
     expect_in(&workers.stage, "silence counts before and after a pause of the coordinator", took, expected);
+}
+
+/// A ping waits for the end of the coordinator's pause, and is the last message of its worker.
+async fn ping_in_a_pause(workers: &FakeWorkers) {
+    let (world, mut config) = (workers.world, workers.config(1, 1));
+    config.policy.dead_after = ms(2000);
+    workers.begin(&config, 1).await;
+    world.pause(workers.coordinator);
+    workers.call(Ping { worker: 0, running: None }).await;
+    sleep(ms(5000)).await;
+    world.resume(workers.coordinator);
+    let (took, limit) = (time_to_death(workers, false).await, config.policy.dead_after);
+    expect_in(&workers.stage, "a silent worker is dead on time", took, limit / 2..=limit + MARGIN);
 }

@@ -1,7 +1,7 @@
 //! A real store, whose reducers the story plays: they compete, repeat requests, leave gaps, and work for other
 //! jobs. Then each write and each sync of the store fails in turn.
 
-use stormglass_sim::fs::Fault;
+use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::rpc::Request;
 use stormglass_sim::{NodeId, World};
 use stormglass_systems::mapreduce::message::{Answer, Attempt, Bytes, CommitOutput, ReadInput, WriteOutput};
@@ -10,7 +10,7 @@ use stormglass_systems::mapreduce::store;
 
 use super::super::cluster::put_files;
 use super::super::setup::ID;
-use super::{EIO, add_caller, call, clear, expect, fail_nth, files, restart};
+use super::{EIO, add_caller, call, clear, expect, fail_nth, files, ms, restart};
 use crate::{Stage, Story, harness};
 
 /// The number of pieces of an output.
@@ -27,7 +27,15 @@ async fn run(stage: Stage) {
         reducers.send_wrong_requests().await;
     }
     if stage.step_enabled("competition") {
-        reducers.compete().await;
+        // Some outputs are larger than any buffer of the store.
+        let piece = if stage.world().stream("pieces").below(2) == 0 { reducers.piece } else { 50_000 };
+        Reducers { piece, ..reducers.clone() }.compete().await;
+    }
+    if stage.step_enabled("same time") {
+        reducers.commit_together().await;
+    }
+    if stage.step_enabled("other files") {
+        reducers.keep_other_files().await;
     }
     for fault in stage.each("errors", [Fault::WriteError, Fault::SyncError]) {
         let mut n = 1;
@@ -37,6 +45,12 @@ async fn run(stage: Stage) {
     }
 }
 
+/// Returns the id of an attempt. Some differ only in their epoch.
+fn attempt(number: u32) -> Attempt {
+    Attempt { epoch: 1 + number / 2, number: number % 2 }
+}
+
+#[derive(Clone)]
 struct Reducers {
     stage: Stage,
     world: World,
@@ -78,22 +92,11 @@ impl Reducers {
     /// Returns a piece of an attempt's output. All pieces of all attempts differ.
     fn piece(&self, number: u32, index: u64) -> WriteOutput {
         let bytes = Bytes(vec![1 + (u64::from(number) * PIECES + index) as u8; self.piece as usize]);
-        WriteOutput {
-            job: ID,
-            reduce: 0,
-            attempt: Attempt { epoch: 1, number },
-            offset: index * self.piece,
-            bytes,
-        }
+        WriteOutput { job: ID, reduce: 0, attempt: attempt(number), offset: index * self.piece, bytes }
     }
 
     fn commit(&self, number: u32) -> CommitOutput {
-        CommitOutput {
-            job: ID,
-            reduce: 0,
-            attempt: Attempt { epoch: 1, number },
-            length: PIECES * self.piece,
-        }
+        CommitOutput { job: ID, reduce: 0, attempt: attempt(number), length: PIECES * self.piece }
     }
 
     async fn write(&self, number: u32, pieces: impl IntoIterator<Item = u64>) {
@@ -139,6 +142,8 @@ impl Reducers {
         refused("a write after a gap", self.call(self.piece(0, 2)).await.is_err());
         refused("a commit of a part", self.call(self.commit(0)).await.is_err());
         self.write(0, 1..PIECES).await;
+        let shorter = CommitOutput { length: self.piece, ..self.commit(0) };
+        refused("a commit of less than was written", self.call(shorter).await.is_err());
         refused(
             "a commit for another job",
             self.call(CommitOutput { job: ID + 1, ..self.commit(0) }).await.is_err(),
@@ -160,6 +165,7 @@ impl Reducers {
         self.write(0, 0..1).await;
         self.write(1, 0..PIECES).await;
         self.write(2, 0..PIECES).await;
+        self.write(3, 0..1).await;
         let commit = async |number| {
             expect(
                 stage,
@@ -172,11 +178,42 @@ impl Reducers {
         };
         let first = commit(1).await;
         expect(stage, "a repeated commit writes nothing", commit(2).await, first);
-        self.write(3, 0..PIECES).await;
-        commit(3).await;
+        self.write(4, 0..PIECES).await;
+        commit(4).await;
         restart(self.world, self.store).await;
         let first = commit(1).await;
         expect(stage, "a repeated commit writes nothing", commit(1).await, first);
+    }
+
+    /// The commits of two attempts arrive while the disk is slow.
+    async fn commit_together(&self) {
+        clear(self.world, self.store);
+        restart(self.world, self.store).await;
+        for number in 0..2 {
+            self.write(number, 0..PIECES).await;
+        }
+        self.world.disk(self.store, |disk| disk.fault(FaultRule::new(Fault::Stall(ms(20)))));
+        let found = futures::join!(self.call(self.commit(0)), self.call(self.commit(1)));
+        expect(&self.stage, "a commit of a task with an output succeeds", found, (Ok(()), Ok(())));
+        let output = self.world.disk(self.store, |disk| disk.content(format!("out/{}", store::name(0))));
+        self.expect_output(u32::from(
+            output.is_ok_and(|output| output.starts_with(&self.piece(1, 0).bytes.0)),
+        ));
+    }
+
+    async fn keep_other_files(&self) {
+        let names = [".mapreduce", "mr-out-1", "notes"];
+        clear(self.world, self.store);
+        put_files(self.world, self.store, &names.map(|name| (format!("out/{name}"), b"sea".to_vec())));
+        restart(self.world, self.store).await;
+        let mut found = files(self.world, self.store, "out");
+        found.sort_unstable();
+        expect(
+            &self.stage,
+            "a store removes only its temporary files",
+            found,
+            names.map(str::to_owned).into(),
+        );
     }
 
     /// Commits, and once more after an error. Returns whether that has succeeded.

@@ -8,7 +8,7 @@ use stormglass_systems::mapreduce::worker::Config;
 
 use super::apps::{BAD_FINISH, BAD_MAP, BAD_PARTITION, BAD_REDUCE, NO_PART, lines, sorted};
 use super::fake_coordinator::{FakeCoordinator, Output, REFUSAL, Report};
-use super::{EIO, expect, fail_nth};
+use super::{EIO, expect, expect_in, fail_nth};
 use crate::{Stage, Story};
 
 /// The length of a line. A run of a few lines needs several reads and writes.
@@ -136,15 +136,17 @@ async fn refuse_writes(coordinator: &FakeCoordinator, config: &Config) {
 
 async fn panic_in(coordinator: &FakeCoordinator, bad: &str) {
     coordinator.begin(&coordinator.config(), "copy", 1).await;
-    let before = lines(coordinator.world, 3, 10);
-    let output = coordinator.assign_map(0, &[&before, bad.as_bytes(), b"\nsea\n"].concat());
+    let (before, line) = (lines(coordinator.world, 3, 10), format!("{bad}{}", "!".repeat(2000)));
+    let output = coordinator.assign_map(0, &[&before, line.as_bytes(), b"\nsea\n"].concat());
     let mut report = coordinator.report().await;
     if report.is_ok() {
         coordinator.assign_reduce(0, &[output], 1);
         report = coordinator.report().await;
     }
     let culprit =
-        if bad == BAD_MAP { Culprit::Record(before.len() as u64) } else { Culprit::Key(Bytes(bad.into())) };
+        if bad == BAD_MAP { Culprit::Record(before.len() as u64) } else { Culprit::Key(Bytes(line.into())) };
+    let length = report.as_ref().err().map_or(0, |failed| failed.why.len());
+    expect_in(&coordinator.stage, "the reason of a failure is short enough to read", length, 0..=500);
     let found = report.err().map(|failed| (failed.culprit, failed.why.contains("a dragon")));
     expect(
         &coordinator.stage,

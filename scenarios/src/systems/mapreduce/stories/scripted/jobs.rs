@@ -1,0 +1,81 @@
+//! A worker gets jobs and input of unusual kinds: one job after another, jobs that it cannot execute, a file on its
+//! own disk, and very large numbers.
+
+use stormglass_sim::fs::{Fault, FaultRule};
+use stormglass_sim::time::sleep;
+use stormglass_systems::mapreduce::message::{Assignment, Bytes, JobInfo};
+use stormglass_systems::mapreduce::worker::{Config, Error};
+
+use super::super::cluster::put_files;
+use super::apps::{lines, sorted};
+use super::fake_coordinator::FakeCoordinator;
+use super::{expect, ms};
+use crate::{Stage, Story};
+
+pub(super) fn story() -> Story {
+    let claim = "A worker executes each job as it is described, or ends because it cannot";
+    Story::new("mapreduce/jobs", claim, async |stage: Stage| {
+        let coordinator = FakeCoordinator::new(&stage);
+        if stage.step_enabled("next job") {
+            follow_jobs(&coordinator).await;
+        }
+        let wrong: [(&str, &[&str]); 4] =
+            [("wv", &[]), ("wc", &["sea"]), ("grep", &[""]), ("grep", &["sea", "sail"])];
+        for (app, args) in stage.each("wrong job", wrong) {
+            coordinator.begin(&coordinator.config(), "wc", 1).await;
+            change_job(&coordinator, app, args, 1).await;
+            let ended = coordinator.heard(|heard| heard.ended.take());
+            let is_named = matches!(&ended, Some(Err(Error::Application(why))) if why.contains(app));
+            stage.claim(is_named, "a worker refuses a job that it cannot execute", || {
+                format!("{ended:?} for {app} with {args:?}")
+            });
+        }
+        if stage.step_enabled("own disk") {
+            read_own_disk(&coordinator).await;
+        }
+        // This step takes longer than all others together.
+        if stage.world().stream("frequent word").below(3) == 1 {
+            coordinator.begin(&coordinator.config(), "wc", 1).await;
+            let output = coordinator.map(0, &b"a ".repeat(70_000)).await;
+            coordinator.reduce(0, &[output]).await;
+            coordinator.expect_output(b"a 70000\n");
+        }
+    })
+}
+
+/// Starts another job at the same address, which does not know the worker.
+async fn change_job(coordinator: &FakeCoordinator, app: &str, args: &[&str], reduces: u32) {
+    let args = args.iter().map(|arg| Bytes(arg.as_bytes().to_vec())).collect();
+    let last = coordinator.orders().job.clone().expect("a job has begun");
+    coordinator.orders().job =
+        Some(JobInfo { job: last.job + 1, app: app.to_owned(), args, reduces, ..last });
+    coordinator.orders().next = Some(Assignment::UnknownWorker);
+    sleep(ms(500)).await;
+}
+
+async fn follow_jobs(coordinator: &FakeCoordinator) {
+    coordinator.begin(&coordinator.config(), "wc", 2).await;
+    for (text, reduces) in [("sea", 3), ("sail", 1)] {
+        change_job(coordinator, "grep", &[text], reduces).await;
+        let (output, mut all) = (coordinator.map(0, &b"sea\nsail\n".repeat(8)).await, Vec::new());
+        for reduce in 0..reduces {
+            coordinator.reduce(reduce, &[output]).await;
+            all.extend(coordinator.heard(|heard| heard.output.0.clone()));
+        }
+        let (found, expected) = (String::from_utf8(all), format!("in/0.txt:{text}\n").repeat(8));
+        expect(&coordinator.stage, "a worker keeps nothing of an earlier job", found, Ok(expected));
+    }
+}
+
+/// The worker shares the store's disk, whose reads return fewer bytes than they could.
+async fn read_own_disk(coordinator: &FakeCoordinator) {
+    let (world, content) = (coordinator.world, lines(coordinator.world, 30, 20));
+    coordinator.begin(&Config { near_store: true, chunk: 200, ..coordinator.config() }, "copy", 1).await;
+    put_files(world, coordinator.worker, &[("in/0.txt".to_owned(), content.clone())]);
+    world.disk(coordinator.worker, |disk| disk.fault(FaultRule::new(Fault::ShortRead)));
+    let output = coordinator.map(0, &content).await;
+    let reads = coordinator.heard(|heard| heard.reads.len());
+    expect(&coordinator.stage, "a worker does not ask the store for input that it has", reads, 0);
+    coordinator.reduce(0, &[output]).await;
+    coordinator.expect_output(&sorted(&content));
+}
