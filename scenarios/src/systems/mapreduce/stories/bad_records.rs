@@ -16,7 +16,7 @@ use crate::{Stage, Story};
 
 pub(super) const NAME: &str = "mapreduce/bad_records";
 
-/// A line on which the map function fails, and a word on which the reduce function does.
+/// A line on which the map function fails, and the beginning of the words on which the reduce function does.
 const BAD_LINE: &[u8] = b"here be dragons";
 const BAD_KEY: &[u8] = b"kraken";
 
@@ -42,7 +42,7 @@ impl Application for Fragile {
     }
 
     fn reduce(&self, key: &[u8], value: &[u8], state: &mut Vec<u8>, out: &mut Vec<u8>) {
-        if key == BAD_KEY {
+        if key.starts_with(BAD_KEY) {
             std::panic::resume_unwind(Box::new("a monster"));
         }
         WordCount.reduce(key, value, state, out);
@@ -69,7 +69,11 @@ async fn run(stage: Stage) {
             content.extend([BAD_LINE, b"\n"].concat());
         }
     }
-    setup.files[0].1.extend([BAD_KEY, b" sea\n", BAD_LINE, b"\n"].concat());
+    (setup.split, setup.chunk) = (100 + stream.below(400), 20 + stream.below(400) as usize);
+    // There are four bad words, so that some reduce task has several.
+    setup.files[0]
+        .1
+        .extend([&b"krak kraken kraken krakens krakenlike krakenish sea\n"[..], BAD_LINE, b"\n"].concat());
     let bad = |line: &[u8]| line == BAD_LINE;
     let mut expected = sequential(&WordCount, &setup.files, setup.reduces, bad);
     for output in expected.output.values_mut() {
@@ -78,8 +82,8 @@ async fn run(stage: Stage) {
     }
     let lines = setup.files.iter().flat_map(|(_, content)| content.split(|byte| *byte == b'\n'));
     expected.counters.insert("records skipped".to_owned(), lines.filter(|line| bad(line)).count() as u64);
-    expected.counters.insert("keys skipped".to_owned(), 1);
-    expected.counters.entry("keys reduced".to_owned()).and_modify(|keys| *keys -= 1);
+    expected.counters.insert("keys skipped".to_owned(), 4);
+    expected.counters.entry("keys reduced".to_owned()).and_modify(|keys| *keys -= 4);
     let cluster = Cluster::new(&stage, setup);
     if skips {
         cluster.probe.observe(|| Observation::Expects(expected));

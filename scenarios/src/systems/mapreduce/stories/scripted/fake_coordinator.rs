@@ -51,6 +51,8 @@ pub(super) struct Orders {
     pub(super) located: Option<Located>,
     /// The content of the input file.
     pub(super) input: Vec<u8>,
+    /// The number of bytes of the file before that content, which must not be read.
+    pub(super) base: u64,
     /// The number of writes that the store accepts before it refuses one.
     pub(super) refuses_after: Option<u64>,
 }
@@ -154,9 +156,14 @@ impl FakeCoordinator {
     /// Assigns a map task for a range of a file with this content.
     pub(super) fn assign_split(&self, map: u32, content: &[u8], offset: u64, length: u64) -> Output {
         self.orders().input = content.to_vec();
-        let input =
-            Input { path: "in/0.txt".into(), length: content.len() as u64, version: 0, copies: vec![] };
-        let split = Split { input: 0, offset, length };
+        let base = self.orders().base;
+        let input = Input {
+            path: "in/0.txt".into(),
+            length: base + content.len() as u64,
+            version: 0,
+            copies: vec![],
+        };
+        let split = Split { input: 0, offset: base + offset, length };
         (map, self.assign(|attempt| Assignment::Map { map, attempt, split, input, skip: Vec::new() }))
     }
 
@@ -299,10 +306,13 @@ impl Shared {
 
     fn serve_store(&self, server: &mut Server) {
         self.on(server, |read: ReadInput, orders, heard| {
-            if read.input != 0 || orders.job.as_ref().is_none_or(|job| job.job != read.job) {
+            if read.input != 0
+                || read.offset < orders.base
+                || orders.job.as_ref().is_none_or(|job| job.job != read.job)
+            {
                 return Err(format!("there is no input for {read:?}"));
             }
-            let rest = orders.input.get(read.offset as usize..).unwrap_or_default();
+            let rest = orders.input.get((read.offset - orders.base) as usize..).unwrap_or_default();
             let bytes = &rest[..rest.len().min(read.length as usize)];
             heard.reads.push(bytes.len());
             Ok(Bytes(bytes.to_vec()))

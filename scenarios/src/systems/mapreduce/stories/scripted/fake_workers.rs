@@ -10,8 +10,8 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 use stormglass_systems::mapreduce::coordinator::{self, Config, Error, Summary};
 use stormglass_systems::mapreduce::message::{
-    Ask, Assignment, Attempt, Culprit, Done, Failed, Gone, Input, Join, Joined, Kept, Locate, Located, Ping,
-    Pong, Split, Task, WorkerId,
+    Ask, Assignment, Attempt, Culprit, Done, Failed, Gone, Input, JobInfo, Join, Joined, Kept, Locate,
+    Located, Ping, Pong, Split, Task, WorkerId,
 };
 use stormglass_systems::mapreduce::protocol::{Job, Policy, Progress};
 
@@ -70,7 +70,8 @@ impl FakeWorkers {
             id: ID,
             app: "wc".to_owned(),
             args: Vec::new(),
-            inputs: (0..maps).map(input).collect(),
+            // The last file has no split.
+            inputs: (0..=maps).map(input).collect(),
             splits: (0..maps).map(|input| Split { input, offset: 0, length: 10 }).collect(),
             reduces,
         };
@@ -83,7 +84,12 @@ impl FakeWorkers {
             }
         };
         Config {
-            policy: Policy { dead_after: Duration::from_secs(3600), backups: None, ..Policy::default() },
+            policy: Policy {
+                dead_after: Duration::from_secs(3600),
+                ping_every: self.tick * 3,
+                backups: None,
+                ..Policy::default()
+            },
             checkpoint: Some("checkpoint".into()),
             tick: self.tick,
             linger: ms(500),
@@ -97,8 +103,17 @@ impl FakeWorkers {
     pub(super) async fn begin(&self, config: &Config, workers: WorkerId) {
         clear(self.world, self.coordinator);
         self.restart(config).await;
+        let (Job { id: job, app, args, splits, reduces, .. }, ping_every) =
+            (config.job.clone(), config.policy.ping_every);
+        let welcome =
+            Joined::Welcome(JobInfo { job, app, args, maps: splits.len() as u32, reduces, ping_every });
         for worker in 0..workers {
-            self.join(worker, worker).await;
+            expect(
+                &self.stage,
+                "a worker is told its job",
+                self.join(worker, worker).await.as_ref(),
+                Some(&welcome),
+            );
         }
     }
 

@@ -2,8 +2,10 @@
 //! own disk, and very large numbers.
 
 use stormglass_sim::fs::{Fault, FaultRule};
+use stormglass_sim::net::{Fate, Rule};
 use stormglass_sim::time::sleep;
 use stormglass_systems::mapreduce::message::{Assignment, Bytes, JobInfo};
+use stormglass_systems::mapreduce::protocol::hash;
 use stormglass_systems::mapreduce::worker::{Config, Error};
 
 use super::super::cluster::put_files;
@@ -32,6 +34,9 @@ pub(super) fn story() -> Story {
         }
         if stage.step_enabled("own disk") {
             read_own_disk(&coordinator).await;
+        }
+        if stage.step_enabled("large job") {
+            join_large_job(&coordinator).await;
         }
         // This step takes longer than all others together.
         if stage.world().stream("frequent word").below(3) == 1 {
@@ -78,4 +83,23 @@ async fn read_own_disk(coordinator: &FakeCoordinator) {
     expect(&coordinator.stage, "a worker does not ask the store for input that it has", reads, 0);
     coordinator.reduce(0, &[output]).await;
     coordinator.expect_output(&sorted(&content));
+}
+
+/// The offsets of a split pass 2^32, tasks have large numbers, and replies take longer than the default time limit.
+async fn join_large_job(coordinator: &FakeCoordinator) {
+    let (world, parts) = (coordinator.world, 300);
+    let config = Config { reply: ms(3000), memory: 20_000, ..coordinator.config() };
+    coordinator.begin(&config, "copy", parts).await;
+    let slow = Rule::new(Fate::Delay(ms(2100))).to(coordinator.worker).matching(|message| message.reply);
+    let (rule, content) = (world.rule(slow), lines(world, 600, 9));
+    coordinator.orders().base = (1 << 32) - 3000;
+    // The split begins after the first line.
+    let output = coordinator.assign_split(70_000, &content, 10, 5990);
+    coordinator.completion().await;
+    for reduce in [0, parts - 1] {
+        coordinator.reduce(reduce, &[output]).await;
+        let part = content.chunks(10).skip(1).filter(|line| hash(&line[..9]) % parts == reduce);
+        coordinator.expect_output(&sorted(&part.collect::<Vec<_>>().concat()));
+    }
+    world.remove_rule(rule);
 }
