@@ -92,6 +92,15 @@ impl Script {
         expect(stage, "a cancelled reducer stays cancelled", workers.report(&reducer, &[]).await, false);
         self.expect_dead("the reports of one reducer do not make a worker dead", 0);
         expect(stage, "another worker gets the reducer's task", workers.ask(2).await, Some(Assignment::Wait));
+        // The second reducer cannot fetch from another worker, and one is left that has not tried.
+        let second = workers.take(0).await;
+        self.report(self.limit - 1, &second, &maps[1..]).await;
+        expect(
+            stage,
+            "a reducer that alone cannot fetch is cancelled",
+            workers.report(&second, &maps[1..]).await,
+            false,
+        );
 
         // It was the mapper's fault after all.
         workers.gone(0).await;

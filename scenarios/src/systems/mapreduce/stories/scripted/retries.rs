@@ -76,9 +76,12 @@ fn expect_failure(workers: &FakeWorkers, cause: Cause) {
 
 async fn fail_until_the_limit(workers: &FakeWorkers, task: Task, cause: Cause) {
     let stage = &workers.stage;
-    let most = 2 + workers.world.stream("limits").below(3) as u32;
+    let most = [2, 3, 4, 10][workers.world.stream("limits").below(4) as usize];
     let mut config = workers.config(1, 1);
-    config.policy.max_failures = most;
+    // Ten is the default.
+    if most != 10 {
+        config.policy.max_failures = most;
+    }
     workers.begin(&config, 1).await;
     if let Task::Reduce(_) = task {
         workers.complete(0).await;

@@ -175,7 +175,8 @@ async fn stay_silent_in_a_pause(workers: &FakeWorkers) {
     workers.begin(&config, 1).await;
     sleep(half).await;
     world.pause(workers.coordinator);
-    sleep(half * 5).await;
+    // The pause may be shorter than the time limit.
+    sleep(if world.stream("limits").below(2) == 0 { half * 5 } else { half * 3 / 2 }).await;
     world.resume(workers.coordinator);
     let took = time_to_death(workers, false).await;
     // The usual interval between checks may count as silence.

@@ -138,6 +138,8 @@ async fn panic_in(coordinator: &FakeCoordinator, bad: &str) {
     coordinator.begin(&coordinator.config(), "copy", 1).await;
     let (before, line) = (lines(coordinator.world, 3, 10), format!("{bad}{}", "!".repeat(2000)));
     let output = coordinator.assign_map(0, &[&before, line.as_bytes(), b"\nsea\n"].concat());
+    // The worker must repeat its report.
+    coordinator.world.rule(Rule::new(Fate::Drop).kind("Failed").nth(1));
     let mut report = coordinator.report().await;
     if report.is_ok() {
         coordinator.assign_reduce(0, &[output], 1);
