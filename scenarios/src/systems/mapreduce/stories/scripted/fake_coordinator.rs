@@ -70,6 +70,8 @@ pub(super) struct Heard {
     /// The time from the last report to the next request for a task.
     pub(super) pause: Duration,
     pub(super) lost: Vec<Output>,
+    /// For each question of a reducer, whether it said that it waits.
+    pub(super) waits: Vec<bool>,
     /// The lengths of the reads of input.
     pub(super) reads: Vec<usize>,
     /// The output of the last reduce task, and whether it was committed.
@@ -300,6 +302,7 @@ impl Shared {
         });
         self.on(server, |locate: Locate, orders, heard| {
             heard.lost = locate.lost;
+            heard.waits.push(locate.waits);
             orders.located.clone().unwrap_or(Located::Cancel)
         });
     }

@@ -150,6 +150,13 @@ async fn cancel_waiting_reducer(coordinator: &FakeCoordinator, by_ping: bool) {
     expect_rate(coordinator, "Locate", config.poll).await;
     let lost = coordinator.heard(|heard| heard.lost.clone());
     expect(&coordinator.stage, "a reducer reports the outputs that it cannot fetch", lost, missing);
+    let waits = coordinator.heard(|heard| (heard.waits.first().copied(), heard.waits.last().copied()));
+    expect(
+        &coordinator.stage,
+        "a reducer waits once it has tried to fetch",
+        waits,
+        (Some(false), Some(true)),
+    );
     if by_ping {
         coordinator.orders().cancelled = Some(attempt);
     } else {

@@ -85,14 +85,14 @@ async fn read_own_disk(coordinator: &FakeCoordinator) {
     coordinator.expect_output(&sorted(&content));
 }
 
-/// The offsets of a split pass 2^32, tasks have large numbers, and replies take longer than the default time limit.
+/// The offsets of a split need 33 bits, tasks have large numbers, and replies take longer than the default time limit.
 async fn join_large_job(coordinator: &FakeCoordinator) {
     let (world, parts) = (coordinator.world, 300);
     let config = Config { reply: ms(3000), memory: 20_000, ..coordinator.config() };
     coordinator.begin(&config, "copy", parts).await;
     let slow = Rule::new(Fate::Delay(ms(2100))).to(coordinator.worker).matching(|message| message.reply);
     let (rule, content) = (world.rule(slow), lines(world, 600, 9));
-    coordinator.orders().base = (1 << 32) - 3000;
+    coordinator.orders().base = 1 << 32;
     // The split begins after the first line.
     let output = coordinator.assign_split(70_000, &content, 10, 5990);
     coordinator.completion().await;
