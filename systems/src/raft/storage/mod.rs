@@ -58,10 +58,23 @@ impl Config {
         self.sync(&self.directory, bugs).await
     }
 
-    /// Makes the name of the directory durable.
+    /// Makes the name of the directory durable, and those of the directories above it, which may be as new.
     async fn sync_own_name(&self, bugs: Bugs) -> Result<(), StorageError> {
-        let parent = self.directory.parent().filter(|parent| !parent.as_os_str().is_empty());
-        self.sync(parent.unwrap_or(Path::new(".")), bugs).await
+        use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
+        for (level, above) in self.directory.ancestors().skip(1).enumerate() {
+            let above = if above.as_os_str().is_empty() { Path::new(".") } else { above };
+            match self.sync(above, bugs).await {
+                // A directory that the server may not open or sync is not one that it has made, nor are those above.
+                Err(StorageError::Io { source, .. })
+                    if level > 0
+                        && matches!(source.kind(), InvalidInput | PermissionDenied | ReadOnlyFilesystem) =>
+                {
+                    break;
+                }
+                result => result?,
+            }
+        }
+        Ok(())
     }
 
     async fn sync(&self, directory: &Path, bugs: Bugs) -> Result<(), StorageError> {
