@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures::future::join;
+use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule, rpc};
 use stormglass_sim::time::sleep;
 use stormglass_systems::list;
 use stormglass_systems::raft::admin::{self, Inspect, Order, OrderError};
 use stormglass_systems::raft::message::{Index, ServerId};
+use stormglass_systems::raft::protocol::Refusal;
 use stormglass_systems::raft::server::{self, Status};
 
 use super::super::background::millis;
@@ -17,7 +20,7 @@ use crate::{Stage, Story};
 const RECOVERY: Duration = Duration::from_secs(10);
 
 /// The operator's time limit.
-const PATIENCE: Duration = millis(1010);
+const PATIENCE: Duration = millis(2010);
 
 pub(super) fn stories() -> Vec<Story> {
     vec![
@@ -42,6 +45,7 @@ async fn operator(stage: Stage) {
     stage.client("operator", async move {
         members(&cluster).await;
         single_servers(&cluster).await;
+        elections(&cluster).await;
         failures(&cluster).await;
     });
     stage.clients_finish(3 * RECOVERY).await;
@@ -66,13 +70,16 @@ async fn order(cluster: &RaftCluster, order: &Order) -> (Result<Index, OrderErro
     (result, sent() - before)
 }
 
-/// Waits until the servers agree, and asks the leader for its status.
+/// Waits until the servers agree, and asks a follower and the leader for their status. Returns the leader's.
 async fn inspect(cluster: &RaftCluster) -> Option<Status> {
     let leader = cluster.agree(&cluster.all(), RECOVERY).await;
+    let follower = rpc::call(address((leader + 1) % 3), &Inspect, PATIENCE).await.ok().flatten();
     let told = rpc::call(address(leader), &Inspect, PATIENCE).await.ok().flatten();
-    cluster
-        .stage
-        .claim(told == cluster.status(leader), "a server reports its status", || format!("{told:?}"));
+    cluster.stage.claim(
+        told == cluster.status(leader) && follower.is_some(),
+        "a server reports its status",
+        || format!("{told:?}, and a follower {follower:?}"),
+    );
     told
 }
 
@@ -103,23 +110,61 @@ async fn members(cluster: &RaftCluster) {
     }
 }
 
-/// Asks a follower for a snapshot, and makes it the leader.
+/// Asks a follower with a slow disk for a snapshot. Then makes it the leader, without knowing any other address.
 async fn single_servers(cluster: &RaftCluster) {
     let at = (cluster.agree(&cluster.all(), RECOVERY).await + 1) % 3;
+    let stall = FaultRule::new(Fault::Stall(PATIENCE * 3 / 4)).once();
+    cluster.world.disk(cluster.node(at), |disk| disk.fault(stall));
     let made = admin::order(&[address(at)], &Order::Snapshot, PATIENCE).await;
     sleep(millis(10)).await;
     let status = cluster.status(at);
     let is_made =
         status.as_ref().is_some_and(|status| made == Ok(status.applied) && made == Ok(status.snapshot));
     cluster.stage.claim(is_made, "a follower makes a snapshot itself", || format!("{made:?}: {status:?}"));
-    let (result, _) = order(cluster, &Order::Transfer(Some(cluster.servers[at].id))).await;
+    let result = admin::order(&[address(at)], &Order::Transfer(Some(cluster.servers[at].id)), PATIENCE).await;
     let leader = cluster.agree(&cluster.all(), RECOVERY).await;
-    cluster.stage.claim(result.is_ok() && leader == at, "the chosen server takes over", || {
+    cluster.stage.claim(result == Ok(0) && leader == at, "the chosen server takes over", || {
         format!("{result:?}; {}", cluster.standing(&cluster.all()))
     });
 }
 
-/// The first server that is asked is down, and the leader's reply is lost. Then all servers are down.
+/// Commands arrive when the leader is cut off from the others, when it has just crashed, and during a transfer.
+async fn elections(cluster: &RaftCluster) {
+    let (stage, refused) = (&cluster.stage, |why: Refusal| Err(OrderError::Refused(why.to_string())));
+    let leader = cluster.agree(&cluster.all(), RECOVERY).await;
+    let (empty, _) = order(cluster, &Order::Replace([].into())).await;
+    stage.claim(matches!(empty, Err(OrderError::Refused(_))), "a cluster keeps a voter", || {
+        format!("{empty:?}")
+    });
+    let others: Vec<_> = cluster.nodes().into_iter().filter(|&node| node != cluster.node(leader)).collect();
+    cluster.world.partition(&[cluster.node(leader)], &others);
+    let (result, requests) = order(cluster, &Order::AddLearner(6)).await;
+    let is_open = result == Err(OrderError::Unknown) && requests <= 2;
+    stage.claim(is_open, "a deposed leader leaves the outcome open, and the command is not repeated", || {
+        format!("it returned {result:?} after {requests} requests")
+    });
+    cluster.world.heal();
+
+    // The followers still name the leader, then none, and then one that has yet to commit an entry.
+    let old = cluster.agree(&cluster.all(), RECOVERY).await;
+    cluster.crash(old);
+    let (result, _) = order(cluster, &Order::AddLearner(7)).await;
+    let is_found = result.is_ok() || result == refused(Refusal::ChangeInProgress);
+    stage.claim(is_found, "an operator waits for the next leader", || format!("{result:?}"));
+
+    let transfer = Order::Transfer(Some(cluster.servers[old].id));
+    let meanwhile = async {
+        sleep(millis(80)).await;
+        order(cluster, &Order::AddLearner(8)).await.0
+    };
+    let ((moved, _), result) = join(order(cluster, &transfer), meanwhile).await;
+    let is_told = moved == Err(OrderError::Unknown) && result == refused(Refusal::Transferring);
+    stage.claim(is_told, "an operator learns why a command must wait", || format!("{moved:?}, {result:?}"));
+    cluster.restart(old);
+}
+
+/// The first server that is asked is down, and the leader's reply is lost. Then all servers but one are down, and at
+/// last requests are lost as well.
 async fn failures(cluster: &RaftCluster) {
     let leader = cluster.agree(&cluster.all(), RECOVERY).await;
     cluster.crash(usize::from(leader == 0));
@@ -132,6 +177,7 @@ async fn failures(cluster: &RaftCluster) {
         || format!("the command returned {result:?}, and was executed: {is_done}"),
     );
     cluster.all().into_iter().for_each(|at| cluster.crash(at));
+    cluster.restart(leader);
     let (result, requests) = order(cluster, &Order::Remove(5)).await;
     let is_given_up = result == Err(OrderError::NoLeader) && (4..=200).contains(&requests);
     cluster.stage.claim(
@@ -139,4 +185,9 @@ async fn failures(cluster: &RaftCluster) {
         "without a leader an operator tries at a moderate pace, and gives up",
         || format!("the command returned {result:?} after {requests} requests"),
     );
+    let losses = async {
+        sleep(PATIENCE / 2).await;
+        cluster.world.rule(Rule::new(Fate::Drop).kind("Order"));
+    };
+    _ = join(order(cluster, &Order::Remove(5)), losses).await;
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::{join, join_all};
 use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Latency, LinkConfig};
-use stormglass_sim::time::sleep;
+use stormglass_sim::time::{sleep, timeout};
 use stormglass_systems::raft::protocol::{Change, ReadProof, Refusal};
 use stormglass_systems::raft::server::{ProposalQueue, SubmitError};
 
@@ -51,9 +51,11 @@ async fn failed(stage: Stage) {
     }
     cluster.crash(follower);
     for (call, error) in errors(&cluster, queue).await {
-        stage.claim(error == Some(SubmitError::Down), "a server that is down says so", || {
-            format!("{call} ended with {error:?}")
-        });
+        stage.claim(
+            error == Some(SubmitError::Down) && SubmitError::Down.is_certain(),
+            "a server that is down says so",
+            || format!("{call} ended with {error:?}"),
+        );
     }
     cluster.restart(follower);
 
@@ -89,9 +91,16 @@ async fn errors(cluster: &RaftCluster, queue: &ProposalQueue) -> [(&'static str,
 async fn slow(stage: Stage) {
     let half = 3 + stage.world().stream("plan").below(5) as usize;
     let queue = 2 * half - 1;
-    let host = Host::start(&stage, 1, &[1], |config| (config.apply_pause, config.queue) = (PAUSE, queue));
+    let group = [128, 2, 1, 0][stage.world().stream("plan").below(4) as usize];
+    let host = Host::start(&stage, 1, &[1], |config| {
+        (config.apply_pause, config.queue, config.group) = (PAUSE, queue, group);
+    });
     host.leads().await;
     let mut state = reads(&host).await;
+    // A caller that stops waiting does not take its command back.
+    _ = timeout(PAUSE / 2, host.queue.submit(vec![b't'])).await;
+    state.push(b't');
+    host.leads().await;
 
     let (before, syncs) = (host.status().await, count(host.world, host.node, Fault::SyncError, SEGMENT));
     let flood = join_all((0..3 * queue).map(|_| answer(&stage, host.queue.propose(vec![b'f'])))).await;
@@ -107,8 +116,10 @@ async fn slow(stage: Stage) {
     stage.claim(flood.iter().flatten().copied().eq(places), "each proposal has the next index", || {
         format!("{flood:?}")
     });
-    stage.claim(syncs.get() <= 2, "proposals that arrive together share an fsync", || {
-        format!("{accepted} took {}", syncs.get())
+    let groups = accepted.div_ceil(group.max(1)) as u64;
+    let claim = "proposals that arrive together share an fsync, as many as may";
+    stage.claim((groups..=groups + 1).contains(&syncs.get()), claim, || {
+        format!("{accepted} took {} in groups of {group}", syncs.get())
     });
     state.extend(vec![b'f'; accepted]);
     host.leads().await;
@@ -125,21 +136,45 @@ async fn slow(stage: Stage) {
     stage.claim(is_kept, "a leader is busy once its state machine is a whole queue behind", || {
         format!("with room for {queue} events: {results:?}")
     });
+    let moved = answer(&stage, host.queue.transfer(None)).await;
+    stage.claim(moved != Err(BUSY), "a leader that lags still hears its operator", || format!("{moved:?}"));
     state.extend(vec![b'p'; accepted]);
     host.leads().await;
     host.check_state(&state);
+    stop(&host, &state).await;
+}
+
+/// The disk fails while a committed command waits for the state machine.
+async fn stop(host: &Host, state: &[u8]) {
+    let stage = &host.stage;
+    let failing = async {
+        sleep(DISK_WORK).await;
+        host.fault(FaultRule::new(Fault::SyncError));
+        answer(stage, host.queue.propose(vec![b'y'])).await.err()
+    };
+    let (waiting, written) = join(answer(stage, host.queue.submit(vec![b'x'])), failing).await;
+    sleep(2 * PAUSE).await;
+    let errors = [waiting.err(), written, answer(stage, host.queue.snapshot_now()).await.err()];
+    let expected = [SubmitError::Unknown, SubmitError::Unknown, SubmitError::Down].map(Some);
+    let has_ended = errors == expected && host.queue.status().is_none();
+    stage.claim(has_ended, "a server that an error stops ends all calls, and is down", || {
+        format!("{errors:?}; its status is {:?}", host.queue.status())
+    });
+    host.check_state(state);
 }
 
 /// Reads after a command that is committed but not applied, and while a snapshot is written. Returns the state.
 async fn reads(host: &Host) -> Vec<u8> {
     let (stage, mut state) = (&host.stage, Vec::new());
-    let read = async |proof, state: &[u8], expected: Range<Duration>| {
-        let start = host.world.now();
-        let found = answer(stage, host.queue.read(Vec::new(), proof)).await;
+    let read = async |query, proof, state: &[u8], expected: Range<Duration>| {
+        let (start, state) = (host.world.now(), [&[query][..], state].concat());
+        let found = answer(stage, host.queue.read(vec![query], proof)).await;
         let took = host.world.now() - start;
-        stage.claim(found.as_deref() == Ok(state), "a read sees all committed commands", || {
-            format!("it returned {found:?} instead of {state:?}")
-        });
+        stage.claim(
+            found.as_ref() == Ok(&state),
+            "a read answers its query from all committed commands",
+            || format!("it returned {found:?} instead of {state:?}"),
+        );
         stage.claim(
             expected.contains(&took),
             "a read waits for the commands before it, and nothing else",
@@ -148,13 +183,14 @@ async fn reads(host: &Host) -> Vec<u8> {
     };
     for (proof, value) in stage.each("reads", [(ReadProof::Quorum, b'q'), (ReadProof::Lease, b'l')]) {
         _ = answer(stage, host.queue.propose(vec![value])).await;
+        host.check_durable();
         state.push(value);
-        read(proof, &state, PAUSE / 2..PAUSE + millis(5)).await;
+        join_all([1, 2].map(|query| read(query, proof, &state, PAUSE / 2..PAUSE + millis(5)))).await;
 
-        host.fault(FaultRule::new(Fault::Stall(PAUSE)).once());
+        host.stall(PAUSE);
         let meanwhile = async {
             sleep(millis(1)).await;
-            read(proof, &state, Duration::ZERO..millis(5)).await;
+            read(3, proof, &state, Duration::ZERO..millis(5)).await;
         };
         _ = join(answer(stage, host.queue.snapshot_now()), meanwhile).await;
         sleep(DISK_WORK).await;

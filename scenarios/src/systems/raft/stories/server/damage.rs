@@ -8,9 +8,6 @@ use stormglass_systems::raft::storage::StorageError;
 use super::host::{DISK_WORK, Files, Host, SEGMENT, SNAPSHOT, answer, named};
 use crate::{Stage, Story};
 
-/// The size of a segment: that of a few commands.
-const SEGMENT_BYTES: usize = 200;
-
 pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
@@ -24,7 +21,9 @@ pub(super) fn stories() -> Vec<Story> {
 
 /// The only voter has a snapshot and several segments after it. Each damage is repaired from a copy.
 async fn damaged(stage: Stage) {
-    let host = Host::start(&stage, 1, &[1], |config| config.storage.segment = SEGMENT_BYTES as u64);
+    // A command is much shorter than a block of the disk, or longer. A segment holds a few.
+    let size = [50, 50, 6000][stage.world().stream("size").below(3) as usize];
+    let host = Host::start(&stage, 1, &[1], |config| config.storage.segment = 4 * size as u64);
     host.leads().await;
     let newest = |files: Files| files.into_iter().rfind(|(name, _)| name.starts_with(SEGMENT));
     let length = || newest(host.files()).map_or(0, |(_, content)| content.len());
@@ -34,9 +33,9 @@ async fn damaged(stage: Stage) {
             _ = answer(&stage, host.queue.snapshot_now()).await;
         }
         before_last_write = length();
-        state.extend([number; 50]);
-        host.submit(vec![number; 50]).await;
-        if number >= 18 && length() >= SEGMENT_BYTES {
+        state.extend_from_slice(&vec![number; size]);
+        host.submit(vec![number; size]).await;
+        if number >= 18 && length() >= 4 * size {
             break;
         }
     }

@@ -1,24 +1,19 @@
-//! The files of a follower whose leaders are scripted: what they keep, what is deleted, and what a failed operation does.
+//! The files of a follower whose leaders are scripted: what they keep, and what is deleted.
 
-use std::path::Path;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::join_all;
-use stormglass_sim::fs::{Fault, FaultId, FaultRule};
+use stormglass_sim::fs::{Calm, Disk, Fault, OpenOptions};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
 use stormglass_systems::frames::HEADER;
-use stormglass_systems::raft::server::Error;
-use stormglass_systems::raft::storage::StorageError;
+use stormglass_systems::raft::message::RequestVote;
 
 use super::super::background::millis;
-use super::host::{DIRECTORY, DISK_WORK, SEGMENT, SNAPSHOT, answer, count, log_bytes, named};
-use super::scripted_leader::{ScriptedLeader, indexes_in};
+use super::host::{DISK_WORK, Host, Place, SEGMENT, SNAPSHOT, answer, count, log_bytes, named};
+use super::scripted_leader::{Envelope, ScriptedLeader, indexes_in};
 use crate::{Stage, Story};
-
-/// The number of the error with which a simulated disk fails.
-const EIO: i32 = 5;
 
 pub(super) fn stories() -> Vec<Story> {
     vec![
@@ -28,21 +23,16 @@ pub(super) fn stories() -> Vec<Story> {
             files,
         )
         .requires_fair_schedule(),
-        Story::new(
-            "raft/each_disk_error",
-            "Whichever operation on its disk fails, a server stops with that error and loses nothing",
-            errors,
-        )
-        .requires_fair_schedule(),
     ]
 }
 
-/// Entries, changes of leader, snapshots and restarts in any order.
+/// Entries, changes of leader, votes, snapshots and restarts in any order.
 async fn files(stage: Stage) {
-    let mut leader = ScriptedLeader::start(&stage).await;
-    let log_syncs = count(stage.world(), leader.host.node, Fault::SyncError, SEGMENT);
-    for _ in stage.each("steps", 0..40) {
-        match leader.draw.below(10) {
+    let mut leader = ScriptedLeader::start(&stage, |_| {}).await;
+    let syncs = count(stage.world(), leader.host.node, Fault::SyncError, "");
+    for step in stage.each("steps", 0..40) {
+        // The first vote is given with an empty log.
+        match if step == 0 { 8 } else { leader.draw.below(12) } {
             0 | 1 => leader.write(),
             2 => leader.change_leader(),
             3 => overwritten_segment(&mut leader).await,
@@ -51,8 +41,10 @@ async fn files(stage: Stage) {
                 own_snapshot(&leader).await;
             }
             5 => own_snapshot(&leader).await,
-            6 => leaders_snapshot(&mut leader, || log_syncs.get()).await,
+            6 => leaders_snapshot(&mut leader, || syncs.get()).await,
             7 => burst(&mut leader).await,
+            8 => vote(&mut leader).await,
+            9 => torn_write(&mut leader).await,
             _ => restart(&leader).await,
         }
         if leader.draw.below(2) == 0 {
@@ -65,7 +57,7 @@ async fn files(stage: Stage) {
 }
 
 /// Sends the follower what it lacks, and checks its state and its status.
-async fn catch_up(leader: &mut ScriptedLeader) {
+pub(super) async fn catch_up(leader: &mut ScriptedLeader) {
     leader.replicate().await;
     sleep(DISK_WORK).await;
     let status = leader.host.status().await;
@@ -81,21 +73,92 @@ async fn catch_up(leader: &mut ScriptedLeader) {
         )
     });
     leader.host.check_state(&leader.state(leader.commit));
-    check_log_bytes(leader).await;
+    let is_wrong = |&(index, term, length): &Place| {
+        (term, length) != (leader.term_at(index), leader.state(index - 1).len())
+    };
+    let wrong = leader.host.tape.places.take().into_iter().find(is_wrong);
+    let claim = "a command is applied with the term of its entry, to the state after the entry before";
+    leader
+        .host
+        .stage
+        .claim(wrong.is_none(), claim, || format!("index, term and length of the state: {wrong:?}"));
+    check_segments(leader).await;
 }
 
-async fn check_log_bytes(ScriptedLeader { host, .. }: &ScriptedLeader) {
-    let (reported, found) = (host.status().await.log_bytes, log_bytes(&host.files()));
+async fn check_segments(ScriptedLeader { host, .. }: &ScriptedLeader) {
+    let (files, size) = (host.files(), host.config.storage.segment);
+    let short =
+        named(&files, SEGMENT).into_iter().rev().skip(1).find(|name| (files[name].len() as u64) < size);
+    host.stage.claim(short.is_none(), "a segment is filled before the next begins", || format!("{short:?}"));
+    let (reported, found) = (host.status().await.log_bytes, log_bytes(&files));
     host.stage.claim(reported == found, "the status has the length of the log on disk", || {
         format!("it has {reported} bytes, and the segments have {found}")
     });
 }
 
-/// Fills segments that the next snapshot does not replace.
+/// The follower votes in the next term, in some cases after a candidate without entries has told it of that term.
+async fn vote(leader: &mut ScriptedLeader) {
+    leader.change_leader();
+    if leader.confirmed > 0 && leader.draw.below(2) == 0 {
+        let rival = leader.ballot(3);
+        let message = RequestVote { last_index: 0, last_term: 0, ..rival.message };
+        leader.send_as(Envelope { message, ..rival }).await;
+    }
+    let candidate = [2, 0, u64::MAX][leader.draw.below(3) as usize];
+    let vote = leader.send_as(leader.ballot(candidate)).await.filter(|vote| vote.granted);
+    leader.host.stage.claim(vote.is_some(), "a follower votes in a new term", || leader.host.describe());
+    leader.host.check_durable();
+    leader.voted = Some(leader.term);
+    if leader.draw.below(3) == 0 {
+        restart(leader).await;
+    }
+}
+
+/// The process ends at any byte of a write with a new term and its entries, so that no reply counts.
+async fn torn_write(leader: &mut ScriptedLeader) {
+    leader.term += 1;
+    leader.write();
+    let (host, before) = (&leader.host, leader.host.files());
+    leader.send(leader.entries()).await;
+    host.world.crash(host.node);
+    let after = host.files();
+    let Some(name) = named(&after, SEGMENT).pop() else { return };
+    let (from, to) = (before.get(&name).map_or(0, Vec::len) as u64, after[&name].len() as u64);
+    let length = to - leader.draw.below(to - from + 1);
+    let cut = |disk: &mut Disk| {
+        let file = disk.open(host.directory().join(name), OpenOptions::new().write(true), &mut Calm)?;
+        disk.set_len(file, length, &mut Calm).map(|()| disk.close(file))
+    };
+    host.world.disk(host.node, cut).expect("the disk has no errors");
+    host.restart().await;
+    let status = host.status().await;
+    let is_ordered =
+        status.last_index >= leader.confirmed && status.term >= leader.term_at(status.last_index);
+    let claim = "a torn write leaves all earlier entries, and none without its term";
+    host.stage.claim(is_ordered, claim, || format!("{length} of {to} bytes were left: {status:?}"));
+}
+
+/// Fills segments that the next snapshot does not replace, and checks what each write costs.
 async fn uncommitted_writes(leader: &mut ScriptedLeader) {
+    let directory_syncs = count(leader.host.world, leader.host.node, Fault::SyncError, "raft");
+    let newest = |host: &Host| host.files().into_iter().rfind(|(name, _)| name.starts_with(SEGMENT));
     for _ in 0..3 {
+        let (last, before) = (leader.last(), newest(&leader.host).unwrap_or_default());
         leader.write();
         catch_up(leader).await;
+        let (after, syncs) = (newest(&leader.host).unwrap_or_default(), directory_syncs.take());
+        // An entry has its index, its term, its kind and its length beside the command.
+        let entries: usize = (last + 1..=leader.last()).map(|index| leader.command(index).len() + 8).sum();
+        let is_right = if before.1.len() as u64 >= leader.host.config.storage.segment {
+            after.0 != before.0
+        } else {
+            syncs == 0 && after.1.len() <= before.1.len() + HEADER + entries
+        };
+        let claim = "a write begins a segment if the last is full, and otherwise only adds its entries";
+        leader.host.stage.claim(is_right, claim, || {
+            let [before, after] = [before, after].map(|(name, content)| (name, content.len()));
+            format!("{before:?} became {after:?}, with {syncs} fsyncs of the directory")
+        });
     }
 }
 
@@ -118,11 +181,14 @@ async fn own_snapshot(leader: &ScriptedLeader) {
     let host = &leader.host;
     let (before, revision) = (host.status().await, host.revision());
     let made = answer(&host.stage, host.queue.snapshot_now()).await;
+    host.check_durable();
+    let newest = named(&host.files(), SNAPSHOT).pop().and_then(|name| name[SNAPSHOT.len()..].parse().ok());
     sleep(DISK_WORK).await;
     let after = host.status().await;
-    let is_whole = made == Ok(before.applied) && after.snapshot == before.applied;
+    let is_whole =
+        made == Ok(before.applied) && made == Ok(newest.unwrap_or(0)) && after.snapshot == before.applied;
     host.stage.claim(is_whole, "a requested snapshot replaces all applied entries", || {
-        format!("the answer is {made:?}: {after:?}")
+        format!("the answer was {made:?}, and the newest file then ended at {newest:?}: {after:?}")
     });
     if before.snapshot < before.applied {
         check_compacted(leader).await;
@@ -133,7 +199,16 @@ async fn own_snapshot(leader: &ScriptedLeader) {
 }
 
 /// Sends a snapshot that ends behind the follower's log, within it, or at an entry that conflicts with it.
-async fn leaders_snapshot(leader: &mut ScriptedLeader, log_syncs: impl Fn() -> u64) {
+async fn leaders_snapshot(leader: &mut ScriptedLeader, all_syncs: impl Fn() -> u64) {
+    if leader.draw.below(4) == 3 {
+        // A transfer in many chunks is given up before the last, and leaves a file that is longer than the next.
+        leader.commit_more();
+        let mut chunks = leader.chunks(12);
+        chunks.pop();
+        for chunk in chunks {
+            leader.install(chunk).await;
+        }
+    }
     let before = leader.commit;
     if leader.draw.below(2) == 0 {
         leader.change_leader();
@@ -145,18 +220,23 @@ async fn leaders_snapshot(leader: &mut ScriptedLeader, log_syncs: impl Fn() -> u
     let chunks = leader.chunks(1 + leader.draw.below(4) as usize);
     let last = chunks.len() - 1;
     for (number, chunk) in chunks.into_iter().enumerate() {
-        let syncs = log_syncs();
+        let syncs = all_syncs();
         leader.install(chunk).await;
         // The first chunk may bring a term, and the last ends the log.
-        let is_cheap = number == 0 || number == last || log_syncs() == syncs;
-        leader.host.stage.claim(is_cheap, "a chunk of a snapshot costs no fsync of the log", || {
-            format!("chunk {number} cost {}", log_syncs() - syncs)
+        let is_cheap = number == 0 || number == last || all_syncs() == syncs;
+        leader.host.stage.claim(is_cheap, "a chunk of a snapshot costs no fsync", || {
+            format!("chunk {number} cost {}", all_syncs() - syncs)
         });
     }
+    leader.host.check_durable();
     sleep(DISK_WORK).await;
     leader.host.check_state(&leader.state(leader.commit));
     check_compacted(leader).await;
     own_snapshot(leader).await;
+    if leader.draw.below(3) == 2 {
+        restart(leader).await;
+        own_snapshot(leader).await;
+    }
 }
 
 /// Checks the files after a new snapshot. Segments are deleted whole, the oldest first, and never the one being written.
@@ -173,15 +253,19 @@ async fn check_compacted(leader: &ScriptedLeader) {
     });
 }
 
-/// The disk stalls while entries and snapshots arrive, so that they share a write, and overtake the follower's own snapshot.
+/// The disk stalls while entries, terms and snapshots arrive, so that they share a write, and overtake the follower's
+/// own snapshot.
 async fn burst(leader: &mut ScriptedLeader) {
-    leader.host.fault(FaultRule::new(Fault::Stall(millis(20))).once());
+    leader.host.stall(millis(20));
     if leader.draw.below(2) == 0 {
         let queue = leader.host.queue.clone();
         drop(spawn(async move { queue.snapshot_now().await }));
     }
     let mut replies = Vec::new();
     for _ in 0..5 {
+        if leader.draw.below(3) == 2 {
+            leader.change_leader();
+        }
         leader.commit_more();
         if leader.draw.below(2) == 0 {
             replies.push(leader.send(leader.entries()).map(|reply| reply.is_some()).boxed_local());
@@ -200,7 +284,7 @@ async fn burst(leader: &mut ScriptedLeader) {
 }
 
 /// Restarts the follower, often after a power loss, and checks what it has recovered.
-async fn restart(leader: &ScriptedLeader) {
+pub(super) async fn restart(leader: &ScriptedLeader) {
     let (host, stage) = (&leader.host, &leader.host.stage);
     if leader.draw.below(4) > 0 && stage.fault_enabled("power loss") {
         host.world.power_off(host.node);
@@ -209,89 +293,23 @@ async fn restart(leader: &ScriptedLeader) {
     host.restart().await;
     let (status, files) = (host.status().await, host.files());
     let term = leader.confirmed_term.max(leader.term_at(status.snapshot));
-    let has_all = status.term >= term && status.last_index >= leader.confirmed;
-    stage.claim(has_all, "a server restarts with the entries and the term that it had", || {
+    let has_all = status.term >= term
+        && status.last_index >= leader.confirmed
+        && status.configuration == host.config.initial;
+    stage.claim(has_all, "a server restarts with the entries, the term and the members that it had", || {
         format!("it had confirmed {} entries, and knew of term {term}: {status:?}", leader.confirmed)
     });
     host.check_state(&leader.state(status.snapshot));
-    check_log_bytes(leader).await;
+    check_segments(leader).await;
+    host.check_durable();
+    if leader.voted == Some(leader.term) {
+        let vote = leader.send_as(leader.ballot(3)).await;
+        let is_refused = vote.as_ref().is_some_and(|vote| !vote.granted);
+        stage.claim(is_refused, "a server restarts with its vote", || format!("a rival got {vote:?}"));
+    }
     // The record that begins the log has larger numbers than before.
     let is_tidy = named(&files, SNAPSHOT).len() <= 1 && status.log_bytes <= before + HEADER as u64;
     stage.claim(is_tidy, "a restart leaves one snapshot, and a log no longer than before", || {
         format!("the log had {before} bytes and has {}, in {:?}", status.log_bytes, files.keys())
     });
-}
-
-/// The same work is repeated: its first write fails, then its second, and so on. Likewise its fsyncs and its reads.
-async fn errors(stage: Stage) {
-    let mut leader = ScriptedLeader::start(&stage).await;
-    for fault in [Fault::WriteError, Fault::SyncError, Fault::ReadError] {
-        for n in stage.each("faults", 1..=50) {
-            let rule = leader.host.fault(FaultRule::new(fault).nth(n));
-            let is_done = work(&mut leader).await.is_some();
-            let failed = check_error(&leader, rule).await;
-            stage.claim(is_done || failed.is_some(), "a follower replies", || leader.host.describe());
-            if let Some(file) = failed.clone() {
-                // The next process finds unfinished work, and the same file or directory fails.
-                leader.host.world.crash(leader.host.node);
-                let rule = leader.host.fault(FaultRule::new(fault).when(move |path| path == &*file).once());
-                leader.host.restart().await;
-                check_error(&leader, rule).await;
-            }
-            restart(&leader).await;
-            catch_up(&mut leader).await;
-            if failed.is_none() {
-                break;
-            }
-        }
-    }
-    for _ in stage.each("directories", 0..6) {
-        unsynced_name(&mut leader).await;
-    }
-}
-
-/// The name of a new snapshot is in the page cache only, also for the next process. Then the power fails.
-async fn unsynced_name(leader: &mut ScriptedLeader) {
-    leader.commit_more();
-    catch_up(leader).await;
-    let host = &leader.host;
-    let rule = host.fault(FaultRule::new(Fault::SyncError).when(|path| path == Path::new(DIRECTORY)));
-    _ = answer(&host.stage, host.queue.snapshot_now()).await;
-    host.restart().await;
-    host.world.disk(host.node, |disk| disk.remove_fault(rule));
-    restart(leader).await;
-}
-
-/// Makes the follower do everything that it does with its disk. Returns `None` once it has stopped.
-async fn work(leader: &mut ScriptedLeader) -> Option<()> {
-    leader.commit_more();
-    leader.write();
-    leader.replicate().await?;
-    answer(&leader.host.stage, leader.host.queue.snapshot_now()).await.ok()?;
-    leader.change_leader();
-    leader.commit_more();
-    for chunk in leader.chunks(if leader.draw.below(4) == 3 { 2 } else { 1 }) {
-        leader.install(chunk).await?;
-    }
-    leader.write();
-    leader.replicate().await?;
-    sleep(DISK_WORK).await;
-    leader.host.queue.status()?;
-    leader.host.restart().await.map(drop)
-}
-
-/// Removes a fault. If it has occurred, checks that the server has stopped with its error, and returns the path in it.
-async fn check_error(ScriptedLeader { host, .. }: &ScriptedLeader, rule: FaultId) -> Option<Box<Path>> {
-    sleep(DISK_WORK).await;
-    if host.world.disk(host.node, |disk| disk.remove_fault(rule)) {
-        host.status().await;
-        return None;
-    }
-    if let Some(Error::Storage(StorageError::Io { path, source, .. })) = &*host.error.borrow()
-        && source.raw_os_error() == Some(EIO)
-    {
-        return Some(Path::new("/").join(path).into());
-    }
-    host.stage.fail("a server stops with the error of its disk", host.describe());
-    None
 }

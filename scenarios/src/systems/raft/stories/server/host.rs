@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -18,8 +18,11 @@ use super::super::background::millis;
 use super::super::cluster::Plan;
 use crate::Stage;
 
-/// The directory of a server's files.
-pub(super) const DIRECTORY: &str = "/raft";
+/// The directories for a server's files. None of them exists before the first start, and neither do their parents.
+const DIRECTORIES: [&str; 3] = ["raft", "/data/raft", "var/lib/raft"];
+
+/// The end of a command that empties a [`Tape`].
+pub(super) const ERASE: &str = ">!";
 
 /// The beginning of the name of a log segment.
 pub(super) const SEGMENT: &str = "log-";
@@ -32,6 +35,9 @@ pub(super) const DISK_WORK: Duration = millis(40);
 
 /// The content of a server's files, by name.
 pub(super) type Files = BTreeMap<String, Vec<u8>>;
+
+/// The index of a command, its term, and the length of the state to which it was applied.
+pub(super) type Place = (Index, Term, usize);
 
 /// Returns the names that begin with `prefix`, the oldest file first.
 pub(super) fn named(files: &Files, prefix: &str) -> Vec<String> {
@@ -61,18 +67,21 @@ pub(super) fn count(world: World, node: NodeId, fault: Fault, prefix: &'static s
 #[derive(Clone, Default)]
 pub(super) struct Tape {
     pub(super) content: Rc<RefCell<Vec<u8>>>,
+    /// The commands that were applied since the start.
+    pub(super) places: Rc<RefCell<Vec<Place>>>,
     /// Whether it refuses snapshots, as an older version of a program would.
     pub(super) is_outdated: Rc<Cell<bool>>,
 }
 
 impl StateMachine for Tape {
-    fn apply(&mut self, index: Index, _: Term, command: &[u8]) -> Vec<u8> {
-        self.content.borrow_mut().extend_from_slice(command);
+    fn apply(&mut self, index: Index, term: Term, command: &[u8]) -> Vec<u8> {
+        self.places.borrow_mut().push((index, term, self.content.borrow().len()));
+        record(&mut self.content.borrow_mut(), command);
         index.to_le_bytes().to_vec()
     }
 
-    fn read(&self, _: &[u8]) -> Vec<u8> {
-        self.snapshot()
+    fn read(&self, query: &[u8]) -> Vec<u8> {
+        [query, &self.content.borrow()].concat()
     }
 
     fn snapshot(&self) -> Vec<u8> {
@@ -86,6 +95,11 @@ impl StateMachine for Tape {
         self.content.replace(snapshot.to_vec());
         Ok(())
     }
+}
+
+/// Executes a command on the content of a [`Tape`].
+pub(super) fn record(content: &mut Vec<u8>, command: &[u8]) {
+    if command.ends_with(ERASE.as_bytes()) { content.clear() } else { content.extend_from_slice(command) }
 }
 
 /// A server that replicates a [`Tape`].
@@ -114,8 +128,10 @@ impl Host {
         let protocol = protocol::Config { id, ..Plan::of(stage, 1).protocol };
         let mut config = server::Config::new(protocol, peers, move || {
             machine.content.take();
+            machine.places.take();
             machine.clone()
         });
+        config.storage.directory = DIRECTORIES[world.stream("directory").below(3) as usize].into();
         adjust(&mut config);
         let (started, stopped) = (config.clone(), error.clone());
         let node = world.node(&format!("s{id}"), move || {
@@ -166,7 +182,12 @@ impl Host {
 
     /// Executes a command at the only voter.
     pub(super) async fn submit(&self, command: Vec<u8>) {
+        let start = self.world.now();
         let result = answer(&self.stage, self.queue.submit(command)).await;
+        let took = self.world.now() - start;
+        let is_prompt = took < self.config.protocol.heartbeat / 2;
+        self.stage
+            .claim(is_prompt, "a command does not wait for a heartbeat", || format!("it took {took:?}"));
         let expected = self.queue.status().map(|status| status.last_index.to_le_bytes().to_vec());
         let is_own = result.is_ok() && result.as_ref().ok() == expected.as_ref();
         self.stage.claim(is_own, "the only voter executes a command and returns its result", || {
@@ -183,6 +204,26 @@ impl Host {
         });
     }
 
+    /// Checks that no power loss could harm the newest segment or the newest snapshot. No write may be under way.
+    pub(super) fn check_durable(&self) {
+        let files = self.files();
+        for name in [SEGMENT, SNAPSHOT].into_iter().filter_map(|prefix| named(&files, prefix).pop()) {
+            let is_durable = self.world.disk(self.node, |disk| disk.is_durable(self.directory().join(&name)));
+            let claim = "what a server confirms would survive any power loss";
+            self.stage.claim(is_durable.unwrap_or(false), claim, || format!("{name} would not"));
+        }
+    }
+
+    /// Returns the absolute path of the server's directory.
+    pub(super) fn directory(&self) -> PathBuf {
+        Path::new("/").join(&self.config.storage.directory)
+    }
+
+    /// Lets the disk stand still for this long, from its next operation on.
+    pub(super) fn stall(&self, time: Duration) {
+        self.fault(FaultRule::new(Fault::Stall(time)).once());
+    }
+
     pub(super) fn fault(&self, rule: FaultRule) -> FaultId {
         self.world.disk(self.node, |disk| disk.fault(rule))
     }
@@ -194,9 +235,10 @@ impl Host {
 
     /// Returns the files as a process would read them. Faults of the disk apply to the listing.
     pub(super) fn files(&self) -> Files {
+        let directory = self.directory();
         self.world.disk(self.node, |disk| {
-            let names = disk.read_dir(DIRECTORY, &mut Calm).unwrap_or_default();
-            let content = |name: &str| disk.content(Path::new(DIRECTORY).join(name)).unwrap_or_default();
+            let names = disk.read_dir(&directory, &mut Calm).unwrap_or_default();
+            let content = |name: &str| disk.content(directory.join(name)).unwrap_or_default();
             names.iter().map(|entry| (entry.name.clone(), content(&entry.name))).collect()
         })
     }
@@ -204,11 +246,12 @@ impl Host {
     /// Ends the process and replaces all its files.
     pub(super) fn replace_files(&self, files: &Files) {
         self.world.crash(self.node);
+        let directory = self.directory();
         let replace = |disk: &mut Disk| {
-            disk.remove_dir_all(DIRECTORY, &mut Calm)?;
-            disk.create_dir(DIRECTORY, &mut Calm)?;
+            disk.remove_dir_all(&directory, &mut Calm)?;
+            disk.create_dir(&directory, &mut Calm)?;
             files.iter().try_for_each(|(name, content)| {
-                let path = Path::new(DIRECTORY).join(name);
+                let path = directory.join(name);
                 let file = disk.open(path, OpenOptions::new().write(true).create(true), &mut Calm)?;
                 disk.write_all_at(file, content, 0, &mut Calm).map(|()| disk.close(file))
             })

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Bandwidth, Latency, LinkConfig};
 use stormglass_sim::time::sleep;
@@ -49,14 +50,23 @@ async fn policy(stage: Stage) {
         host.leads().await;
         let (mut end, mut applied_bytes) = (host.status().await.snapshot, 0);
         for _ in stage.each("commands", 0..20) {
-            let length = 10 * draw.below(4);
-            host.submit(vec![1; length as usize]).await;
+            let (step, mut length) = (draw.below(8), 0);
+            if step == 7 {
+                // The next process applies the entries after the snapshot again, and its no-op.
+                host.restart().await;
+                host.leads().await;
+            } else if step == 6 {
+                _ = answer(&stage, host.queue.snapshot_now()).await;
+            } else {
+                length = 10 * draw.below(4);
+                host.submit(vec![1; length as usize]).await;
+            }
             sleep(DISK_WORK).await;
             let status = host.status().await;
             applied_bytes += length;
             let reaches = |used, limit: Option<u64>| limit.is_some_and(|limit| used >= limit.max(1));
             let used = (status.applied - end, applied_bytes);
-            if reaches(used.0, entries) || reaches(used.1, bytes) {
+            if step == 6 || reaches(used.0, entries) || reaches(used.1, bytes) {
                 (end, applied_bytes) = (status.applied, 0);
             }
             stage.claim(status.snapshot == end, "snapshots are made as the policy says", || {
@@ -83,10 +93,21 @@ async fn unwritable_snapshot(host: &Host) {
 
 async fn files(stage: Stage) {
     let host = Host::start(&stage, 1, &[1], |_| {});
+    // The server does not lead yet, so it writes none of these commands.
+    host.restart().await;
+    for (length, is_too_long) in [(16 * MIB, false), (16 * MIB + 1, true)] {
+        let submitted = answer(&stage, host.queue.submit(vec![0; length])).await.err();
+        let errors = [submitted, answer(&stage, host.queue.propose(vec![0; length])).await.err()];
+        let is_pointless = |error: &_| matches!(error, Some(SubmitError::Refused(Refusal::Pointless(_))));
+        let is_right = errors.iter().all(|error| is_pointless(error) == is_too_long);
+        stage.claim(is_right, "a command may have 16 MiB, and no more", || format!("{length}: {errors:?}"));
+    }
     host.leads().await;
-    let refused = answer(&stage, host.queue.submit(vec![0; 16 * MIB + 1])).await;
-    let is_refused = matches!(refused, Err(SubmitError::Refused(Refusal::Pointless(_))));
-    stage.claim(is_refused, "a command of more than 16 MiB is refused", || format!("{refused:?}"));
+    let syncs = count(host.world, host.node, Fault::SyncError, SEGMENT);
+    let burst = join_all((0..200).map(|_| answer(&stage, host.queue.submit(Vec::new())))).await;
+    let refused = burst.iter().filter(|result| result.is_err()).count();
+    let claim = "with the default settings a burst of commands is accepted, and takes few fsyncs";
+    stage.claim(refused == 0 && syncs.get() <= 10, claim, || format!("{refused} refused, {syncs:?} fsyncs"));
     let commands = [vec![1; MIB + 1], vec![2; MIB / 8], vec![], vec![3; MIB / 8]];
     for command in &commands {
         host.submit(command.clone()).await;
@@ -98,6 +119,8 @@ async fn files(stage: Stage) {
         host.leads().await;
         host.check_state(&state);
     };
+    // A start rewrites the log, and only the next one reads that.
+    recover().await;
     recover().await;
     // A frame holds at most 64 MiB. If records grew with the log, a server with a longer one could not start.
     let files = host.files();
@@ -108,13 +131,18 @@ async fn files(stage: Stage) {
     });
     let made = answer(&stage, host.queue.snapshot_now()).await;
     stage.claim(made.is_ok(), "a large state is written to a snapshot", || host.describe());
+    sleep(DISK_WORK).await;
+    let left = host.status().await.log_bytes;
+    stage.claim(left < MIB as u64, "a snapshot leaves less than a segment of the log", || {
+        format!("{left} bytes")
+    });
     recover().await;
 }
 
 async fn transfers(stage: Stage) {
     let mut plan = Plan::of(&stage, 3);
-    plan.bulk = 2000;
-    plan.protocol.chunk = 200;
+    plan.protocol.chunk = [200, 7000][stage.world().stream("size").below(2) as usize];
+    plan.bulk = 10 * plan.protocol.chunk;
     let cluster = RaftCluster::new(&stage, plan);
     let link = LinkConfig::with_latency(Latency::Constant(millis(2)));
     cluster.world.links(link.clone());
@@ -132,14 +160,16 @@ async fn transfers(stage: Stage) {
         format!("{} bytes were sent for {length}", sent() - before)
     });
 
-    let leader = outrun(&cluster, follower).await;
-    let reads = count(cluster.world, cluster.node(leader), Fault::ReadError, SNAPSHOT);
-    compact(&cluster, leader).await;
-    cluster.restart(follower);
-    cluster.agree(&cluster.all(), RECOVERY).await;
-    stage.claim(reads.get() <= 2, "a snapshot is read once for all its chunks", || {
-        format!("it was read {} times for 11 chunks", reads.get())
-    });
+    for _ in stage.each("snapshots", 0..2) {
+        let leader = outrun(&cluster, follower).await;
+        let reads = count(cluster.world, cluster.node(leader), Fault::ReadError, SNAPSHOT);
+        compact(&cluster, leader).await;
+        cluster.restart(follower);
+        cluster.agree(&cluster.all(), RECOVERY).await;
+        stage.claim(reads.get() <= 2, "a snapshot is read once for all its chunks", || {
+            format!("it was read {} times for 11 chunks", reads.get())
+        });
+    }
 
     // A leader that went on would leave its follower behind indefinitely. One that stops makes room for another.
     let leader = outrun(&cluster, follower).await;

@@ -3,12 +3,15 @@
 mod admin_calls;
 mod calls;
 mod damage;
+mod deposed;
+mod disk_errors;
 mod disks;
 mod follower;
 mod host;
 mod large;
 mod peers;
 mod scripted_leader;
+mod settings;
 
 use crate::Story;
 
@@ -16,10 +19,13 @@ use crate::Story;
 pub(super) fn stories() -> Vec<Story> {
     let mut stories = disks::stories();
     stories.extend(follower::stories());
+    stories.extend(disk_errors::stories());
     stories.extend(damage::stories());
     stories.extend(large::stories());
     stories.extend(calls::stories());
+    stories.extend(deposed::stories());
     stories.extend(peers::stories());
+    stories.extend(settings::stories());
     stories.extend(admin_calls::stories());
     stories
 }

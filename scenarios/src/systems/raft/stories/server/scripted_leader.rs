@@ -7,15 +7,17 @@ use futures::future::pending;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::NodeId;
-use stormglass_sim::chance::Stream;
+use stormglass_sim::chance::{Ratio, Stream};
+use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Latency, LinkConfig, rpc};
 use stormglass_systems::raft::message::{
-    AppendEntries, Appended, Entry, Index, InstallSnapshot, Installed, Outcome, Payload, PreVote,
-    RequestVote, ServerId, SnapshotMeta, Term, Vote,
+    AppendEntries, Appended, Configuration, Entry, Index, InstallSnapshot, Installed, Outcome, Payload,
+    PreVote, RequestVote, ServerId, SnapshotMeta, Term, Vote,
 };
+use stormglass_systems::raft::server::Config;
 
 use super::super::background::millis;
-use super::host::Host;
+use super::host::{ERASE, Host, Tape, record};
 use crate::Stage;
 
 /// A request between servers.
@@ -70,16 +72,23 @@ pub(super) struct ScriptedLeader {
     pub(super) confirmed: Index,
     /// The latest term in which the follower has replied.
     pub(super) confirmed_term: Term,
+    /// The latest term in which the follower has voted.
+    pub(super) voted: Option<Term>,
 }
 
 impl ScriptedLeader {
-    /// Starts a follower that does not campaign, with segments of one to a few writes.
-    pub(super) async fn start(stage: &Stage) -> ScriptedLeader {
-        let segment = [1, 100, 250, 600][stage.world().stream("size").below(4) as usize];
+    /// Starts a follower that does not campaign, with segments of one to a few writes, and with further settings that
+    /// `adjust` may change. Its disk often reads or writes fewer bytes than it is asked to.
+    pub(super) async fn start(stage: &Stage, adjust: impl FnOnce(&mut Config<Tape>)) -> ScriptedLeader {
+        let segment = [0, 100, 250, 600][stage.world().stream("size").below(4) as usize];
         let host = Host::start(stage, 1, &[1, 2, 3], |config| {
             config.protocol.election = Duration::from_secs(600)..=Duration::from_secs(1200);
-            config.storage.segment = segment;
+            (config.storage.segment, config.initial) = (segment, members());
+            adjust(config);
         });
+        for fault in [Fault::ShortRead, Fault::ShortWrite] {
+            host.fault(FaultRule::new(fault).rate(Ratio::percent(10)));
+        }
         host.restart().await;
         ScriptedLeader::of(host)
     }
@@ -88,7 +97,17 @@ impl ScriptedLeader {
     pub(super) fn of(host: Host) -> ScriptedLeader {
         host.world.links(LinkConfig::with_latency(Latency::Constant(millis(1))));
         let (node, draw) = (host.world.node("s2", pending::<()>), host.world.stream("leaders"));
-        ScriptedLeader { host, node, draw, term: 1, log: vec![], commit: 0, confirmed: 0, confirmed_term: 0 }
+        ScriptedLeader {
+            host,
+            node,
+            draw,
+            term: 1,
+            log: vec![],
+            commit: 0,
+            confirmed: 0,
+            confirmed_term: 0,
+            voted: None,
+        }
     }
 
     pub(super) fn last(&self) -> Index {
@@ -99,24 +118,25 @@ impl ScriptedLeader {
         index.checked_sub(1).map_or(0, |at| self.log[at as usize].term)
     }
 
-    /// Returns the state after an entry.
-    pub(super) fn state(&self, index: Index) -> Vec<u8> {
-        let commands = self.log[..index as usize].iter().map(|entry| match &entry.payload {
-            Payload::Command(command) => &command[..],
-            _ => &[],
-        });
-        commands.collect::<Vec<_>>().concat()
+    pub(super) fn command(&self, index: Index) -> &[u8] {
+        if let Payload::Command(command) = &self.log[index as usize - 1].payload { command } else { &[] }
     }
 
-    /// Appends a few commands to the leader's log. Each names its index and term, see [`indexes_in`].
+    /// Returns the state after an entry.
+    pub(super) fn state(&self, index: Index) -> Vec<u8> {
+        let mut state = Vec::new();
+        (1..=index).for_each(|index| record(&mut state, self.command(index)));
+        state
+    }
+
+    /// Appends a few commands to the leader's log. Each names its index and term, see [`indexes_in`]. Some empty the
+    /// state, so that a snapshot may be shorter than the one before, or have no bytes.
     pub(super) fn write(&mut self) {
         for _ in 0..=self.draw.below(5) {
             let (index, term) = (self.last() + 1, self.term);
-            self.log.push(Entry {
-                index,
-                term,
-                payload: Payload::Command(format!("<{index}.{term}>").into()),
-            });
+            let end = if self.draw.below(10) == 9 { ERASE } else { ">" };
+            let payload = Payload::Command(format!("<{index}.{term}{end}").into());
+            self.log.push(Entry { index, term, payload });
         }
     }
 
@@ -142,6 +162,13 @@ impl ScriptedLeader {
         self.write();
     }
 
+    /// Returns a request for a vote in the leader's term, with a log that ends in the term before.
+    pub(super) fn ballot(&self, from: ServerId) -> Envelope<RequestVote> {
+        let message =
+            RequestVote { term: self.term, last_index: 1 << 20, last_term: self.term - 1, transfer: true };
+        Envelope { cluster: self.host.config.cluster, from, to: 1, message }
+    }
+
     /// Returns the request with all entries that the follower has not confirmed.
     pub(super) fn entries(&self) -> AppendEntries {
         let (prev_index, prev_term) = (self.confirmed, self.term_at(self.confirmed));
@@ -151,7 +178,8 @@ impl ScriptedLeader {
 
     /// Returns the snapshot of the committed entries, in at most this many chunks.
     pub(super) fn chunks(&self, count: usize) -> Vec<InstallSnapshot> {
-        let (state, config) = (self.state(self.commit), self.host.config.initial.clone());
+        let state = self.state(self.commit);
+        let config = members();
         let meta = SnapshotMeta { last_index: self.commit, last_term: self.term_at(self.commit), config };
         let (term, total, length) = (self.term, state.len() as u64, state.len().div_ceil(count).max(1));
         let request = |(chunk, offset): (&[u8], u64)| InstallSnapshot {
@@ -162,12 +190,15 @@ impl ScriptedLeader {
             chunk: chunk.to_vec().into(),
             round: 1,
         };
+        if state.is_empty() {
+            return vec![request((&[], 0))];
+        }
         state.chunks(length).zip((0..).step_by(length)).map(request).collect()
     }
 
     /// Sends a request at once, whether or not its reply is awaited.
     pub(super) fn send<M: Message>(&self, message: M) -> impl Future<Output = Option<M::Reply>> + use<M> {
-        self.send_as(Envelope { cluster: 0, from: 2, to: 1, message })
+        self.send_as(Envelope { cluster: self.host.config.cluster, from: 2, to: 1, message })
     }
 
     /// Sends a request with any sender and receiver to the follower's address.
@@ -204,6 +235,11 @@ impl ScriptedLeader {
         }
         Some(())
     }
+}
+
+/// Returns the configuration of a scripted cluster. It has members of each kind, so that the files must keep all.
+fn members() -> Configuration {
+    Configuration { voters: [1, 2, 3].into(), outgoing: [2, 3].into(), learners: [4].into() }
 }
 
 /// Returns the indexes of the commands in a file.
