@@ -76,6 +76,7 @@ pub mod chardonnay;
 pub mod counter;
 #[cfg(feature = "dfs")]
 pub mod dfs;
+mod directory;
 #[cfg(feature = "dynamo")]
 pub mod dynamo;
 #[cfg(feature = "dynamodb")]

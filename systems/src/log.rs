@@ -25,6 +25,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stormglass_sim::fs::{self, File};
 
+use crate::directory::sync_name;
 use crate::records::{self, WalError};
 
 /// Why a log cannot be opened or used any longer.
@@ -129,11 +130,8 @@ impl Place {
         if self.mistakes.contains(&Mistake::ForgetsDirectory) {
             return Ok(());
         }
-        let parent = self.directory.parent().filter(|parent| !parent.as_os_str().is_empty());
-        for directory in [&self.directory, parent.unwrap_or(Path::new("."))] {
-            fs::sync_dir(directory).await.map_err(io_error("sync the directory", directory))?;
-        }
-        Ok(())
+        fs::sync_dir(&self.directory).await.map_err(io_error("sync the directory", &self.directory))?;
+        sync_name(&self.directory).await.map_err(|(above, why)| io_error("sync the directory", above)(why))
     }
 }
 

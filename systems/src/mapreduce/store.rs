@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use stormglass_sim::fs::{self, File};
@@ -18,6 +18,7 @@ use stormglass_sim::sync::Mutex;
 use super::bugs::{Bug, Bugs};
 use super::message::{Answer, Attempt, Bytes, CommitOutput, JobId, ReadInput, WriteOutput};
 use super::spec::{Observation, Probe};
+use crate::directory::sync_name;
 use crate::requests::requests;
 
 requests! {
@@ -63,9 +64,8 @@ pub async fn run(address: String, job: JobId, config: Config) -> io::Result<()> 
 /// Adds the store's requests to those that `server` handles.
 pub(super) async fn serve(server: &mut Server, job: JobId, config: Config) -> io::Result<()> {
     fs::create_dir_all(&config.output).await?;
-    // Without a sync of its parent, the directory could be lost with all its files.
-    let parent = config.output.parent().filter(|parent| !parent.as_os_str().is_empty());
-    fs::sync_dir(parent.unwrap_or(Path::new("."))).await?;
+    // Otherwise the directory could be lost with all its files.
+    sync_name(&config.output).await.map_err(|(_, error)| error)?;
     // Attempts that an earlier process had received cannot be continued. Files that cannot be removed only
     // use space.
     for entry in fs::read_dir(&config.output).await? {

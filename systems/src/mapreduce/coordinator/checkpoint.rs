@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use stormglass_sim::fs::{self, File};
 
 use super::super::protocol::LogRecord;
+use crate::directory::sync_name;
 use crate::frames::{self, Damaged};
 
 /// Why a checkpoint cannot be opened or used any longer.
@@ -98,10 +99,8 @@ impl Checkpoint {
         file.write_all_at(&bytes, 0).await.map_err(error("write", &new))?;
         file.sync_all().await.map_err(error("sync", &new))?;
         fs::rename(&new, &path).await.map_err(error("rename to the checkpoint", &new))?;
-        let above = directory.parent().filter(|above| !above.as_os_str().is_empty());
-        for named in [&directory, above.unwrap_or(Path::new("."))] {
-            fs::sync_dir(named).await.map_err(error("sync the directory", named))?;
-        }
+        fs::sync_dir(&directory).await.map_err(error("sync the directory", &directory))?;
+        sync_name(&directory).await.map_err(|(above, why)| error("sync the directory", above)(why))?;
         let length = bytes.len() as u64;
         Ok((Checkpoint { path, file, length, synced: length }, records))
     }

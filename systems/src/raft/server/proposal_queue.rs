@@ -56,7 +56,7 @@ pub struct Status {
     pub leader: Option<ServerId>,
     /// The commit index.
     pub commit: Index,
-    /// The last entry that the state machine has applied.
+    /// The last entry that the state machine has applied, or that a snapshot from the leader contains.
     pub applied: Index,
     /// The first index of the log: the one after the snapshot, even if the log is empty.
     pub first_index: Index,

@@ -32,6 +32,7 @@ use stormglass_sim::fs;
 
 use super::bugs::{Bug, Bugs};
 use super::protocol::Recovered;
+use crate::directory::sync_name;
 pub(super) use snapshot::{Snapshot, read as read_snapshot, write as write_snapshot};
 pub(super) use writer::Storage;
 
@@ -55,33 +56,18 @@ impl Default for Config {
 impl Config {
     /// Makes the names of the files in the directory durable.
     async fn sync_names(&self, bugs: Bugs) -> Result<(), StorageError> {
-        self.sync(&self.directory, bugs).await
-    }
-
-    /// Makes the name of the directory durable, and those of the directories above it, which may be as new.
-    async fn sync_own_name(&self, bugs: Bugs) -> Result<(), StorageError> {
-        use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
-        for (level, above) in self.directory.ancestors().skip(1).enumerate() {
-            let above = if above.as_os_str().is_empty() { Path::new(".") } else { above };
-            match self.sync(above, bugs).await {
-                // A directory that the server may not open or sync is not one that it has made, nor are those above.
-                Err(StorageError::Io { source, .. })
-                    if level > 0
-                        && matches!(source.kind(), InvalidInput | PermissionDenied | ReadOnlyFilesystem) =>
-                {
-                    break;
-                }
-                result => result?,
-            }
-        }
-        Ok(())
-    }
-
-    async fn sync(&self, directory: &Path, bugs: Bugs) -> Result<(), StorageError> {
         if bugs.has(Bug::ForgetsDirectory) {
             return Ok(());
         }
-        fs::sync_dir(directory).await.map_err(io_error("sync the directory", directory))
+        fs::sync_dir(&self.directory).await.map_err(io_error("sync the directory", &self.directory))
+    }
+
+    /// Makes the name of the directory durable.
+    async fn sync_own_name(&self, bugs: Bugs) -> Result<(), StorageError> {
+        if bugs.has(Bug::ForgetsDirectory) {
+            return Ok(());
+        }
+        sync_name(&self.directory).await.map_err(|(above, why)| io_error("sync the directory", above)(why))
     }
 }
 
