@@ -5,6 +5,7 @@
 
 mod ghost;
 mod history;
+mod mixed;
 mod moments;
 mod operations;
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Each property accepts a correct run and detects a violation.
 
 use super::*;
-use crate::kvraft::message::{Answer, Page, Range, Versioned, WriteId};
+use crate::kvraft::message::{Action, Answer, Page, Range, Versioned, WriteId};
+use crate::kvraft::protocol::PutError;
 use crate::probe::Ghost as _;
 
 const WRITE: WriteId = WriteId { session: 1, number: 1 };
@@ -158,4 +159,33 @@ fn r7_detects_mixed_old_and_incomplete_scans() {
     assert_eq!(after(scanned(9, &[("a", 2), ("b", 2), ("c", 1)], None)), None);
     let old = scanned(9, &[("a", 2), ("b", 2)], None);
     assert_eq!(after(old), Some("R7 scans_see_one_moment"), "c existed when the scan was called");
+}
+
+#[test]
+fn one_key_may_get_versioned_puts_and_other_writes() {
+    let then_read = |value: &str, version| {
+        let probe = Probe::new(|| std::time::Duration::ZERO);
+        for (action, outcome) in [
+            (Action::Put("a".into()), Some(Outcome::Written(Answer::Done))),
+            (Action::PutAt("x".into(), 0), Some(Outcome::PutAt(Err(PutError::Version)))),
+            (Action::PutAt("b".into(), 1), Some(Outcome::PutAt(Ok(())))),
+            (Action::Cas(Some("a".into()), "y".into()), Some(Outcome::Written(Answer::Differs))),
+            (Action::Put("z".into()), Some(Outcome::NotDone)),
+            (Action::Append("c".into()), None),
+        ] {
+            let ticket = probe.call(1, || Op::write("k", &action));
+            if let Some(outcome) = outcome {
+                probe.ret(ticket, || outcome);
+            }
+        }
+        let ticket = probe.call(2, || Op::Get { key: "k".into() });
+        probe.ret(ticket, || Outcome::Found(Some(Versioned { value: value.into(), version })));
+        linearizable(&probe, Budget::default())
+    };
+    for (value, version) in [("b", 2), ("bc", 3)] {
+        assert!(then_read(value, version).is_linearizable(), "{value} at version {version}");
+    }
+    for (value, version) in [("a", 1), ("b", 3), ("bc", 2), ("y", 3), ("z", 3)] {
+        assert!(then_read(value, version).is_violation(), "{value} at version {version}");
+    }
 }
