@@ -14,7 +14,7 @@ use stormglass_systems::kv::message::{Version, Versioned};
 use stormglass_systems::kv::protocol::PutError;
 use stormglass_systems::kv::server::{self, Storage};
 use stormglass_systems::kv::spec::{self, Probe};
-use stormglass_systems::retry::{Retry, Unanswered};
+use stormglass_systems::retry::{Backoff, Retry, Unanswered};
 
 use crate::Stage;
 use crate::harness::{self, ClientHandle, Clients};
@@ -28,6 +28,8 @@ pub(super) struct Cluster {
     pub(super) server: NodeId,
     /// The time limits of the clients that start from now on.
     pub(super) retry: Retry,
+    /// The address at which clients reach the server.
+    target: String,
     clients: Clients,
 }
 
@@ -42,6 +44,7 @@ impl Cluster {
     pub(super) fn with_server(stage: &Stage, config: server::Config) -> Cluster {
         let (probe, bugs) = (harness::observer(stage), harness::planted_bugs::<Bug>(stage));
         let config = server::Config { bugs, probe: probe.clone(), ..config };
+        let target = config.address.replace("0.0.0.0", "server");
         let server = harness::start_server(stage.world(), "server", config, server::run);
         harness::check_history(stage, &probe, spec::linearizable);
         Cluster {
@@ -50,6 +53,7 @@ impl Cluster {
             bugs,
             server,
             retry: Retry::default(),
+            target,
             clients: Clients::new(stage),
         }
     }
@@ -59,10 +63,10 @@ impl Cluster {
     where
         T: Future<Output = ()> + 'static,
     {
-        let (retry, bugs, probe) = (self.retry, self.bugs, self.probe.clone());
+        let (target, retry, bugs, probe) = (self.target.clone(), self.retry, self.bugs, self.probe.clone());
         self.clients.start(move |client| {
             let config = client::Config { retry, bugs, probe: probe.clone() };
-            let clerk = Rc::new(Clerk::new("server:7000", config));
+            let clerk = Rc::new(Clerk::new(target, config));
             work(Client { client, clerk, bugs, probe })
         });
     }
@@ -127,8 +131,12 @@ impl Client {
 
     /// Returns a lock that is kept by the server.
     pub(super) fn lock(&self, name: &str) -> Lock<Client> {
-        let config = lock::Config { bugs: self.bugs, probe: self.probe.clone(), ..lock::Config::default() };
-        Lock::new(self.clone(), name, config)
+        self.lock_with(name, lock::Config::default().wait)
+    }
+
+    /// Returns a lock for which the client waits with these pauses.
+    pub(super) fn lock_with(&self, name: &str, wait: Backoff) -> Lock<Client> {
+        Lock::new(self.clone(), name, lock::Config { wait, bugs: self.bugs, probe: self.probe.clone() })
     }
 
     /// Executes `count` operations on the keys: Gets, and Puts at the last known version, which other clients

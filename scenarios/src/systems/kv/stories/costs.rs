@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule};
 use stormglass_sim::time::sleep;
+use stormglass_systems::kv::client::{Clerk, Config};
 use stormglass_systems::kv::server::Storage;
 
 use super::cluster::Cluster;
 use super::power_loss::small_log;
-use crate::harness::{Budget, check_costs};
+use crate::harness::{Budget, check_costs, values};
 use crate::{Stage, Story};
 
 const KEYS: u64 = 40;
@@ -67,12 +68,18 @@ async fn costs(stage: Stage) {
 async fn free_lock(stage: &Stage, cluster: &Cluster) {
     let stage = stage.clone();
     cluster.client(|clerk| async move {
-        let (lock, requests) = (clerk.lock("l"), &[("Get", 2, 0), ("Put", 2, 0)]);
-        let budget = Budget { steps: 8, requests, writes: 0..=0 };
-        let turn = async |_| lock.release(lock.acquire().await).await;
-        check_costs(&stage, &[], (10, "a turn with a lock"), budget, turn).await;
+        let budget = Budget { steps: 8, requests: &[("Get", 2, 0), ("Put", 2, 0)], writes: 0..=0 };
+        let turn = async |n| {
+            let lock = clerk.lock(values::KEYS[n as usize % 2]);
+            lock.release(lock.acquire().await).await;
+        };
+        check_costs(&stage, &[], (40, "a turn with a lock"), budget, turn).await;
+        // The put of a clerk would be taken for a copy if an earlier clerk had drawn the same id.
+        let budget = Budget { steps: 2, requests: &[("Put", 1, 0)], writes: 0..=0 };
+        let put = async |_| _ = Clerk::new("server:7000", Config::default()).put("missing", "", 1).await;
+        check_costs(&stage, &[], (400, "the put of a new clerk"), budget, put).await;
     });
-    cluster.finish(Duration::from_secs(10)).await;
+    cluster.finish(Duration::from_secs(60)).await;
 }
 
 /// Puts of many clients at the same time share a few syncs.

@@ -13,6 +13,8 @@ mod lab_puts;
 mod lost_reply;
 mod power_loss;
 mod rare_puts;
+mod results;
+mod servers;
 mod swarm;
 mod two_lock_holders;
 mod unusual_values;
@@ -30,9 +32,11 @@ pub(crate) fn stories() -> Vec<Story> {
         rare_puts::story(),
         full_queue::story(),
         unusual_values::story(),
+        results::story(),
     ];
     stories.extend(fsync_fails::stories());
     stories.extend(clerks::stories());
+    stories.extend(servers::stories());
     stories.extend(costs::stories());
     stories.extend(swarm::stories());
     stories.extend(lab_puts::stories());
