@@ -8,6 +8,7 @@ mod large_numbers;
 mod late_copies;
 mod lost_messages;
 mod many_clerks;
+mod results;
 mod swarm;
 mod unusual_values;
 
@@ -17,7 +18,7 @@ use crate::Story;
 pub(crate) fn stories() -> Vec<Story> {
     let mut stories =
         vec![lost_messages::story(), late_copies::story(), many_clerks::story(), swarm::story()];
-    stories.extend([unusual_values::story(), large_numbers::story(), costs::story()]);
+    stories.extend([unusual_values::story(), results::story(), large_numbers::story(), costs::story()]);
     stories.extend(lab_own_keys::stories());
     stories.extend(lab_memory::stories());
     stories
