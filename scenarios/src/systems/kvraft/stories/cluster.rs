@@ -9,7 +9,7 @@ use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
 use stormglass_systems::kvraft::bugs::{Bug, Bugs};
 use stormglass_systems::kvraft::client::{self, Clerk, WriteError};
-use stormglass_systems::kvraft::message::{ReadPath, Version, Versioned};
+use stormglass_systems::kvraft::message::{Page, ReadPath, Version, Versioned};
 use stormglass_systems::kvraft::protocol::PutError;
 use stormglass_systems::kvraft::server;
 use stormglass_systems::kvraft::spec::{self, Probe};
@@ -159,11 +159,11 @@ impl Client {
         self.handle.perform(format!("get {key}"), self.clerk.get(key)).await.unwrap_or_default()
     }
 
-    /// Scans a range. Returns the first key that did not fit, if any. The observer checks the page.
-    pub(super) async fn scan(&mut self, from: &str, to: Option<&str>, limit: usize) -> Option<String> {
+    /// Scans a range. Returns `None` if the clerk gave up. The observer checks the page.
+    pub(super) async fn scan(&mut self, from: &str, to: Option<&str>, limit: usize) -> Option<Page> {
         let end = to.map_or_else(String::new, |to| format!(" to {to}"));
         let scan = self.clerk.scan(from, to, limit);
-        self.handle.perform(format!("scan of {limit} keys from {from}{end}"), scan).await.ok()?.next
+        self.handle.perform(format!("scan of {limit} keys from {from}{end}"), scan).await.ok()
     }
 
     pub(super) async fn put(&mut self, key: &str, value: &str) -> Result<(), WriteError> {

@@ -7,6 +7,7 @@ use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
 use stormglass_systems::kvraft::message::ReadPath;
+use stormglass_systems::retry::Retry;
 
 use super::cluster::Cluster;
 use crate::systems::raft::stories::background::millis;
@@ -32,6 +33,8 @@ pub(super) fn stories() -> Vec<Story> {
         .sometimes("a copy was not executed again"),
         Story::new("kvraft/equal_writes", "Equal writes of two clients are both executed", equal),
         Story::new("kvraft/contended_cas", "Of two concurrent compare-and-sets, one succeeds", cas),
+        Story::new("kvraft/mixed_writes", "Versioned puts and other writes may compete for one key", mixed)
+            .sometimes("a put ended as maybe"),
         Story::new("kvraft/maybe", "A versioned put that is refused after a resend returns maybe", maybe)
             .sometimes("a put ended as maybe")
             .sometimes("a put was refused for certain")
@@ -80,7 +83,14 @@ async fn lost_replies(stage: Stage) {
 async fn late_copies(stage: Stage) {
     let cluster = Cluster::new(&stage, Plan::of(&stage, 3), 64);
     for _ in 0..2 {
-        cluster.client(ReadPath::Log, |mut client| async move { client.mix(&["x"], 12, 20).await });
+        cluster.client(ReadPath::Log, |mut client| async move {
+            client.mix(&["x"], 12, 20).await;
+            // The copy of a refused put must not be tried again: the key may have reached its version by then.
+            for version in client.steps([0, 2, 3]) {
+                let value = client.fresh();
+                _ = client.put_at("y", &value, version).await;
+            }
+        });
     }
     let late = LinkConfig {
         duplicate: Ratio::percent(25),
@@ -128,6 +138,22 @@ async fn cas(stage: Stage) {
             }
         });
     }
+    cluster.finish(CALM).await;
+}
+
+/// Messages of clients are lost. One client gives up after its first message, and leaves the outcome open.
+async fn mixed(stage: Stage) {
+    let cluster = Cluster::new(&stage, Plan::of(&stage, 3).snapshots(16), 64);
+    for patience in [None, None, Some(millis(500))] {
+        let retry = Retry { patience, ..Retry::default() };
+        cluster.client_with(cluster.any_path(), retry, |mut client| async move {
+            for _ in client.steps(0..3) {
+                client.mix(&["x"], 2, 30).await;
+                client.compete(&["x"], 2, 30).await;
+            }
+        });
+    }
+    cluster.lines(Profile::LabUnreliable);
     cluster.finish(CALM).await;
 }
 

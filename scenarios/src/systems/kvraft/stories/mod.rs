@@ -3,6 +3,7 @@
 mod clerks;
 mod cluster;
 mod costs;
+mod handlers;
 mod lab;
 mod lab_rsm;
 mod lab_singular;
@@ -23,6 +24,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(scans::stories());
     stories.extend(results::stories());
     stories.extend(clerks::stories());
+    stories.extend(handlers::stories());
     stories.extend(costs::stories());
     stories.extend(swarm::stories());
     stories.extend(lab_rsm::stories());

@@ -37,58 +37,92 @@ pub(super) fn stories() -> Vec<Story> {
 
 /// The client goes on after all servers have lost power.
 async fn results(stage: Stage) {
-    let size = [1, 3][stage.world().stream("plan").below(2) as usize];
-    let cluster = Cluster::new(&stage, Plan::of(&stage, size).snapshots(10), 64);
+    let draw = stage.world().stream("plan");
+    let size = [1, 3][draw.below(2) as usize];
+    // A maximum of 0 sessions counts as 1.
+    let room = [0, 1, 64][draw.below(3) as usize];
+    let cluster = Cluster::new(&stage, Plan::of(&stage, size).snapshots(10), room);
     cluster.agree(&cluster.all(), CALM).await;
     let servers = cluster.clone();
     cluster.client(cluster.any_path(), |mut client| async move {
-        let (mut map, versioned) = (BTreeMap::new(), any_key());
-        for _ in client.steps(0..25) {
-            operate(&servers, &mut client, &mut map, versioned).await;
+        let mut map = BTreeMap::new();
+        for _ in client.steps(0..30) {
+            operate(&servers, &mut client, &mut map).await;
+        }
+        if let Some(leader) = servers.leader(&servers.all()) {
+            // The servers must skip an entry that is no command of the store.
+            _ = servers.servers[leader].queue.submit(vec![0xff]).await;
         }
         restart(&servers).await;
         for key in client.steps(values::KEYS) {
             let found = client.get(key).await;
             check(&client, "a get", found.as_ref(), map.get(key));
+            let to = [None, Some(any_key())][below(2) as usize];
+            scan(&mut client, &map, key, to, below(4) as usize).await;
         }
     });
     cluster.finish(CALM).await;
+    cluster.client(cluster.any_path(), |mut client| async move { _ = client.put("other", "").await });
+    cluster.finish(CALM).await;
+    let open = cluster.probe.ghost(Ghost::by_use).unwrap_or_default();
+    stage.claim(open.len() <= room.max(1), "no more sessions are open than are allowed", || {
+        format!("{open:?} are open, with a maximum of {room}")
+    });
 }
 
 fn any_key() -> &'static str {
     values::KEYS[below(values::KEYS.len() as u64) as usize]
 }
 
-/// Writes a key and reads it. One key gets all versioned puts, because the checker has another model for them.
-async fn operate(
-    cluster: &Cluster,
+/// Reads a range page by page.
+async fn scan(
     client: &mut Client,
-    map: &mut BTreeMap<&str, Versioned>,
-    versioned: &str,
+    map: &BTreeMap<&str, Versioned>,
+    from: &str,
+    to: Option<&str>,
+    limit: usize,
 ) {
+    let (mut found, mut next) = (Vec::new(), Some(from.to_owned()));
+    while let Some(from) = next.take()
+        && let Some(page) = client.scan(&from, to, limit).await
+    {
+        found.extend(page.entries);
+        next = page.next;
+    }
+    let range = map.range(from..).filter(|(key, _)| to.is_none_or(|to| **key < to));
+    check(client, "a scan", found, range.map(|(key, found)| (key.to_string(), found.clone())).collect());
+}
+
+/// Writes a key and reads it. The new value may be empty, or the one that the key has.
+async fn operate(cluster: &Cluster, client: &mut Client, map: &mut BTreeMap<&str, Versioned>) {
     let key = any_key();
-    let mut value = if below(4) == 0 { String::new() } else { values::value(&client.fresh()) };
     let (before, version) =
         (map.get(key).map(|old| old.value.as_str()), map.get(key).map_or(0, |old| old.version));
-    let changes = match (key != versioned).then(|| below(3)) {
-        Some(0) => {
+    let mut value = match below(4) {
+        0 => String::new(),
+        1 => before.unwrap_or("same").to_owned(),
+        _ => values::value(&client.fresh()),
+    };
+    let changes = match below(6) {
+        0 => {
             let result = client.put(key, &value).await;
             check(client, "a put", result, Ok(())).is_ok()
         }
-        Some(1) => {
+        1 => {
             let result = client.append(key, &value).await;
             value.insert_str(0, before.unwrap_or_default());
             check(client, "an append", result, Ok(())).is_ok()
         }
-        Some(_) => {
-            let from = [before, None, Some("")][below(3) as usize];
+        2 | 3 => {
+            let from = [before, before, None, Some(""), Some(&*value)][below(5) as usize];
             let result = client.cas(key, from, &value).await;
             check(client, "a compare-and-set", result, Ok(from == before)) == Ok(true)
         }
-        None => {
+        _ => {
             let recorded =
                 || cluster.probe.ghost(Ghost::counts).map_or(0, |counts| counts.ok + counts.refused);
-            let (at, earlier) = ([version, 0, version + 1][below(3) as usize], recorded());
+            let (at, earlier) =
+                ([version, 0, version + 1, version + (1 << 32)][below(4) as usize], recorded());
             let refusal = if before.is_some() { PutError::Version } else { PutError::NoKey };
             let result = client.put_at(key, &value, at).await;
             // A put that stayed open in the history would pass the checker with any result.
@@ -133,15 +167,20 @@ async fn pages(stage: Stage) {
         let first = 1 + below(PAGE_BYTES as u64 - 1) as usize;
         let sizes =
             [("a", first), ("b", PAGE_BYTES - first), ("c", first + 1), ("d", PAGE_BYTES + 1), ("e", 1)];
+        let mut map = BTreeMap::new();
         for (key, bytes) in client.steps(sizes) {
-            _ = client.put(key, &"v".repeat(bytes - key.len())).await;
+            // The limit counts bytes, not characters.
+            let value = "é".repeat((bytes - key.len()) / 2) + &"v".repeat((bytes - key.len()) % 2);
+            _ = client.put(key, &value).await;
+            map.insert(key, Versioned { value, version: 1 });
         }
-        for from in client.steps(["", "b", "c", "d", "e", "f"]) {
+        for from in client.steps(["b", "d", "f"]) {
             client.scan(from, None, usize::MAX).await;
         }
+        scan(&mut client, &map, "", None, usize::MAX).await;
         // Ranges without keys, and a limit of no keys.
         for (from, to, limit) in client.steps([("", "", 9), ("e", "e", 9), ("e", "a", 9), ("e", "f", 0)]) {
-            client.scan(from, Some(to), limit).await;
+            scan(&mut client, &map, from, Some(to), limit).await;
         }
     });
     cluster.finish(CALM).await;

@@ -50,7 +50,7 @@ async fn scan(client: &mut Client, count: usize) {
         let mut from = KEYS[below(2) as usize].to_owned();
         let to = KEYS.get(4 + below(3) as usize).copied();
         let limit = 2 + below(8) as usize;
-        while let Some(next) = client.scan(&from, to, limit).await
+        while let Some(next) = client.scan(&from, to, limit).await.and_then(|page| page.next)
             && below(2) == 0
         {
             from = next;
