@@ -59,9 +59,9 @@ async fn single(stage: Stage) {
         cluster.restart(0);
         sleep(ELECTION + PROMPT).await;
         let claim = "a single voter serves calls after one election timeout";
-        succeeds(&stage, claim, queue.submit(command(cluster.fresh(), 0))).await;
         succeeds(&stage, claim, queue.read(Vec::new(), ReadProof::Quorum)).await;
         succeeds(&stage, claim, queue.read(Vec::new(), ReadProof::Lease)).await;
+        succeeds(&stage, claim, queue.submit(command(cluster.fresh(), 0))).await;
         sleep(ELECTION * 3).await;
         let leads = cluster.status(0).is_some_and(|status| status.leads && status.term == term);
         stage.claim(leads, "a single voter stays the leader", || cluster.standing(&[0]));

@@ -1,21 +1,19 @@
 //! Reads, changes of membership and transfers at a leader whose followers answer late.
 
-use std::time::Duration;
-
-use stormglass_sim::task::JoinHandle;
 use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_systems::raft::message::{Appended, Outcome, Reply};
 use stormglass_systems::raft::protocol::{Change, ReadProof, Refusal};
-use stormglass_systems::raft::server::SubmitError;
+use stormglass_systems::raft::server::{Config, SubmitError};
 
 use super::peers::{Answers, Sent};
-use super::script::{ELECTION, HEARTBEAT, HOP, LATENCY, MOMENT, Script, append, log, play};
+use super::script::{ELECTION, HEARTBEAT, HOP, LATENCY, MOMENT, Script, Tape, append, log, play};
 use crate::Stage;
 
 pub(super) async fn story(stage: Stage) {
     let draw = stage.world().stream("limits");
     let (drift, batch) = (draw.below(400_000) as u32, 2 + draw.below(4) as usize);
-    play(&stage, ("early", 3), |_| {}, early).await;
+    let noop = |config: &mut Config<Tape>| config.protocol.noop = draw.below(3) > 0;
+    play(&stage, ("early", 3), noop, early).await;
     play(&stage, ("deposed", 3), |_| {}, deposed).await;
     play(&stage, ("rounds", 3), |_| {}, rounds).await;
     play(&stage, ("frozen", 3), |_| {}, frozen).await;
@@ -23,10 +21,6 @@ pub(super) async fn story(stage: Stage) {
     play(&stage, ("transfer", 3), |_| {}, transfer).await;
     play(&stage, ("joint", 3), |_| {}, joint).await;
     play(&stage, ("learner", 3), |config| config.protocol.batch_entries = batch, learner).await;
-}
-
-fn read(script: &Script, proof: ReadProof) -> JoinHandle<Result<Vec<u8>, SubmitError>> {
-    script.begin(|queue| async move { queue.read(Vec::new(), proof).await })
 }
 
 fn followers_answer(script: &Script, answers: Answers) {
@@ -37,36 +31,87 @@ fn is_for_2(sent: &Sent) -> bool {
     sent.to == 2 && sent.is_append()
 }
 
-/// Reads arrive before the leader's first entry has committed.
+/// Reads arrive before the leader's first entry has committed. Peer 3 has its log, and peer 2 none.
 async fn early(script: &Script) {
-    script.feed(2, append(1, &log(&[1, 1]), 0, 1)).await;
+    let entries = log(&[1, 1]);
+    script.peers.set_log(3, entries.clone());
+    script.feed(2, append(1, &entries, 0, 1)).await;
+    if script.draw.below(2) == 0 {
+        _ = script.queue.snapshot_now().await;
+    }
     script.elect().await;
-    let reads = [ReadProof::Quorum, ReadProof::Lease].map(|proof| read(script, proof));
-    for read in &reads {
+    let reads = [ReadProof::Quorum, ReadProof::Lease].map(|proof| script.read(proof));
+    // The follower accepts the leader, but does not have its entry yet.
+    script.answers(3, Answers::Heartbeats);
+    script.next_round().await;
+    let late = script.read(ReadProof::Lease);
+    for read in reads.iter().chain([&late]) {
         script.waits(read, "a read waits until the leader knows what is committed").await;
     }
-    followers_answer(script, Answers::All);
-    for read in reads {
+    if !script.settings.noop {
+        script.propose(&[1]).await;
+        sleep(HOP).await;
+    }
+    script.answers(3, Answers::Nothing);
+    let confirmed = script.read(ReadProof::Quorum);
+    sleep(HOP).await;
+    script
+        .take(|sent| sent.to == 3 && sent.has_entries())
+        .into_iter()
+        .for_each(|sent| script.peers.answer(sent));
+    script.waits(&confirmed, "a read waits for replies to requests that were sent after it began").await;
+    script.answers(3, Answers::All);
+    for read in reads.into_iter().chain([late, confirmed]) {
         script.succeeds(read, "a read at a new leader is served once its first entry has committed").await;
     }
+    _ = script.queue.snapshot_now().await;
+    script
+        .succeeds(script.read(ReadProof::Quorum), "a leader whose log is all in its snapshot serves reads")
+        .await;
 }
 
-/// A leader is deposed before its first entry has committed.
+/// A leader is deposed, before or after its first entry has committed, while calls of all kinds wait.
 async fn deposed(script: &Script) {
-    let entries = log(&[1, 1]);
-    script.feed(2, append(1, &entries, 0, 1)).await;
+    script.feed(2, append(1, &log(&[1, 1]), 0, 1)).await;
     script.elect().await;
-    let reads = [ReadProof::Quorum, ReadProof::Lease].map(|proof| read(script, proof));
-    sleep(HOP).await;
-    script.feed(3, append(3, &entries, 2, 1)).await;
-    sleep(HOP).await;
-    for read in reads {
-        let has_failed = read.is_finished() && matches!(read.await, Ok(Err(_)));
-        script.claim(has_failed, "the reads that wait at a leader fail when it is deposed");
+    if script.draw.below(3) > 0 {
+        script.answers(3, Answers::All);
+        sleep(MOMENT).await;
+        script.answers(3, Answers::Nothing);
     }
+    let is_settled = script.status().await.commit > 1;
+    let reads = [ReadProof::Quorum; 2].map(|proof| script.read(proof));
+    let command = script.begin(|queue| async move { queue.submit(vec![1]).await });
+    let change = script.begin(|queue| async move { queue.change(Change::Replace([2, 3].into())).await });
+    sleep(HOP).await;
+    let transfer = script.begin(|queue| async move { queue.transfer(Some(2)).await });
+    sleep(HOP).await;
+    script.feed(3, append(3, &[], 0, 0)).await;
+    script.succeeds(transfer, "a transfer ends with the leadership").await;
+    for read in reads {
+        let error = script.error_of(read).await;
+        let is_refused = matches!(error, Some(SubmitError::Refused(Refusal::NotLeader(_))));
+        script.claim(is_refused, "the reads that wait at a leader are refused when it is deposed");
+    }
+    let errors = [script.error_of(command).await, script.error_of(change).await];
+    let expected = if is_settled { SubmitError::Unknown } else { Refusal::ChangeInProgress.into() };
+    let claim = "a deposed leader does not know what becomes of the entries in its log";
+    script
+        .stage
+        .claim(errors == [Some(SubmitError::Unknown), Some(expected)], claim, || format!("{errors:?}"));
+
+    // The server has not voted for this leader, and cannot tell whether a call is valid.
+    let errors = [
+        script.queue.submit(vec![1]).await.err(),
+        script.queue.read(Vec::new(), ReadProof::Lease).await.err(),
+        script.queue.change(Change::Remove(9)).await.err(),
+        script.queue.transfer(Some(9)).await.err(),
+    ];
+    let name_leader = errors.iter().all(|error| *error == Some(Refusal::NotLeader(Some(3)).into()));
+    script.stage.claim(name_leader, "a follower refers callers to its leader", || format!("{errors:?}"));
 }
 
-/// Three reads wait for three rounds, which overlap.
+/// Four reads wait for four rounds, which overlap.
 async fn rounds(script: &Script) {
     let (confirmed, unconfirmed) = (
         "a read is served as soon as a quorum has answered a later request",
@@ -75,13 +120,13 @@ async fn rounds(script: &Script) {
     script.lead().await;
     script.next_round().await;
     followers_answer(script, Answers::Nothing);
-    let one = read(script, ReadProof::Quorum);
+    let one = script.read(ReadProof::Quorum);
     let first = script.only("a read begins a round", is_for_2).await;
-    let two = read(script, ReadProof::Quorum);
+    let two = script.read(ReadProof::Quorum);
     let second = script.next(HEARTBEAT + MOMENT, "a leader sends heartbeats", is_for_2).await;
     script.peers.answer(first);
     script.succeeds(one, confirmed).await;
-    let three = read(script, ReadProof::Quorum);
+    let three = script.read(ReadProof::Quorum);
     script.waits(&two, unconfirmed).await;
     script.peers.answer(second);
     script.succeeds(two, confirmed).await;
@@ -90,8 +135,16 @@ async fn rounds(script: &Script) {
     let (term, round) = (third.request.term(), script.peers.round.get());
     third.reply(Reply::Appended(Appended { term, outcome: Outcome::Stale, round }));
     script.waits(&three, "a request that was ignored confirms no read").await;
-    script.answers(3, Answers::All);
+    let four = script.read(ReadProof::Quorum);
+    let fourth = script.next(HEARTBEAT + MOMENT, "a leader sends heartbeats", is_for_2).await;
+    // A follower that refuses entries accepts the leader all the same.
+    let (outcome, round) = (Outcome::Conflict { term: None, first: 1, refused: 1 }, script.peers.round.get());
+    match script.draw.below(2) {
+        0 => script.peers.answer(fourth),
+        _ => fourth.reply(Reply::Appended(Appended { term, outcome, round })),
+    }
     script.succeeds(three, confirmed).await;
+    script.succeeds(four, confirmed).await;
 }
 
 /// The leader's clock stands still, as a coarse one does between two reads.
@@ -100,30 +153,33 @@ async fn frozen(script: &Script) {
     script.stage.world().skew(script.node, ClockFault::Freeze);
     for _ in 0..3 {
         followers_answer(script, Answers::Nothing);
-        let read = read(script, ReadProof::Quorum);
+        let read = script.read(ReadProof::Quorum);
         script.waits(&read, "a confirmed read does not rely on the clock").await;
         followers_answer(script, Answers::All);
         script.succeeds(read, "a confirmed read does not rely on the clock").await;
     }
 }
 
-/// One heartbeat is answered late, and no further one.
+/// Two heartbeats are answered late and in reverse order, and no further one.
 async fn lease(script: &Script) {
     script.lead().await;
     followers_answer(script, Answers::Nothing);
+    let earlier = script.next(HEARTBEAT + MOMENT, "a leader sends heartbeats", is_for_2).await;
     let heartbeat = script.next(HEARTBEAT + MOMENT, "a leader sends heartbeats", is_for_2).await;
     // The follower's promise lasts an election timeout on its clock, which may be faster by the drift.
     let end = heartbeat.at - LATENCY + ELECTION - ELECTION * script.settings.drift_ppm / 1_000_000;
     let left = || end.saturating_sub(script.stage.world().now());
     sleep(MOMENT * 2).await;
     script.peers.answer(heartbeat);
+    sleep(HOP).await;
+    script.peers.answer(earlier);
     sleep(left().saturating_sub(MOMENT)).await;
-    script.succeeds(read(script, ReadProof::Lease), "a read during a lease needs no message").await;
+    script.succeeds(script.read(ReadProof::Lease), "a read during a lease needs no message").await;
     sleep(left()).await;
-    script.waits(&read(script, ReadProof::Lease), "a lease ends before a follower's promise can").await;
+    script.waits(&script.read(ReadProof::Lease), "a lease ends before a follower's promise can").await;
 }
 
-/// The target of a transfer lags, and then does not campaign, although it may do so at any time.
+/// The target of a transfer lags, and then does not campaign, although it may do so at any time. Another transfer follows.
 async fn transfer(script: &Script) {
     script.lead().await;
     script.next_round().await;
@@ -132,15 +188,35 @@ async fn transfer(script: &Script) {
     script.none(MOMENT, "a server that lacks entries is not asked to campaign", Sent::is_timeout_now).await;
     script.answers(2, Answers::All);
     script.only("the target of a transfer campaigns as soon as it has the log", Sent::is_timeout_now).await;
-    for pause in [Duration::ZERO, ELECTION] {
-        sleep(pause).await;
-        followers_answer(script, Answers::Nothing);
-        let read = read(script, ReadProof::Lease);
-        script.waits(&read, "a leader that has asked another server to campaign has no lease").await;
-        followers_answer(script, Answers::All);
-        script.succeeds(read, "without a lease a read is confirmed by a quorum").await;
+    has_no_lease(script).await;
+    sleep(*script.settings.election.end() - HEARTBEAT).await;
+    let claim = "a transfer is given up after the longest election timeout";
+    script.waits(&transfer, claim).await;
+    sleep(HEARTBEAT).await;
+    script.claim(script.error_of(transfer).await == Some(SubmitError::Unknown), claim);
+    has_no_lease(script).await;
+
+    // Only peer 3 acknowledges a further command, which is on its way to both.
+    drop(script.take(Sent::is_timeout_now));
+    script.answers(2, Answers::Heartbeats);
+    script.propose(&[1]).await;
+    sleep(HOP).await;
+    let to = [Some(2), None][script.draw.below(2) as usize];
+    drop(script.begin(|queue| async move { queue.transfer(to).await }));
+    if to.is_none() {
+        let claim = "a transfer without a target chooses the voter with the longest log";
+        script.claim(script.only(claim, Sent::is_timeout_now).await.to == 3, claim);
     }
-    script.claim(transfer.is_finished(), "a transfer is given up after an election timeout");
+    sleep(HOP).await;
+    has_no_lease(script).await;
+}
+
+async fn has_no_lease(script: &Script) {
+    followers_answer(script, Answers::Nothing);
+    let read = script.read(ReadProof::Lease);
+    script.waits(&read, "a leader that has asked another server to campaign has no lease").await;
+    followers_answer(script, Answers::All);
+    script.succeeds(read, "without a lease a read is confirmed by a quorum").await;
 }
 
 /// Both followers are replaced. One old and one new voter answer, one after the other.
@@ -150,7 +226,7 @@ async fn joint(script: &Script) {
     followers_answer(script, Answers::Nothing);
     let change = script.begin(|queue| async move { queue.change(Change::Replace([1, 4, 5].into())).await });
     sleep(HOP).await;
-    let read = read(script, ReadProof::Lease);
+    let read = script.read(ReadProof::Lease);
     script.waits(&read, "a lease needs the promises of the new voters, too").await;
     let (first, second) = [(4, 2), (4, 3), (2, 5)][script.draw.below(3) as usize];
     script.answers(first, Answers::All);
@@ -161,18 +237,21 @@ async fn joint(script: &Script) {
     script.succeeds(read, "a read is served during a replacement").await;
 }
 
-/// A learner lacks one entry more than a request holds, and then that entry arrives.
+/// A learner is silent at first. Later it lacks one entry more than a request holds, and then that entry arrives.
 async fn learner(script: &Script) {
+    let is_refused = async || {
+        let promoted = script.begin(|queue| async move { queue.change(Change::Promote(4)).await });
+        matches!(script.error_of(promoted).await, Some(SubmitError::Refused(Refusal::Pointless(_))))
+    };
     script.lead().await;
-    script.answers(4, Answers::All);
     let added = script.begin(|queue| async move { queue.change(Change::AddLearner(4)).await });
     script.succeeds(added, "a learner can be added").await;
+    script.claim(is_refused().await, "a learner that has never answered does not become a voter");
+    script.answers(4, Answers::All);
+    sleep(HOP * 2).await;
     [3, 4].into_iter().for_each(|id| script.answers(id, Answers::Heartbeats));
     script.propose(&vec![1; script.settings.batch_entries + 1]).await;
-    let refused = script.queue.change(Change::Promote(4)).await;
-    let is_refused = matches!(refused, Err(SubmitError::Refused(Refusal::Pointless(_))));
-    script.claim(is_refused, "a learner that lags does not become a voter");
-    sleep(HOP).await;
+    script.claim(is_refused().await, "a learner that lags does not become a voter");
     script.peers.answer(script.next(HOP, "a learner gets entries", |sent| sent.to == 4).await);
     sleep(HOP).await;
     followers_answer(script, Answers::All);

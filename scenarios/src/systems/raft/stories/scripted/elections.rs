@@ -1,7 +1,6 @@
 //! The server as a voter and as a candidate.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 use stormglass_systems::raft::message::{
@@ -10,22 +9,19 @@ use stormglass_systems::raft::message::{
 };
 
 use super::peers::{Answers, SERVER, Sent, describe};
-use super::script::{ELECTION, HEARTBEAT, HOP, MOMENT, Script, append, log, members, play};
+use super::script::{ELECTION, HEARTBEAT, HOP, MOMENT, Script, append, log, members, play, punctual};
 use crate::Stage;
 
 pub(super) async fn voter(stage: Stage) {
-    play(&stage, ("ballots", 5), |_| {}, ballots).await;
-    play(&stage, ("patience", 3), |_| {}, patience).await;
-    play(&stage, ("timeouts", 3), |config| config.protocol.election = ELECTION..=ELECTION * 2, timeouts)
-        .await;
+    play(&stage, ("ballots", 5), punctual, ballots).await;
+    play(&stage, ("patience", 3), punctual, patience).await;
 }
 
 pub(super) async fn candidate(stage: Stage) {
-    play(&stage, ("campaign", 5), |_| {}, campaign).await;
-    play(&stage, ("rivals", 3), |_| {}, rivals).await;
+    play(&stage, ("campaign", 5), punctual, campaign).await;
+    play(&stage, ("rivals", 3), punctual, rivals).await;
     play(&stage, ("deposed", 3), |_| {}, deposed).await;
-    play(&stage, ("removed", 3), |_| {}, removed).await;
-    play(&stage, ("abandoned", 3), |_| {}, abandoned).await;
+    play(&stage, ("removed", 3), punctual, removed).await;
     play(&stage, ("successor", 5), |config| config.initial = members(&[1, 2, 3], &[]), successor).await;
     let draw = stage.world().stream("size");
     play(&stage, ("few", 2 + draw.below(6)), |_| {}, majority).await;
@@ -33,7 +29,7 @@ pub(super) async fn candidate(stage: Stage) {
 }
 
 /// Returns the request of a candidate whose log ends with entry 1 of term 1.
-fn request_vote(term: Term, transfer: bool) -> RequestVote {
+pub(super) fn request_vote(term: Term, transfer: bool) -> RequestVote {
     RequestVote { term, last_index: 1, last_term: 1, transfer }
 }
 
@@ -83,12 +79,19 @@ async fn patience(script: &Script) {
         .await;
     let vote = script.ask(3, request_vote(2, true)).await;
     script.claim(vote.granted, "a candidate whom the leader has chosen gets the vote");
+    script.claim(script.status().await.leader.is_none(), "a candidate is not yet a leader");
     script.none(ELECTION - MOMENT, "a voter gives its candidate an election timeout", Sent::is_ballot).await;
     script.feed(3, append(2, &log(&[1]), 1, 0)).await;
     script.claim(script.status().await.leader == Some(3), "a follower names its leader");
     sleep(ELECTION / 2).await;
     script.ask(2, append(1, &[], 0, 0)).await;
     script.ask(2, request_vote(2, true)).await;
+    // A later term makes the server forget its leader in any case.
+    let is_later = script.draw.below(2) == 0;
+    let vote = script
+        .ask(2, RequestVote { last_index: 0, last_term: 0, ..request_vote(2 + u64::from(is_later), true) })
+        .await;
+    script.claim(!vote.granted, "even a candidate whom the leader has chosen needs all entries");
     let claim = "a follower without a leader campaigns, whatever requests it has refused";
     script.next(ELECTION / 2 + MOMENT, claim, Sent::is_ballot).await;
     script.claim(
@@ -97,25 +100,8 @@ async fn patience(script: &Script) {
     );
 }
 
-/// The peers refuse all pre-votes, so that the server waits one election timeout after the other.
-async fn timeouts(script: &Script) {
-    let range = &script.settings.election;
-    let mut attempts = Vec::new();
-    for _ in 0..12 {
-        let ballots = next_ballots(script).await;
-        attempts.extend(ballots.get(&2).map(|sent| sent.at));
-        ballots.into_values().for_each(|sent| sent.vote(false));
-    }
-    let mut waits: Vec<Duration> = attempts.windows(2).map(|pair| pair[1] - pair[0]).collect();
-    waits.sort();
-    // Eleven uniform numbers lie within a tenth of their range once in a billion runs.
-    let are_spread = waits[waits.len() - 1] - waits[0] > (*range.end() - *range.start()) / 10;
-    let are_right = are_spread && waits.iter().all(|wait| range.contains(wait));
-    script.stage.claim(are_right, "election timeouts are spread over their range", || format!("{waits:?}"));
-}
-
 /// Waits until the server asks peer 2 for its vote or pre-vote. Returns the latest request to each peer.
-async fn next_ballots(script: &Script) -> BTreeMap<ServerId, Sent> {
+pub(super) async fn next_ballots(script: &Script) -> BTreeMap<ServerId, Sent> {
     let claim = "a candidate asks every voter";
     let within = *script.settings.election.end() + MOMENT;
     let first = script.next(within, claim, |sent| sent.is_ballot() && sent.to == 2).await;
@@ -219,21 +205,6 @@ async fn deposed(script: &Script) {
     script.claim((status.term, status.leads, status.leader) == (3, false, None), claim);
 }
 
-/// A leader's followers fall silent, one after the other.
-async fn abandoned(script: &Script) {
-    script.lead().await;
-    script.answers(3, Answers::Nothing);
-    sleep(ELECTION * 2).await;
-    script.next_round().await;
-    script.answers(2, Answers::Nothing);
-    sleep(ELECTION - MOMENT).await;
-    let claim = "a leader waits an election timeout for a quorum, and then steps down";
-    script.claim(script.status().await.leads, claim);
-    sleep(HEARTBEAT + MOMENT * 2).await;
-    let status = script.status().await;
-    script.claim((status.term, status.leads, status.leader) == (2, false, None), claim);
-}
-
 /// The leader fails in the middle of replacing voters 2 and 3 by 4 and 5.
 async fn successor(script: &Script) {
     let (new, mut entries) = (members(&[1, 4, 5], &[]), log(&[1, 1]));
@@ -268,6 +239,8 @@ async fn removed(script: &Script) {
         drop(script.take(Sent::is_ballot));
         script.send(2, TimeoutNow { term: 1 }).await;
         script.none(ELECTION * 2, "a server that is no voter does not campaign", Sent::is_ballot).await;
+        script
+            .claim(script.status().await.leader.is_none(), "a server does not name a leader that is silent");
     }
 }
 

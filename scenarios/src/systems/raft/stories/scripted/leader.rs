@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use stormglass_sim::time::sleep;
-use stormglass_systems::raft::message::{Appended, Index, Outcome, Reply, Term};
+use stormglass_systems::raft::message::{Appended, Index, Outcome, Payload, Reply, Term};
 use stormglass_systems::raft::protocol::Refusal;
 use stormglass_systems::raft::server::{Config, SubmitError};
 
@@ -14,12 +14,13 @@ use crate::Stage;
 pub(super) async fn story(stage: Stage) {
     let draw = stage.world().stream("limits");
     let limits = |config: &mut Config<Tape>| {
-        config.protocol.pipeline = 2 + draw.below(3) as usize;
-        config.protocol.batch_entries = 3 + draw.below(3) as usize;
-        config.protocol.batch_bytes = 64;
+        config.protocol.pipeline = draw.below(5) as usize;
+        config.protocol.batch_entries = draw.below(6) as usize;
+        config.protocol.batch_bytes = [64, 64, 0][draw.below(3) as usize];
     };
     let backlog = |config: &mut Config<Tape>| {
         (config.protocol.noop, config.protocol.uncommitted) = (false, 1 + draw.below(6) as usize);
+        config.apply_pause = HEARTBEAT * draw.below(2) as u32;
     };
     play(&stage, ("repair", 6), |_| {}, async |script| repair(script, false).await).await;
     play(&stage, ("compacted", 6), |_| {}, async |script| repair(script, true).await).await;
@@ -28,7 +29,7 @@ pub(super) async fn story(stage: Stage) {
     play(&stage, ("gap", 3), |_| {}, gap).await;
     play(&stage, ("overtaking", 3), |_| {}, overtaking).await;
     play(&stage, ("silence", 3), |_| {}, silence).await;
-    play(&stage, ("large", 3), |_| {}, large).await;
+    play(&stage, ("large", 3), |config| config.protocol.pipeline = 1, large).await;
     play(&stage, ("earlier-term", 3), |_| {}, earlier_term).await;
 }
 
@@ -77,7 +78,9 @@ async fn repair(script: &Script, compacts: bool) {
 
 /// A slow follower acknowledges a backlog of commands of different lengths, request by request.
 async fn pipeline(script: &Script) {
-    let limits = &script.settings;
+    let mut limits = script.settings.clone();
+    // A limit of zero still lets a follower get entries.
+    (limits.pipeline, limits.batch_entries) = (limits.pipeline.max(1), limits.batch_entries.max(1));
     script.lead().await;
     let lengths: Vec<usize> = (0..40).map(|_| [0, 16, 16, 32, 100][script.draw.below(5) as usize]).collect();
     let last = script.propose(&lengths).await;
@@ -88,12 +91,17 @@ async fn pipeline(script: &Script) {
     let fits = |indexes: &[Index], room| indexes.len() <= limits.batch_entries && bytes(indexes) <= room;
     // A heartbeat is no reason to send anything again.
     script.next_round().await;
-    let (mut next, mut waiting) = (first, VecDeque::new());
+    script.next_round().await;
+    let (mut next, mut waiting, mut overtaken) = (first, VecDeque::new(), None::<(Reply, Sent)>);
     for acknowledged in 0.. {
         for sent in script.take(Sent::has_entries) {
             let mut indexes = sent.indexes();
             let witness = || format!("entry {next} was due; commands have {lengths:?} bytes; {limits:?}");
             script.stage.claim(indexes[0] == next, "a follower gets each entry once, in order", witness);
+            let is_intact = sent.entries().iter().all(
+                |entry| matches!(&entry.payload, Payload::Command(command) if command.len() == bytes(&[entry.index])),
+            );
+            script.stage.claim(is_intact, "a follower gets the commands as they were proposed", witness);
             // The first command may be longer than the limit.
             let is_small = fits(&indexes, limits.batch_bytes.max(bytes(&indexes[..1])));
             script.stage.claim(is_small, "a request keeps the limits on entries and bytes", witness);
@@ -105,12 +113,20 @@ async fn pipeline(script: &Script) {
             next = after;
             waiting.push_back(sent);
         }
+        overtaken.take().into_iter().for_each(|(reply, sent)| sent.reply(reply));
         let is_right = waiting.len() == limits.pipeline || next > last && waiting.len() < limits.pipeline;
         script.stage.claim(is_right, "as many requests await replies as the pipeline allows", || {
             format!("it allows {}; {}", limits.pipeline, describe(waiting.make_contiguous()))
         });
         let Some(oldest) = waiting.pop_front() else { break };
-        script.peers.answer(oldest);
+        // The reply to a later request may come first, and then acknowledges both.
+        match (script.draw.below(3) == 0).then(|| waiting.pop_front()).flatten() {
+            Some(later) => {
+                overtaken = script.peers.deliver(&oldest).zip(Some(oldest));
+                script.peers.answer(later);
+            }
+            None => script.peers.answer(oldest),
+        }
         sleep(HOP).await;
     }
 }
@@ -150,7 +166,12 @@ async fn gap(script: &Script) {
     // The timeout of the lost request passes.
     sleep(PATIENCE).await;
 
-    script.next_round().await;
+    script.answers(2, Answers::Nothing);
+    let late = script.next(HEARTBEAT + MOMENT, "a leader sends heartbeats", Sent::is_append).await;
+    script.answers(2, Answers::All);
+    script.propose(&[1]).await;
+    sleep(HOP).await;
+    script.answers(2, Answers::Heartbeats);
     let count = 2 + script.draw.below(4);
     let last = script.propose(&vec![1; count as usize]).await;
     sleep(HOP).await;
@@ -158,6 +179,8 @@ async fn gap(script: &Script) {
     let claim = "the entries from a lost request on are sent again at once, and only once";
     let again = script.only(claim, Sent::has_entries).await;
     script.claim(again.indexes().into_iter().eq(last + 1 - count..=last), claim);
+    script.peers.answer(late);
+    script.none(HOP, "a late reply is no reason to send anything again", Sent::has_entries).await;
 }
 
 /// A request overtakes the one before it and is refused. The two replies arrive in either order.
@@ -229,7 +252,12 @@ async fn large(script: &Script) {
     sleep(PATIENCE - MOMENT * 2).await;
     script.propose(&[128 << 10]).await;
     sleep(HEARTBEAT).await;
-    script.only("a large entry has time to arrive", Sent::has_entries).await;
+    let sent = script.only("a large entry has time to arrive", Sent::has_entries).await;
+    // These share the next request, which gets almost a fifth of a second more.
+    script.propose(&[50 << 10; 4]).await;
+    script.peers.answer(sent);
+    sleep(PATIENCE + HEARTBEAT / 2).await;
+    script.only("a large request has time to arrive", Sent::has_entries).await;
 }
 
 /// Acknowledgements of entries that were overwritten arrive when the server leads again.

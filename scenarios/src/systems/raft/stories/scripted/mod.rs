@@ -5,12 +5,15 @@
 //! the timers are far apart, so that it shows which of them made the server act.
 
 mod calls;
+mod changes;
 mod elections;
 mod follower;
+mod histories;
 mod leader;
 mod peers;
 mod script;
 mod snapshots;
+mod timers;
 
 use crate::Story;
 
@@ -45,6 +48,21 @@ pub(super) fn stories() -> Vec<Story> {
             "raft/script_calls",
             "Reads, changes and transfers proceed as soon as the replies permit it, and no sooner",
             calls::story,
+        ),
+        Story::new(
+            "raft/script_timers",
+            "Promises, campaigns and a leadership without a quorum last as long as the settings say",
+            timers::story,
+        ),
+        Story::new(
+            "raft/script_changes",
+            "Any change of the members needs exactly its majorities, and its end is told to those who leave",
+            changes::story,
+        ),
+        Story::new(
+            "raft/script_histories",
+            "A server works after any series of leaders and configurations, and with high indexes, terms and clocks",
+            histories::story,
         ),
     ];
     stories.map(Story::requires_fair_schedule).into()

@@ -127,6 +127,8 @@ pub(super) struct Peers {
     pub(super) inbox: RefCell<Vec<Sent>>,
     /// The latest heartbeat round.
     pub(super) round: Cell<u64>,
+    /// When each peer last got a request.
+    heard: RefCell<BTreeMap<ServerId, Duration>>,
     pub(super) arrival: Notify,
 }
 
@@ -155,8 +157,15 @@ impl Peers {
         self.followers.borrow().get(&id).map_or((0, 0), |peer| (peer.last_index(), peer.handed_out()))
     }
 
+    /// Returns when a peer last got a request.
+    pub(super) fn heard(&self, id: ServerId) -> Duration {
+        self.heard.borrow().get(&id).copied().unwrap_or_default()
+    }
+
     /// Answers a request, or leaves it to the story.
     pub(super) fn receive(&self, sent: Sent) {
+        let heard = sent.at.max(self.heard(sent.to));
+        self.heard.borrow_mut().insert(sent.to, heard);
         if let Request::AppendEntries(request) = &sent.request {
             self.round.set(request.round);
         }

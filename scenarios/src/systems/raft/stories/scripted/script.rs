@@ -1,11 +1,13 @@
 //! A server between scripted peers: how a scene starts it, sends to it, and waits for what it sends.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::future::Future;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::{join_all, pending};
+use futures::future::{join_all, pending, select};
 use stormglass_sim::NodeId;
 use stormglass_sim::chance::Stream;
 use stormglass_sim::net::{Latency, LinkConfig, rpc};
@@ -15,8 +17,8 @@ use stormglass_systems::raft::bugs::Bug;
 use stormglass_systems::raft::message::{
     AppendEntries, Configuration, Entry, Index, Outcome, Payload, ServerId, Term, TimeoutNow,
 };
-use stormglass_systems::raft::protocol;
-use stormglass_systems::raft::server::{self, ProposalQueue, StateMachine, Status};
+use stormglass_systems::raft::protocol::{self, ReadProof};
+use stormglass_systems::raft::server::{self, ProposalQueue, StateMachine, Status, SubmitError};
 
 use super::peers::{Answers, Envelope, Peers, ReplyTo, SERVER, Sent, describe};
 use crate::{Stage, harness};
@@ -35,7 +37,7 @@ pub(super) const HEARTBEAT: Duration = Duration::from_millis(200);
 /// The timeout for replies. It ends between two heartbeats if the request was sent just after one.
 pub(super) const PATIENCE: Duration = Duration::from_millis(500);
 
-/// The election timeout, which is not random here.
+/// The shortest election timeout.
 pub(super) const ELECTION: Duration = Duration::from_millis(1000);
 
 /// A state machine whose state is all its commands, one after the other.
@@ -95,7 +97,13 @@ pub(super) struct Script {
     pub(super) voters: u64,
 }
 
-/// Starts a new server, one of `voters`, and plays a scene with it. A reduced run may leave the scene out.
+/// Lets the server ask for pre-votes, after an election timeout that is not random.
+pub(super) fn punctual(config: &mut server::Config<Tape>) {
+    (config.protocol.election, config.protocol.pre_vote) = (ELECTION..=ELECTION, true);
+}
+
+/// Starts a new server, one of `voters`, and plays a scene with it. A reduced run may leave the scene out. Settings on
+/// which most scenes must not depend are drawn.
 pub(super) async fn play(
     stage: &Stage,
     (name, voters): (&str, u64),
@@ -105,10 +113,12 @@ pub(super) async fn play(
     if !stage.step_enabled("scenes") {
         return;
     }
-    let world = stage.world();
+    let (world, draw) = (stage.world(), stage.world().stream(name));
     world.links(LinkConfig::with_latency(Latency::Constant(LATENCY)));
     let protocol = protocol::Config {
-        election: ELECTION..=ELECTION,
+        election: ELECTION..=ELECTION * (1 + draw.below(2) as u32),
+        pre_vote: draw.below(2) == 0,
+        check_quorum: draw.below(2) == 0,
         heartbeat: HEARTBEAT,
         bugs: harness::planted_bugs::<Bug>(stage),
         ..protocol::Config::new(SERVER)
@@ -133,15 +143,35 @@ pub(super) async fn play(
         let (running, stopped) = (server::run(config.clone()), stopped.clone());
         async move { drop(stopped.replace(running.await.err())) }
     });
-    let (stage, draw) = (stage.clone(), world.stream(name));
+    let stage = stage.clone();
     let script = Script { stage, draw, queue, peers, settings, state, error, node, peers_node, voters };
     sleep(MOMENT).await;
-    scene(&script).await;
+    select(pin!(scene(&script)), pin!(script.watch_heartbeats())).await;
     world.crash(node);
     world.crash(peers_node);
 }
 
 impl Script {
+    /// Checks that no member waits longer than a heartbeat interval for its leader, whatever else is on its way to it.
+    async fn watch_heartbeats(&self) {
+        let mut led_since = BTreeMap::new();
+        loop {
+            sleep(if led_since.is_empty() { HEARTBEAT / 2 } else { MOMENT }).await;
+            let leading = self.queue.status().filter(|status| status.leads);
+            let Configuration { voters, outgoing, learners } =
+                leading.map(|status| status.configuration).unwrap_or_default();
+            let now = self.stage.world().now();
+            let others = voters.into_iter().chain(outgoing).chain(learners).filter(|&id| id != SERVER);
+            led_since = others.map(|id| (id, led_since.get(&id).copied().unwrap_or(now))).collect();
+            for (&id, &since) in &led_since {
+                let silence = now - self.peers.heard(id).max(since);
+                let claim = "each member hears from its leader in each heartbeat interval";
+                self.stage
+                    .claim(silence <= HEARTBEAT + MOMENT, claim, || format!("s{id} waited {silence:?}"));
+            }
+        }
+    }
+
     /// Returns the value, or ends the run because there is none.
     pub(super) async fn require<T>(&self, value: Option<T>, claim: &str) -> T {
         if let Some(value) = value {
@@ -282,6 +312,16 @@ impl Script {
         F: Future<Output: 'static> + 'static,
     {
         spawn(call(self.queue.clone()))
+    }
+
+    pub(super) fn read(&self, proof: ReadProof) -> JoinHandle<Result<Vec<u8>, SubmitError>> {
+        self.begin(|queue| async move { queue.read(Vec::new(), proof).await })
+    }
+
+    /// Returns the error of a call, if it has failed after a hop.
+    pub(super) async fn error_of<T: 'static, E: 'static>(&self, call: JoinHandle<Result<T, E>>) -> Option<E> {
+        sleep(HOP).await;
+        if call.is_finished() { call.await.ok()?.err() } else { None }
     }
 
     /// Checks that a call has succeeded after a few round trips.

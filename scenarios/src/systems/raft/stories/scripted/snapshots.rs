@@ -1,7 +1,7 @@
 //! The server as a leader that sends its snapshot.
 
 use stormglass_sim::time::sleep;
-use stormglass_systems::raft::message::{Entry, Payload};
+use stormglass_systems::raft::message::{Entry, Installed, Payload, Reply};
 use stormglass_systems::raft::protocol::ReadProof;
 use stormglass_systems::raft::server::Config;
 
@@ -24,6 +24,7 @@ pub(super) async fn story(stage: Stage) {
     play(&stage, ("slow", 3), small, slow).await;
     play(&stage, ("again", 3), small, again).await;
     play(&stage, ("needless", 3), small, needless).await;
+    play(&stage, ("refusals", 3), small, refusals).await;
 }
 
 /// Makes the server a leader whose snapshot replaces `entries`. Peer 3 has them, and peer 2 none. The server has made
@@ -91,7 +92,7 @@ async fn slow(script: &Script) {
     lead_with_snapshot(script, log(&[1; 10])).await;
     let first = chunk(script, 0).await;
     [2, 3].into_iter().for_each(|id| script.answers(id, Answers::Nothing));
-    let read = script.begin(|queue| async move { queue.read(Vec::new(), ReadProof::Quorum).await });
+    let read = script.read(ReadProof::Quorum);
     sleep(MOMENT * 2).await;
     drop(script.take(Sent::is_append));
     script.peers.answer(first);
@@ -103,11 +104,12 @@ async fn slow(script: &Script) {
     script.answers(2, Answers::Heartbeats);
     let third = chunk(script, 2).await;
     let again = script.next(PATIENCE + MOMENT, "a chunk without a reply is sent again", Sent::is_chunk).await;
+    script.claim(again.offset() == third.offset(), "a chunk without a reply is sent again");
     [third, again].into_iter().for_each(|sent| script.peers.answer(sent));
     chunk(script, 3).await;
 }
 
-/// The follower forgets what it has received. Later the leader makes another snapshot.
+/// The follower forgets what it has received. Later the leader makes another snapshot, which may be shorter.
 async fn again(script: &Script) {
     lead_with_snapshot(script, log(&[1; 6])).await;
     script.peers.answer(chunk(script, 0).await);
@@ -118,14 +120,37 @@ async fn again(script: &Script) {
 
     let last = script.propose(&[CHUNK as usize]).await;
     sleep(MOMENT).await;
+    let count = 1 + script.draw.below(4);
+    script.state.borrow_mut().truncate((count * CHUNK) as usize);
     _ = script.queue.snapshot_now().await;
     script.next_round().await;
     script.peers.answer(outdated);
-    for number in 0..4 {
+    for number in 0..count {
         script.peers.answer(chunk(script, number).await);
     }
     script.claim(script.peers.progress(2) == (last, last), "a follower gets the leader's latest snapshot");
     script.none(HEARTBEAT * 2, "a snapshot is sent once", Sent::is_chunk).await;
+}
+
+/// The follower refuses two requests, and one refusal arrives between the chunks. Then it is in a later term.
+async fn refusals(script: &Script) {
+    let entries = log(&[1; 6]);
+    script.feed(3, append(1, &entries, 0, 6)).await;
+    _ = script.queue.snapshot_now().await;
+    script.elect().await;
+    script.next_round().await;
+    let mut refused = script.take(|sent| sent.to == 2).into_iter();
+    refused.next().into_iter().for_each(|sent| script.peers.answer(sent));
+    script.peers.answer(chunk(script, 0).await);
+    let second = chunk(script, 1).await;
+    refused.for_each(|sent| script.peers.answer(sent));
+    script.none(HOP, "a late reply is no reason to send anything again", Sent::is_chunk).await;
+    let round = script.peers.round.get();
+    second.reply(Reply::Installed(Installed { term: 3, last_index: 6, next: None, round }));
+    sleep(HOP).await;
+    let status = script.status().await;
+    script
+        .claim((status.term, status.leads) == (3, false), "a leader that learns of a later term steps down");
 }
 
 /// The leader has begun to send its snapshot, when a late reply shows that the follower has all its entries.
