@@ -109,7 +109,8 @@ impl Raft {
         let now = self.now_in_nanos();
         let start = self.quorum_value(|peer| match leader_state.peers.get(&peer) {
             _ if peer == id => now,
-            Some(progress) => progress.lease_start,
+            // Rounds increase strictly, so they run ahead of a clock that stands still.
+            Some(progress) => progress.lease_start.min(now),
             None => 0,
         });
         let ignores_drift = self.config.bugs.has(Bug::LeaseIgnoresDrift);
