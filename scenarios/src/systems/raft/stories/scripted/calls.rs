@@ -12,11 +12,12 @@ use crate::Stage;
 pub(super) async fn story(stage: Stage) {
     let draw = stage.world().stream("limits");
     let (drift, batch) = (draw.below(400_000) as u32, 2 + draw.below(4) as usize);
+    let bound = [0, 1_000_000, u32::MAX][draw.below(3) as usize];
     let noop = |config: &mut Config<Tape>| config.protocol.noop = draw.below(3) > 0;
     play(&stage, ("early", 3), noop, early).await;
     play(&stage, ("deposed", 3), |_| {}, deposed).await;
     play(&stage, ("rounds", 3), |_| {}, rounds).await;
-    play(&stage, ("frozen", 3), |_| {}, frozen).await;
+    play(&stage, ("frozen", 3), |config| config.protocol.drift_ppm = bound, frozen).await;
     play(&stage, ("lease", 3), |config| config.protocol.drift_ppm = drift, lease).await;
     play(&stage, ("transfer", 3), |_| {}, transfer).await;
     play(&stage, ("joint", 3), |_| {}, joint).await;
@@ -147,13 +148,15 @@ async fn rounds(script: &Script) {
     script.succeeds(four, confirmed).await;
 }
 
-/// The leader's clock stands still, as a coarse one does between two reads.
+/// The leader's clock stands still, as a coarse one does between two reads. With a bound on drift that
+/// allows for this, there is no lease.
 async fn frozen(script: &Script) {
     script.lead().await;
     script.stage.world().skew(script.node, ClockFault::Freeze);
+    let proof = if script.settings.drift_ppm < 1_000_000 { ReadProof::Quorum } else { ReadProof::Lease };
     for _ in 0..3 {
         followers_answer(script, Answers::Nothing);
-        let read = script.read(ReadProof::Quorum);
+        let read = script.read(proof);
         script.waits(&read, "a confirmed read does not rely on the clock").await;
         followers_answer(script, Answers::All);
         script.succeeds(read, "a confirmed read does not rely on the clock").await;

@@ -7,6 +7,7 @@ use stormglass_systems::raft::message::{
     Appended, Configuration, Outcome, Payload, PreVote, Reply, Request, RequestVote, ServerId, Term,
     TimeoutNow,
 };
+use stormglass_systems::raft::spec::decides;
 
 use super::peers::{Answers, SERVER, Sent, describe};
 use super::script::{ELECTION, HEARTBEAT, HOP, MOMENT, Script, append, log, members, play, punctual};
@@ -22,7 +23,7 @@ pub(super) async fn candidate(stage: Stage) {
     play(&stage, ("rivals", 3), punctual, rivals).await;
     play(&stage, ("deposed", 3), |_| {}, deposed).await;
     play(&stage, ("removed", 3), punctual, removed).await;
-    play(&stage, ("successor", 5), |config| config.initial = members(&[1, 2, 3], &[]), successor).await;
+    play(&stage, ("successor", 5), |_| {}, successor).await;
     let draw = stage.world().stream("size");
     play(&stage, ("few", 2 + draw.below(6)), |_| {}, majority).await;
     play(&stage, ("many", 14 + draw.below(8)), |_| {}, majority).await;
@@ -205,21 +206,27 @@ async fn deposed(script: &Script) {
     script.claim((status.term, status.leads, status.leader) == (3, false, None), claim);
 }
 
-/// The leader fails in the middle of replacing voters 2 and 3 by 4 and 5.
+/// The leader fails in the middle of replacing some voters by others. The server is an old one, a new one, or both.
 async fn successor(script: &Script) {
-    let (new, mut entries) = (members(&[1, 4, 5], &[]), log(&[1, 1]));
-    entries[1].payload = Payload::Config(Configuration { outgoing: [1, 2, 3].into(), ..new.clone() });
-    script.feed(2, append(1, &entries, 0, 1 + script.draw.below(2))).await;
+    let (draw, mut ids) = (script.draw, vec![1, 2, 3, 4, 5]);
+    draw.shuffle(&mut ids);
+    let count = 1 + draw.below(4) as usize;
+    let old = members(&ids[..count], &[]);
+    let new = members(&ids[count - draw.below(count as u64) as usize..], &[]);
+    let (joint, mut entries) = (Configuration { outgoing: old.voters.clone(), ..new.clone() }, log(&[1, 1]));
+    (entries[0].payload, entries[1].payload) = (Payload::Config(old), Payload::Config(joint.clone()));
+    script.feed(2, append(1, &entries, 0, 1 + draw.below(2))).await;
     script.send(2, TimeoutNow { term: 1 }).await;
     let mut votes = next_ballots(script).await;
-    let order = [[2, 3, 4], [4, 5, 3]][script.draw.below(2) as usize];
-    for id in order {
-        cast(&mut votes, id, true);
+    draw.shuffle(&mut ids);
+    for count in 1..=ids.len() {
+        cast(&mut votes, ids[count - 1], true);
         sleep(HOP).await;
+        let has_won = decides(&joint, |id| id == SERVER || ids[..count].contains(&id));
         let leads = script.status().await.leads;
-        script.claim(leads == (id == order[2]), "in a joint configuration a candidate needs both majorities");
+        script.claim(leads == has_won, "in a joint configuration a candidate needs both majorities");
     }
-    [2, 4].into_iter().for_each(|id| script.answers(id, Answers::All));
+    (2..=5).for_each(|id| script.answers(id, Answers::All));
     sleep(MOMENT).await;
     let status = script.status().await;
     let is_complete = status.configuration == new && status.commit == status.last_index;

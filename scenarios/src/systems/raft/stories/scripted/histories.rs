@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_systems::raft::message::{
-    AppendEntries, Configuration, Entry, Outcome, Payload, ServerId, Term, TimeoutNow,
+    AppendEntries, Configuration, Entry, Outcome, Payload, Request, RequestVote, ServerId, Term, TimeoutNow,
 };
 use stormglass_systems::raft::protocol::ReadProof;
 use stormglass_systems::raft::server::{Config, Status};
 
 use super::follower::{chunk, state_after};
-use super::peers::{Answers, SERVER, Sent};
+use super::peers::{Answers, SERVER, Sent, describe};
 use super::script::{ELECTION, HOP, LATENCY, MOMENT, Script, Tape, append, members, play};
 use crate::Stage;
 
@@ -79,7 +79,7 @@ async fn leaders(script: &Script) {
         if common < own.len() {
             probe(script, leader, term, &own).await;
         }
-        let last = between(committed, entries.len());
+        let last = between(committed, [common, entries.len()][between(0, 1)]);
         if script.draw.below(3) == 0 && last > committed {
             install(script, leader, term, &entries[..last]).await;
             committed = last;
@@ -132,9 +132,12 @@ async fn check_follower(script: &Script, own: &[Entry], committed: usize) {
     let mut deciding = configurations(own).rev().take(if is_settled { 1 } else { 2 });
     let is_needed = deciding.any(|(_, config)| config.voters.union(&config.outgoing).any(|&id| id == SERVER));
     script.send(leader.unwrap_or(2), TimeoutNow { term }).await;
-    let has_campaigned = script.status().await.term > term;
-    drop(script.take(Sent::is_ballot));
-    script.stage.claim(has_campaigned == is_needed, "a server campaigns if its vote may count", witness);
+    let ballots = script.take(Sent::is_ballot);
+    script.stage.claim(ballots.is_empty() != is_needed, "a server campaigns if its vote may count", witness);
+    let request =
+        RequestVote { term: term + 1, last_index, last_term: own[own.len() - 1].term, transfer: true };
+    let is_true = ballots.iter().all(|sent| sent.request == Request::RequestVote(request.clone()));
+    script.stage.claim(is_true, "a candidate names the last entry of its log", || describe(&ballots));
 }
 
 /// The server leads while its clock passes the end of a narrow integer of microseconds or milliseconds.

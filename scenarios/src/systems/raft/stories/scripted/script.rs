@@ -231,9 +231,10 @@ impl Script {
     pub(super) async fn elect(&self) {
         let Status { term, leader, .. } = self.status().await;
         self.send(leader.unwrap_or(2), TimeoutNow { term }).await;
-        self.take(Sent::is_ballot).into_iter().for_each(|sent| sent.vote(true));
+        let ballots = (2..).zip(self.take(Sent::is_ballot));
+        ballots.for_each(|(count, sent): (u64, Sent)| sent.vote(count <= self.voters / 2 + 1));
         sleep(HOP).await;
-        self.claim(self.status().await.leads, "a candidate with all votes leads");
+        self.claim(self.status().await.leads, "a candidate with a bare majority leads");
     }
 
     /// Makes the server the leader of term 2, with peers that have its log. They answer everything, except that peer 2

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 use stormglass_systems::raft::message::{PreVote, Reply, Request, RequestVote, TimeoutNow, Vote};
-use stormglass_systems::raft::protocol;
+use stormglass_systems::raft::protocol::{self, ReadProof};
 use stormglass_systems::raft::server::Config;
 
 use super::elections::{next_ballots, request_vote};
 use super::peers::{Answers, SERVER, Sent, describe};
-use super::script::{ELECTION, HEARTBEAT, HOP, MOMENT, Script, Tape, append, log, members, play, punctual};
+use super::script::{
+    ELECTION, HEARTBEAT, HOP, LATENCY, MOMENT, Script, Tape, append, log, members, play, punctual,
+};
 use crate::Stage;
 
 pub(super) async fn story(stage: Stage) {
@@ -110,11 +112,16 @@ async fn abandoned(script: &Script) {
 /// A leader with the default settings gets no replies for the shortest election timeout.
 async fn defaults(script: &Script) {
     script.lead().await;
+    script.next_round().await;
     [2, 3].into_iter().for_each(|id| script.answers(id, Answers::Nothing));
-    sleep(*script.settings.election.start()).await;
+    // Ordinary clocks differ by a ten-thousandth.
+    let promise = *script.settings.election.start();
+    let end = script.peers.heard(2) - LATENCY + promise - promise / 10_000;
+    sleep(end.saturating_sub(script.stage.world().now())).await;
     let heartbeats = script.take(|sent| sent.to == 2);
     let claim = "by default two lost heartbeats cause no election";
     script.stage.claim(heartbeats.len() > 2, claim, || describe(&heartbeats));
+    script.waits(&script.read(ReadProof::Lease), "by default a lease allows for ordinary clocks").await;
     script.propose(&[1]).await;
     script.propose(&[1]).await;
     sleep(HOP).await;
