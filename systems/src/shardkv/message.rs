@@ -265,7 +265,7 @@ pub enum InvalidChange {
     /// A joining group is already in the configuration, or its id is 0.
     #[error("group {0} cannot join: it is already in the configuration, or its id is 0")]
     Joined(Gid),
-    /// The configuration has no such group.
+    /// The configuration has no such group, or a joining group has no servers.
     #[error("there is no group {0}")]
     NoGroup(Gid),
     /// The configuration has no such shard.

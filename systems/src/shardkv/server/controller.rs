@@ -10,9 +10,9 @@ use crate::raft;
 use crate::raft::message::{Index, ServerId, Term};
 use crate::raft::protocol::ReadProof;
 use crate::raft::server::{ProposalQueue, StateMachine};
-use crate::rsm::{RequestHandler, Route, decode, encode};
+use crate::rsm::{Reply, RequestHandler, Route, decode, encode};
 use crate::shardkv::bugs::Bugs;
-use crate::shardkv::message::{ChangeConfig, Query};
+use crate::shardkv::message::{ChangeConfig, ConfigChange, InvalidChange, Query};
 use crate::shardkv::protocol::Controller;
 use crate::shardkv::spec::{Observation, Probe};
 
@@ -64,7 +64,7 @@ pub(super) fn config(
     let (addresses, config, salt) = (Rc::new(peers.clone()), controller.clone(), protocol.id);
     let serve = Rc::new(move |server: &mut Server, raft: &ProposalQueue| {
         let handler = RequestHandler::new(raft, &addresses);
-        handler.serve(server, |request: ChangeConfig| Route::Log(encode(&request)));
+        serve_changes(server, handler.clone());
         // A configuration never changes. An outdated leader may miss a new one, but cannot return a wrong one.
         handler.serve(server, |query: Query| {
             let proof = if query.num.is_some() { ReadProof::Lease } else { ReadProof::Quorum };
@@ -78,4 +78,21 @@ pub(super) fn config(
         probe: config.probe.clone(),
     };
     raft::server::Config { serve, cluster: CLUSTER, ..raft::server::Config::new(protocol, peers, machine) }
+}
+
+/// Answers [`ChangeConfig`]. The join of a group without servers is refused, because the groups that have to
+/// hand it a shard would wait forever. The state machine accepts it: a stored log may have such a join, and
+/// must lead to the same configurations whenever it is applied.
+fn serve_changes(server: &mut Server, handler: RequestHandler) {
+    server.on(move |_, request: ChangeConfig| {
+        let handler = handler.clone();
+        async move {
+            if let ConfigChange::Join(groups) = &request.rule
+                && let Some((gid, _)) = groups.iter().find(|(_, servers)| servers.is_empty())
+            {
+                return Reply::Done(Err(InvalidChange::NoGroup(*gid)));
+            }
+            handler.answer(Route::Log(encode(&request))).await
+        }
+    });
 }
