@@ -25,7 +25,7 @@ use crate::kv::protocol::PutError;
 use crate::retry::{Retry, Tries, Unanswered};
 use crate::rsm::{CallOutcome, Client, Reply};
 use crate::shardkv::bugs::{self, Bug, Bugs};
-use crate::shardkv::message::{Config, Delete, Freeze, Gid, Install, Num, Part, Received, Shard, StepResult};
+use crate::shardkv::message::{Config, Delete, Freeze, Gid, Install, Num, Received, Shard, StepResult};
 use crate::shardkv::protocol::LeaseConfig;
 use crate::shardkv::spec::Probe;
 
@@ -55,8 +55,8 @@ pub enum ChangeOutcome {
     Changed,
     /// Another controller changes the configuration. Nothing was done.
     Lost,
-    /// Another controller has taken over, or the store does not answer. The requested configuration may have
-    /// been the current one, or may become it.
+    /// Another controller has taken over, the store does not answer, or a group is set up so that it cannot
+    /// give or take a shard. The requested configuration may have been the current one, or may become it.
     Unknown,
     /// The configuration was refused, because a shard would have no group, or a group without servers.
     /// Nothing was done.
@@ -204,45 +204,46 @@ impl<K: VersionedKv> Controller<K> {
             let (from, to) = (current.groups.get(&from)?, next.groups.get(&to)?);
             Some(self.move_shard((shard, next.num), from, to, lease))
         });
-        join_all(moves).await;
+        if join_all(moves).await.contains(&false) {
+            // Once the configuration is current, the group that still has the shard may be shut down.
+            return ChangeOutcome::Unknown;
+        }
         if self.publish(next, lease).await { ChangeOutcome::Changed } else { ChangeOutcome::Unknown }
     }
 
-    /// Moves one shard between the groups with these servers.
+    /// Moves one shard between the groups with these servers. Returns `false` if one of them does not know
+    /// the shard, as when it was started with another number of shards.
     async fn move_shard(
         &self,
         (shard, num): (Shard, Num),
         from: &[String],
         to: &[String],
         lease: LeaseRef<'_, K>,
-    ) {
+    ) -> bool {
         let (mut source, mut destination) = (Client::new(from.to_vec()), Client::new(to.to_vec()));
         if self.config.bugs.has(Bug::FreezesAgain) {
             _ = self.call(&mut source, &Freeze { shard, num, from: 0 }, num, lease).await;
         }
         let mut from = 0;
         loop {
-            let Some(part) = self.freeze(&mut source, Freeze { shard, num, from }, lease).await else {
-                return;
+            let part = match self.call(&mut source, &Freeze { shard, num, from }, num, lease).await {
+                Some(StepResult::Done(part)) => part,
+                Some(StepResult::Never) => return false,
+                // Others have completed the move.
+                Some(StepResult::Stale | StepResult::Gone) | None => return true,
             };
+            if self.config.bugs.has(Bug::DeletesFirst) {
+                _ = self.call(&mut source, &Delete { shard, num }, num, lease).await;
+            }
             match self.call(&mut destination, &Install { shard, num, part }, num, lease).await {
                 Some(StepResult::Done(Received::Until(until))) => from = until,
                 Some(StepResult::Done(Received::Whole) | StepResult::Stale | StepResult::Gone) => break,
-                // The group knows no such shard, or others have completed the move.
-                Some(StepResult::Never) | None => return,
+                Some(StepResult::Never) => return false,
+                None => return true,
             }
         }
         _ = self.call(&mut source, &Delete { shard, num }, num, lease).await;
-    }
-
-    /// Freezes a shard and returns a part of it, or `None` if others have completed the move.
-    async fn freeze(&self, source: &mut Client, freeze: Freeze, lease: LeaseRef<'_, K>) -> Option<Part> {
-        let Freeze { shard, num, .. } = freeze;
-        let Some(StepResult::Done(part)) = self.call(source, &freeze, num, lease).await else { return None };
-        if self.config.bugs.has(Bug::DeletesFirst) {
-            _ = self.call(source, &Delete { shard, num }, num, lease).await;
-        }
-        Some(part)
+        true
     }
 
     /// Stores a configuration as the current one, unless the current one is as new. Returns whether it is
