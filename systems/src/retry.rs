@@ -112,7 +112,8 @@ impl Tries {
         self.left() < self.retry.reply / 4
     }
 
-    fn left(&self) -> Duration {
+    /// Returns the time that is left for the operation.
+    pub(crate) fn left(&self) -> Duration {
         let now = Instant::now();
         // mutants(boundary): the difference of equal times is zero, too
         self.deadline.map_or(Duration::MAX, |end| if end > now { end - now } else { Duration::ZERO })

@@ -25,8 +25,11 @@ impl Directory {
     }
 
     /// Returns the current configuration, followed by the next one if it is being carried out, because some
-    /// shards may have moved already. Returns an empty list if there is no answer within `timeout`.
-    pub(super) async fn ask(&mut self, timeout: Duration) -> Vec<Config> {
+    /// shards may have moved already. Returns an empty list if there is no answer within `timeout`, or
+    /// within the time that is `left` for the operation.
+    pub(super) async fn ask(&mut self, timeout: Duration, left: Duration) -> Vec<Config> {
+        // The store's clerk repeats its reads, which takes a second timeout.
+        let timeout = if matches!(self, Directory::Store(_)) { timeout * 2 } else { timeout }.min(left);
         match self {
             Directory::Controller(servers) => match servers.call(&Query { num: None }, timeout).await {
                 CallOutcome::Done(config) => vec![config],
@@ -34,8 +37,7 @@ impl Directory {
             },
             Directory::Store(store) => {
                 let reads = futures::future::join(store.get(CURRENT), store.get(NEXT));
-                let Ok((Ok(current), Ok(next))) = stormglass_sim::time::timeout(timeout * 2, reads).await
-                else {
+                let Ok((Ok(current), Ok(next))) = stormglass_sim::time::timeout(timeout, reads).await else {
                     return Vec::new();
                 };
                 let mut found: Vec<Config> =

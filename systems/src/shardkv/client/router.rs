@@ -68,7 +68,7 @@ impl Router {
     {
         if self.configs.is_empty() {
             // mutants: without a configuration nothing is sent, and `prepare_retry` reads the directory
-            self.read_directory().await;
+            self.read_directory(tries).await;
         }
         // mutants(opposite): the index is valid unless there is no configuration
         let config = self.configs.get(self.config_index).or(self.configs.first());
@@ -120,7 +120,7 @@ impl Router {
             return !tries.are_over();
         }
         let known = std::mem::take(&mut self.configs);
-        self.read_directory().await;
+        self.read_directory(tries).await;
         if self.configs.is_empty() {
             self.configs = known;
             return tries.pause().await && !tries.are_over();
@@ -138,9 +138,9 @@ impl Router {
     }
 
     /// Reads the current configuration and the next one.
-    async fn read_directory(&mut self) {
-        self.configs = self.directory.ask(self.timeout).await;
-        // mutants(await moved): the old configuration may be tried from its start, too
+    async fn read_directory(&mut self, tries: &Tries) {
+        self.configs = self.directory.ask(self.timeout, tries.left()).await;
+        // mutants(await moved): only this task reads the index, and not while it waits
         self.config_index = 0;
     }
 }
