@@ -10,10 +10,11 @@ use stormglass_sim::time::sleep;
 use stormglass_systems::kv;
 use stormglass_systems::shardkv::client::{ChangeOutcome, Controller, ControllerClient, ControllerError};
 use stormglass_systems::shardkv::message::{Config, ConfigChange, Gid, Num, Shard};
-use stormglass_systems::shardkv::spec::{Ghost, Observation};
+use stormglass_systems::shardkv::spec::{Ghost, Observation, Phase};
 
 use super::client::Client;
 use super::cluster::Cluster;
+use super::scripted::until;
 use crate::systems::about;
 
 pub(super) fn millis(millis: u64) -> Duration {
@@ -70,6 +71,9 @@ impl Admin {
                 unreachable!("there is no total timeout")
             }
         };
+        let claim = "each change has a configuration of its own";
+        let is_new = !told.as_ref().is_ok_and(|num| *num <= since);
+        self.client.stage().claim(is_new, claim, || format!("{rule:?} returned {told:?} after {since}"));
         let by = self.controller.last();
         self.client.cluster.probe.observe(|| Observation::Decreed { by, rule, since, told });
     }
@@ -86,6 +90,9 @@ impl Admin {
         let since = self.now();
         let answer = self.client.perform(what, self.controller.query(num)).await;
         let config = answer.expect("there is no total timeout");
+        let claim = "a query returns the requested configuration, or the latest if there is none";
+        let is_recent = config.num >= num.unwrap_or(since).min(since);
+        self.client.stage().claim(is_recent, claim, || format!("{} for {num:?} after {since}", config.num));
         let told = config.clone();
         self.client.cluster.probe.observe(|| Observation::Queried { since, num, config: told });
         config
@@ -124,6 +131,19 @@ impl Admin {
             }
         };
         self.client.perform(format!("completion of configuration {}", config.num), settled).await;
+    }
+
+    /// Waits until all groups have adopted the latest configuration, and keep no copy of another group's shard.
+    pub(super) async fn completes(&mut self) {
+        self.settles().await;
+        let cluster = &self.client.cluster;
+        let is_done = |ghost: &Ghost, gid: Gid| {
+            let is_frozen = |shard| ghost.held(shard, gid).phase == Phase::Frozen;
+            ghost.adopted(gid) == ghost.current() && !(0..cluster.plan.shards).any(is_frozen)
+        };
+        let all = |ghost: &Ghost| cluster.plan.groups.iter().all(|gid| is_done(ghost, *gid));
+        let done = until(|| cluster.probe.ghost(all).unwrap_or(true));
+        self.client.perform("adoption of the latest configuration, and deletion of all copies", done).await;
     }
 }
 

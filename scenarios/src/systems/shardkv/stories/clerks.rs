@@ -75,9 +75,21 @@ async fn remembered(stage: Stage) {
             for clerk in &mut clerks {
                 append(clerk, 1).await;
             }
+            // A read does not keep a clerk in the table.
+            _ = dropped.get("k").await;
+            sent.take();
             sleep(Duration::from_secs(25)).await;
         }
         append(&mut dropped, 2).await;
+        append(&mut dropped, 1).await;
+        let new = async || cluster.clerk().append("k", "").await;
+        expect(
+            &cluster.stage,
+            "new clerks do not disturb each other",
+            join(new(), new()).await,
+            (Ok(()), Ok(())),
+        );
+        _ = cluster.clerk().cas("k", None, "refused").await;
         let known = cluster.freeze_and_read(1, 0, 2).await.heard.len();
         expect(&cluster.stage, "a shard remembers as many clerks as configured", known, size);
     })
@@ -89,7 +101,7 @@ const CLERKS: usize = 2;
 
 /// Copies of writes overtake them, or arrive after later writes, after a move, and after their clerk was dropped.
 async fn copies(stage: Stage) {
-    scripted(&stage, Plan { groups: vec![1, 2], ..plan(CLERKS) }, async |mut client| {
+    scripted(&stage, Plan { groups: vec![1, 2], ..plan(CLERKS) }.snapshots(2), async |mut client| {
         let (cluster, operator) = (client.cluster.clone(), Operator::new(client.second()));
         let sent = Sent::by(&client);
         client.set("k").await;
@@ -111,7 +123,13 @@ async fn copies(stage: Stage) {
         operator.join(&[2]).await;
         operator.change(&ConfigChange::Move(0, 2)).await;
         repeat(2, &mut client).await;
+        // The second time, a snapshot is taken that has to tell of the dropped clerks.
         crowd_out(&client).await;
+        crowd_out(&client).await;
+        if cluster.stage.fault_enabled("restart") {
+            cluster.shut(2);
+            cluster.restart(2);
+        }
         repeat(2, &mut client).await;
 
         let claim = "a write whose copy was executed is not reported as refused";
@@ -168,7 +186,9 @@ async fn busy_and_quiet(stage: Stage) {
                 _ = cluster.clerk().set(&other, "").await;
             }
         };
-        _ = join(clerk.append(&quiet, "once"), crowd).await;
+        let (result, ()) = join(clerk.append(&quiet, "once"), crowd).await;
+        expect(&cluster.stage, "a clerk that was dropped says so", result, Err(WriteError::Forgotten));
+        expect(&cluster.stage, "its next write is served", clerk.append(&quiet, "next").await, Ok(()));
         client.read_all(&[quiet]).await;
     })
     .await;

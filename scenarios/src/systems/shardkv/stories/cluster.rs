@@ -98,9 +98,9 @@ impl Cluster {
         cluster
     }
 
-    /// Starts the servers of a group.
-    pub(super) fn start(&self, gid: Gid) {
-        let group = GroupConfig {
+    /// Returns the configuration that the plan gives a group.
+    pub(super) fn group_config(&self, gid: Gid) -> GroupConfig {
+        GroupConfig {
             founder: self.store.is_some() && gid == 1,
             controller: self.controller_addresses(),
             patience: self.plan.patience,
@@ -109,7 +109,12 @@ impl Cluster {
             bugs: self.bugs,
             probe: self.probe.clone(),
             ..GroupConfig::new(gid, self.plan.shards)
-        };
+        }
+    }
+
+    /// Starts the servers of a group.
+    pub(super) fn start(&self, gid: Gid) {
+        let group = self.group_config(gid);
         if group.founder {
             self.probe.observe(|| Observation::Founded { gid, shards: self.plan.shards });
         }
@@ -234,7 +239,7 @@ impl Cluster {
         self.clerk_of(Directory::Fixed(config), prompt())
     }
 
-    fn store_clerk(&self) -> kv::client::Clerk {
+    pub(super) fn store_clerk(&self) -> kv::client::Clerk {
         kv::client::Clerk::new(
             "store:7000",
             kv::client::Config { retry: prompt(), ..kv::client::Config::default() },

@@ -12,6 +12,7 @@ use super::cluster::Cluster;
 use super::controllers;
 use super::moves::{CALM, GROUPS, plan};
 use super::plan::Plan;
+use super::scripted::expect;
 use crate::harness::{Budget, Loss, check_costs, check_losses, idle_traffic};
 use crate::{Stage, Story};
 
@@ -60,7 +61,7 @@ async fn costs(stage: Stage) {
         let keys = admin.client.keys();
         admin.client.set_all(&keys).await;
         for (gids, moved) in [(&GROUPS[1..2], 5), (&GROUPS[2..], 3)] {
-            let (world, sent) = (admin.client.world(), requests(&admin, "Install"));
+            let (world, sent) = (admin.client.world(), admin.client.cluster.requests("Install"));
             admin.join(gids).await;
             let joined = world.now();
             admin.settles().await;
@@ -68,15 +69,15 @@ async fn costs(stage: Stage) {
             let claim =
                 |holds, what: &str, witness: String| admin.client.stage().claim(holds, what, || witness);
             claim(took <= MOVE, "shards move at once", format!("{moved} shards needed {took:?}"));
-            let sent = requests(&admin, "Install") - sent;
+            let sent = admin.client.cluster.requests("Install") - sent;
             claim(sent <= 2 * moved, "a shard is sent once", format!("{sent} messages sent {moved} shards"));
             // The first round finds the new groups, the second knows them.
             admin.client.set_all(&keys).await;
             admin.client.read_all(&keys).await;
-            let (start, writes) = (world.now(), requests(&admin, "Write"));
+            let (start, writes) = (world.now(), admin.client.cluster.requests("Write"));
             admin.client.set_all(&keys).await;
             admin.client.read_all(&keys).await;
-            let (took, writes) = (world.now() - start, requests(&admin, "Write") - writes);
+            let (took, writes) = (world.now() - start, admin.client.cluster.requests("Write") - writes);
             let operations = 2 * keys.len() as u32;
             let claim =
                 |holds, what: &str, witness: String| admin.client.stage().claim(holds, what, || witness);
@@ -132,12 +133,18 @@ fn with_controller<T>(stage: &Stage, work: impl FnOnce(Operator) -> T + 'static)
 where
     T: Future<Output = ()> + 'static,
 {
-    let lease = LeaseConfig { duration: Duration::from_secs(60), drift_ppm: 1000 };
-    let lease = (stage.world().stream("lease").below(2) == 0).then_some(lease);
+    let lease = (stage.world().stream("lease").below(2) == 0).then(LeaseConfig::default);
     let cluster = Cluster::new(stage, Plan { lease, ..controllers::plan(stage) }.members(1));
     stage.world().links(LinkConfig::with_latency(Latency::Constant(millis(5))));
     cluster.script("boss", move |client| async move {
         let mut operator = Operator::new(client);
+        let early = operator.controller.change_to(&operator.client.cluster.first()).await;
+        expect(
+            operator.client.stage(),
+            "no change precedes the first configuration",
+            early,
+            ChangeOutcome::Lost,
+        );
         operator.init().await;
         operator.join(&[2]).await;
         work(operator).await;
@@ -189,9 +196,4 @@ async fn controller_losses(stage: Stage) {
         .await;
     });
     cluster.finish(CALM).await;
-}
-
-/// Returns the number of requests of this type so far.
-fn requests(admin: &Admin, kind: &str) -> u64 {
-    admin.client.world().counters().kinds.get(kind).map_or(0, |tally| tally.messages)
 }

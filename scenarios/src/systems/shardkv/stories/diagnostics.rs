@@ -1,5 +1,6 @@
 //! What an operator learns when servers are down or set up wrongly: identities, errors and warnings.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -11,7 +12,7 @@ use stormglass_systems::rsm;
 use stormglass_systems::shardkv::client::{
     ControllerClient, ControllerError, Unanswered, WriteError, identify,
 };
-use stormglass_systems::shardkv::message::{ChangeConfig, Identity};
+use stormglass_systems::shardkv::message::{ChangeConfig, ConfigChange, Identity, InvalidChange, RequestId};
 use stormglass_systems::shardkv::protocol::PutError;
 use stormglass_systems::shardkv::server::{Error, GroupConfig, run};
 use tracing::instrument::WithSubscriber;
@@ -21,7 +22,7 @@ use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
 use super::admin::{Admin, millis};
 use super::client::key_of;
-use super::cluster::{Cluster, prompt};
+use super::cluster::{Cluster, Member, prompt};
 use super::plan::Plan;
 use super::scripted::{Message, Sent, expect, scripted};
 use crate::{Stage, Story};
@@ -44,7 +45,7 @@ pub(super) fn stories() -> Vec<Story> {
         .requires_fair_schedule(),
         Story::new(
             "shardkv/group_without_servers",
-            "A shard whose group has no servers fails its clients in time, and the other shards are served",
+            "A group without servers cannot join, and one that a stored log has added stops only its own shards",
             without_servers,
         )
         .requires_fair_schedule(),
@@ -99,7 +100,7 @@ async fn identities(stage: Stage) {
 /// An administrator has a wrong address, and then gets no answers. Copies of its requests arrive after later ones.
 async fn admins_give_up(stage: Stage) {
     let plan = Plan { groups: Vec::new(), ..super::moves::plan(&stage) };
-    scripted(&stage, plan, async |client| {
+    scripted(&stage, plan.snapshots(2), async |client| {
         let (cluster, stage) = (&client.cluster, client.stage());
         let join = async |admin: &mut ControllerClient, gid| {
             let start = cluster.world.now();
@@ -120,18 +121,35 @@ async fn admins_give_up(stage: Stage) {
         cluster.world.remove_rule(silence);
         expect(stage, "a change that was given up is made once", join(&mut admin, 3).await, Ok(3));
 
-        _ = admin.leave(vec![1, 2]).await;
+        let silence = cluster.world.rule(Rule::new(Fate::Drop).kind("Decree"));
+        expect(stage, claim, join(&mut admin, 3).await, Err(ControllerError::Unknown));
+        cluster.world.remove_rule(silence);
+        expect(stage, "a request that was lost holds up no other", admin.leave(vec![1, 2]).await, Ok(4));
+
+        // The servers that refuse the last messages say nothing about the first one.
+        let silence = cluster.world.rule(Rule::new(Fate::Drop).kind("Decree reply"));
+        let crash = async {
+            sleep(millis(100)).await;
+            cluster.servers().into_iter().for_each(|server| cluster.world.crash(server));
+            cluster.world.remove_rule(silence);
+        };
+        let (result, ()) = futures::future::join(join(&mut admin, 3), crash).await;
+        expect(stage, claim, result, Err(ControllerError::Unknown));
+        cluster.servers().into_iter().for_each(|server| cluster.world.restart(server));
+        cluster.elected(&cluster.controllers).await;
+        // A copy of the join that was refused could now succeed.
+        _ = cluster.controller_client().leave(vec![3]).await;
         let mut network = rsm::Client::new(cluster.controller_addresses());
         for copy in sent.take().iter().filter_map(Message::read::<ChangeConfig>) {
             network.read(&copy, prompt()).await;
         }
         let latest = admin.query(None).await.map(|config| config.num);
-        expect(stage, "late copies of earlier requests change nothing", latest, Ok(4));
+        expect(stage, "late copies of earlier requests change nothing", latest, Ok(5));
     })
     .await;
 }
 
-/// An administrator adds a group and forgets its addresses.
+/// An administrator forgets the addresses of a group. Then the same request is applied, as from a stored log.
 async fn without_servers(stage: Stage) {
     let plan = Plan { groups: vec![GROUP], shards: 2, ..Plan::followers() }.members(1);
     scripted(&stage, plan, async |client| {
@@ -139,7 +157,20 @@ async fn without_servers(stage: Stage) {
         let stage = &cluster.stage;
         admin.join(&[GROUP]).await;
         admin.client.set_all(&keys).await;
-        _ = cluster.controller_client().join([(GROUP + 1, Vec::new())].into()).await;
+        let groups = BTreeMap::from([(1, cluster.addresses(1)), (GROUP + 1, Vec::new())]);
+        let refusal = Err(ControllerError::Refused(InvalidChange::NoGroup(GROUP + 1)));
+        expect(
+            stage,
+            "a group without servers cannot join",
+            cluster.controller_client().join(groups).await,
+            refusal,
+        );
+
+        let rule = ConfigChange::Join([(GROUP + 1, Vec::new())].into());
+        let stored = rsm::encode(&ChangeConfig { rule, by: RequestId { clerk: 0, number: 1 } });
+        let Member { node, queue } = cluster.controllers[0].clone();
+        _ = cluster.world.spawn_on(node, async move { queue.submit(stored).await }).await;
+        expect(stage, "a stored log keeps its meaning", admin.query().await.num, 2);
         let kept = admin.query().await.shards.iter().position(|gid| *gid == GROUP).unwrap_or_default();
         let (key, patience) = (&keys[1 - kept], millis(500));
         let (start, mut clerk) = (cluster.world.now(), cluster.clerk_with_timeout(millis(100), patience));
@@ -165,15 +196,16 @@ async fn serve(cluster: Cluster, name: &str, shards: usize) -> Result<(), Error>
     run(group, server).await
 }
 
-/// A group is cut off from the controller, for a moment and for long. Another one has a shard too many.
+/// A group is cut off from the controller, for a moment and for long. Another one has a shard too many or too few.
 async fn warnings(stage: Stage) {
     scripted(&stage, Plan { groups: Vec::new(), ..Plan::followers() }.members(1), async |client| {
         let (cluster, stage, shards) = (&client.cluster, client.stage(), client.cluster.plan.shards);
+        let other = [shards + 1, shards - 1][cluster.world.stream("plan").below(2) as usize];
         let wrong =
-            cluster.meanwhile("wrong", async move |client| serve(client.cluster, "wrong", shards + 1).await);
+            cluster.meanwhile("wrong", async move |client| serve(client.cluster, "wrong", other).await);
         let ended = client.perform("end of a group with another number of shards", wrong.result()).await;
         let is_named =
-            matches!(ended, Err(Error::Shards { ours, theirs }) if (ours, theirs) == (shards + 1, shards));
+            matches!(ended, Err(Error::Shards { ours, theirs }) if (ours, theirs) == (other, shards));
         stage.claim(is_named, "the error names both numbers of shards", || format!("{ended:?}"));
 
         let count = Arc::new(AtomicUsize::new(0));
@@ -184,11 +216,17 @@ async fn warnings(stage: Stage) {
             cluster.world.spawn_on(node, serve(cluster.clone(), "right", shards).with_subscriber(counter));
         sleep(millis(3000)).await;
         let claim = "one warning reports a long silence of the controller, and one its end";
-        for (silence, expected) in client.steps([(800, 0), (6000, 1), (800, 0), (4000, 1)]) {
-            cluster.world.partition(&[node], &cluster.servers());
+        for (silence, expected) in client.steps([(800, 0), (6000, 1), (800, 0), (800, 0), (4000, 1)]) {
+            // The second long silence is that of a controller which is down, so that its host refuses requests.
+            if silence == 4000 {
+                cluster.world.crash(cluster.controllers[0].node);
+            } else {
+                cluster.world.partition(&[node], &cluster.servers());
+            }
             sleep(millis(silence)).await;
             expect(stage, claim, count.swap(0, Ordering::Relaxed), expected);
             cluster.world.heal();
+            cluster.world.restart(cluster.controllers[0].node);
             sleep(millis(1500)).await;
             expect(stage, claim, count.swap(0, Ordering::Relaxed), expected);
         }

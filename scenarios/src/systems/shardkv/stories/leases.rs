@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join;
 use stormglass_sim::NodeId;
 use stormglass_sim::chance::Stream;
-use stormglass_sim::net::{Latency, LinkConfig};
+use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule};
 use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_systems::shardkv::client::ChangeOutcome;
 use stormglass_systems::shardkv::protocol::LeaseConfig;
@@ -16,7 +16,7 @@ use super::admin::{Operator, brisk, millis, rough};
 use super::cluster::Cluster;
 use super::controllers::{self, GROUPS, hold_up};
 use super::plan::Plan;
-use super::scripted::{Sent, expect, scripted};
+use super::scripted::{ROUND_TRIP, Sent, expect, scripted};
 use crate::systems::about;
 use crate::{Stage, Story};
 
@@ -112,7 +112,15 @@ async fn long_change(stage: Stage) {
             world.now()
         };
         let ends = async {
-            sleep(duration * 5 + about(draw, duration)).await;
+            // The answer to one renewal is lost, and another renewal takes three messages.
+            sleep(duration).await;
+            world.rule(Rule::new(Fate::Drop).kind("Put reply").first(1));
+            sleep(duration).await;
+            world.rule(Rule::new(Fate::Drop).kind("Put").first(2));
+            sleep(duration * 3 + about(draw, duration)).await;
+            // After a few shorter ones, a pause lasts at least 100 ms.
+            let most = 5 + (world.now() - start).as_millis() as u64 / 100;
+            cluster.check_requests("a controller pauses between its attempts", "Install", 0, most);
             cluster.restart(2);
             (holder.result().await, world.now())
         };
@@ -127,6 +135,9 @@ async fn long_change(stage: Stage) {
             "a lease costs few messages",
             || format!("in {leases} leases the holder sent {puts} puts, and the rival {looks} requests"),
         );
+        stage.claim(recovered + ROUND_TRIP * 2 >= changed, "a rival waits for the lease", || {
+            format!("it finished at {recovered:?}, and the holder at {changed:?}")
+        });
         let late = recovered.saturating_sub(changed);
         stage.claim(late <= duration / 4, "a released lease is soon taken", || {
             format!("the rival finished {late:?} after the holder; the lease lasts {duration:?}")

@@ -5,12 +5,14 @@ use std::time::Duration;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule};
 use stormglass_sim::time::sleep;
+use stormglass_systems::shardkv::message::{Get, NotServed};
 use stormglass_systems::shardkv::protocol::Limits;
 
 use super::admin::{Admin, brisk, millis, rough};
 use super::client::key_of;
 use super::cluster::Cluster;
 use super::plan::Plan;
+use super::scripted::{expect, until};
 use crate::{Stage, Story};
 
 pub(super) const CALM: Duration = Duration::from_secs(60);
@@ -195,7 +197,7 @@ async fn fast(stage: Stage) {
         admin.join(&GROUPS[..1]).await;
         sleep(millis(150)).await;
         admin.shuffle(&GROUPS, 15, millis(4)).await;
-        admin.settles().await;
+        admin.completes().await;
     });
     for _ in 0..2 {
         cluster.client(|client| async move {
@@ -206,17 +208,27 @@ async fn fast(stage: Stage) {
     cluster.finish(CALM).await;
 }
 
+/// If the controller can spare a server, its first one is down all the time.
 async fn all_groups_leave(stage: Stage) {
     let cluster = Cluster::new(&stage, plan(&stage));
+    if cluster.controllers.len() > 2 && stage.fault_enabled("crash") {
+        stage.world().crash(cluster.controllers[0].node);
+    }
     stage.world().links(brisk());
     cluster.script("admin", |client| async move {
         let mut admin = Admin::new(client);
         let keys = admin.client.keys();
-        for gid in GROUPS {
+        // The first group comes back to the shards that it has kept.
+        for gid in GROUPS[..1].iter().copied().chain(GROUPS) {
             admin.join(&[gid]).await;
             admin.client.check_and_append(&keys[..4]).await;
             admin.leave(&[gid]).await;
         }
+        let (cluster, last) = (admin.client.cluster.clone(), GROUPS[2]);
+        let has_left = || cluster.probe.ghost(|ghost| ghost.adopted(last) == ghost.current()) == Some(true);
+        admin.client.perform("adoption of the leave", until(has_left)).await;
+        let found = cluster.ask(last, &Get { key: keys[0].clone() }).await;
+        expect(&cluster.stage, "a group that has left serves nothing", found, Err(NotServed::WrongGroup));
         admin.join(&GROUPS[..2]).await;
         admin.client.read_all(&keys[..4]).await;
     });

@@ -1,7 +1,9 @@
 //! What a controller reports about a change that is impossible, or in which another controller overtakes it.
 
+use std::cell::Cell;
 use std::time::Duration;
 
+use futures::future::join;
 use stormglass_sim::net::{Fate, Rule};
 use stormglass_sim::time::sleep;
 use stormglass_systems::kv;
@@ -10,6 +12,7 @@ use stormglass_systems::shardkv::bugs::Bugs;
 use stormglass_systems::shardkv::client::{ChangeOutcome, Controller, ControllerConfig, LEASE, NEXT};
 use stormglass_systems::shardkv::message::{Config, ConfigChange, Shard};
 use stormglass_systems::shardkv::protocol::LeaseConfig;
+use stormglass_systems::shardkv::spec::Ghost;
 
 use super::admin::{Operator, millis};
 use super::cluster::prompt;
@@ -41,6 +44,12 @@ pub(super) fn stories() -> Vec<Story> {
             |stage| overtaken(stage, Some(SHORT_LEASE)),
         )
         .requires_fair_schedule(),
+        Story::new(
+            "shardkv/silent_store",
+            "A controller whose store falls silent at any step reports truly what became of its change",
+            silent_store,
+        )
+        .requires_fair_schedule(),
     ]
 }
 
@@ -64,9 +73,14 @@ async fn impossible(stage: Stage) {
             (Config { num: 3, ..next.clone() }, ChangeOutcome::Lost),
         ];
         let controller = &operator.controller;
+        // Values that are neither a configuration nor a lease count as none.
+        for key in operator.client.steps([NEXT, LEASE]) {
+            _ = cluster.store_clerk().put(key, "garbage", 0).await;
+        }
         for (config, outcome) in operator.client.steps(wrong) {
             expect(stage, "an impossible change is not made", controller.change_to(&config).await, outcome);
             expect(stage, "an impossible change is not posted", controller.posted().await, None);
+            expect(stage, "the lease is released", cluster.probe.ghost(Ghost::lease).flatten(), None);
         }
 
         let retry = Retry { patience: Some(millis(500)), ..prompt() };
@@ -77,9 +91,57 @@ async fn impossible(stage: Stage) {
         expect(stage, "without the store the outcome is unknown", outcomes, [ChangeOutcome::Unknown; 2]);
         cluster.world.remove_rule(silence);
 
-        expect(stage, "a possible change is made", controller.change_to(&next).await, ChangeOutcome::Changed);
+        // Two controllers want the same at once. With a lease, the second finds that its turn has passed.
+        let twin = cluster.controller();
+        let (one, other) = join(controller.change_to(&next), twin.change_to(&next)).await;
+        let second = if lease.is_some() { ChangeOutcome::Lost } else { ChangeOutcome::Changed };
+        let found = if one == ChangeOutcome::Changed { (one, other) } else { (other, one) };
+        expect(stage, "a possible change is made", found, (ChangeOutcome::Changed, second));
         controller.init(&first).await;
         expect(stage, "the first configuration replaces no other", controller.query().await, Some(next));
+    })
+    .await;
+}
+
+/// The store's clerk gives up after one message. Each request or reply in turn is lost, alone or with all later ones.
+async fn silent_store(stage: Stage) {
+    let draw = stage.world().stream("plan");
+    let lease = (draw.below(2) == 0).then_some(SHORT_LEASE);
+    scripted(&stage, plan(lease), async move |client| {
+        let (cluster, rival) = (client.cluster.clone(), Operator::new(client));
+        let (world, store) = (cluster.world, cluster.store.expect("the plan has a store"));
+        rival.join(&[2]).await;
+        let retry = Retry { patience: Some(millis(50)), ..prompt() };
+        let clerk = kv::client::Clerk::new("store:7000", kv::client::Config { retry, ..Default::default() });
+        let (bugs, probe) = (cluster.bugs, cluster.probe.clone());
+        let hasty = Controller::new(clerk, ControllerConfig { retry, lease, bugs, probe });
+        // A change takes five requests to the store, five more for a lease, and one after a step without an answer.
+        let rounds = (0..11_u64).flat_map(|step| [(step, 1), (step, u64::MAX)]);
+        for (step, losses) in rival.client.steps(rounds) {
+            let current = rival.query().await;
+            let next = current.after(&swap(&current, 0), Bugs::NONE, 0).expect("both groups have joined");
+            let (seen, lose) = (Cell::new(0), Rule::new(Fate::Drop));
+            let lose = if draw.below(2) == 0 { lose.to(store) } else { lose.from(store) };
+            let silence = lose.matching(move |_| {
+                (step..step.saturating_add(losses)).contains(&seen.replace(seen.get() + 1))
+            });
+            let once = Rule::new(Fate::Drop).kind(MOVE_STEPS[draw.below(3) as usize]).first(draw.below(2));
+            let rules = [silence, once].map(|rule| world.rule(rule));
+            let outcome = rival.client.perform("change", hasty.change_to(&next)).await;
+            rules.into_iter().for_each(|rule| world.remove_rule(rule));
+            let holder = cluster.probe.ghost(Ghost::lease).flatten().filter(|_| losses == 1);
+            expect(&cluster.stage, "the lease is released despite a lost message", holder, None);
+            let (is_current, posted) = (rival.query().await == next, rival.controller.posted().await);
+            let is_true =
+                outcome == ChangeOutcome::Unknown || outcome == ChangeOutcome::Changed && is_current;
+            cluster.stage.claim(is_true, "a controller reports what became of its change", || {
+                format!("{outcome:?} after a loss at step {step}; the configuration is current: {is_current}")
+            });
+            rival.recover().await;
+            let latest = rival.query().await;
+            expect(&cluster.stage, "what was posted is carried out", posted.as_ref(), Some(&latest));
+            cluster.check_garbage(&latest);
+        }
     })
     .await;
 }

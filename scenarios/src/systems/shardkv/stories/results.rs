@@ -67,6 +67,7 @@ async fn write(client: &mut Client, key: &str) -> Option<Versioned> {
     expect(&stage, CLAIM, clerk.append(key, "").await, Ok(()));
     expect(&stage, CLAIM, clerk.get(key).await, Ok(versioned("", 1)));
     expect(&stage, CLAIM, clerk.cas(key, None, "wrong").await, Ok(false));
+    expect(&stage, CLAIM, clerk.cas(key, Some("wrong"), "wrong").await, Ok(false));
     expect(&stage, CLAIM, clerk.cas(key, Some(""), &more).await, Ok(true));
     expect(&stage, CLAIM, clerk.set(key, &more).await, Ok(()));
     for _ in 0..2 {

@@ -190,6 +190,17 @@ async fn new_address(stage: Stage) {
         cluster.world.crash(proxy);
         operator.join(&[2]).await;
         client.check_and_append(&keys).await;
+        // The group changes its address without leaving, and receives a shard at the new one.
+        operator.change(&ConfigChange::Move(1, 1)).await;
+        cluster.world.restart(proxy);
+        for address in ["proxy:7000", "g2s1:7000"] {
+            let mut current = operator.query().await;
+            current.groups.remove(&2);
+            let next = current.after(&ConfigChange::Join([(2, vec![address.into()])].into()), Bugs::NONE, 0);
+            client.perform("change", operator.controller.change_to(&next.expect("it was removed"))).await;
+            operator.change(&ConfigChange::Move(1, 1)).await;
+            cluster.world.crash(proxy);
+        }
     })
     .await;
 }

@@ -46,6 +46,22 @@ pub(super) fn expect<T: PartialEq + Debug>(stage: &Stage, claim: &str, found: T,
     stage.claim(found == expected, claim, || format!("{found:?} instead of {expected:?}"));
 }
 
+/// Runs an operation, and checks how long it takes.
+pub(super) async fn within<T>(
+    client: &Client,
+    most: Duration,
+    claim: &str,
+    work: impl Future<Output = T>,
+) -> T {
+    let start = client.world().now();
+    let result = client.perform(format!("operation under the claim \"{claim}\""), work).await;
+    let took = client.world().now() - start;
+    client
+        .stage()
+        .claim(took <= most, claim, || format!("it took {took:?}, and at most {most:?} are expected"));
+    result
+}
+
 /// Waits until a condition holds.
 pub(super) async fn until(condition: impl Fn() -> bool) {
     while !condition() {
@@ -63,6 +79,18 @@ impl Cluster {
         while !members.iter().all(is_ready) {
             sleep(self.plan.heartbeat / 5).await;
         }
+    }
+
+    /// Returns the number of requests of this type so far.
+    pub(super) fn requests(&self, kind: &str) -> u64 {
+        self.world.counters().kinds.get(kind).map_or(0, |tally| tally.messages)
+    }
+
+    /// Checks that at most `most` requests of this type were sent since there were `before`.
+    pub(super) fn check_requests(&self, claim: &str, kind: &str, before: u64, most: u64) {
+        let sent = self.requests(kind) - before;
+        self.stage
+            .claim(sent <= most, claim, || format!("{sent} requests of type {kind}; the limit is {most}"));
     }
 
     /// Starts work on a node of its own.

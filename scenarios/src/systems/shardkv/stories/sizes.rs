@@ -1,6 +1,6 @@
 //! The maximum size of a shard, and the time that it takes to move a large one.
 
-use stormglass_sim::net::{Bandwidth, LinkConfig};
+use stormglass_sim::net::{Bandwidth, Fate, LinkConfig, Rule};
 use stormglass_sim::time::sleep;
 use stormglass_systems::rsm::encode;
 use stormglass_systems::shardkv::client::WriteError;
@@ -80,12 +80,24 @@ async fn last_byte(stage: Stage) {
         }
         fill(&mut client).await;
         let refused = "a full shard refuses a new key";
+        // Each first answer is lost, and the second one must tell the same.
+        let lose = || cluster.world.rule(Rule::new(Fate::Drop).kind("Write reply").first(1));
+        lose();
         expect(&stage, refused, client.clerk.set("set", "").await, Err(WriteError::Full));
+        lose();
         expect(&stage, refused, client.clerk.cas("cas", None, "").await, Err(WriteError::Full));
+        lose();
         expect(&stage, refused, client.put("put", "", 0).await, Err(PutError::Full));
-        let length = client.get("k").await.map_or(0, |found| found.value.len());
+        expect(&stage, "a refused write creates no key", client.get("set").await, None);
+        let value = client.get("k").await.map(|found| found.value).unwrap_or_default();
+        let (length, longer) = (value.len(), "é".repeat(value.len() / 2 + 1));
+        let grows = "a full shard refuses a longer value";
+        expect(&stage, grows, client.clerk.cas("k", Some(&value), &longer).await, Err(WriteError::Full));
+        expect(&stage, grows, client.clerk.set("k", &longer).await, Err(WriteError::Full));
         expect(&stage, accepted, client.clerk.set("k", &"w".repeat(length)).await, Ok(()));
         expect(&stage, accepted, client.clerk.set("k", "").await, Ok(()));
+        let long = "k".repeat(bytes as usize);
+        expect(&stage, "keys need room, too", client.clerk.set(&long, "").await, Err(WriteError::Full));
         expect(&stage, accepted, client.put("put", &quarter, 0).await, Ok(()));
         fill(&mut client).await;
         let content = cluster.freeze_and_read(1, 0, 2).await;

@@ -44,6 +44,7 @@ async fn out_of_turn(stage: Stage) {
         step(&cluster, 1, freeze(2), Stale).await;
         step(&cluster, 1, delete(2), Stale).await;
         step(&cluster, 2, install(3, &parts[1]), Done(Received::Until(0))).await;
+        step(&cluster, 2, install(3, &parts[parts.len() - 1]), Done(Received::Until(0))).await;
         step(&cluster, 2, install(2, &parts[1]), Stale).await;
         for part in &parts {
             step(&cluster, 2, install(3, part), Done(after(part))).await;
