@@ -29,6 +29,9 @@ pub(super) const NO_PART: &str = "no part";
 /// Two words with the same length, the same first eight letters, and the same hash in the combiner's table.
 const TWINS: [&str; 2] = ["seafareraaqfq", "seafareraayzn"];
 
+/// The lengths of two words of repeated "sill" that have the same hash, too. The second is the beginning of the first.
+const TWIN_LENGTHS: [usize; 2] = [3962, 2009];
+
 /// What the application "copy" has done.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Work {
@@ -206,6 +209,7 @@ pub(super) fn combiners() -> Story {
         if stage.step_enabled("many keys") {
             let mut words = [3, 8, 9, 20].map(|length| lines(world, 300, length)).concat();
             words.extend(TWINS.iter().flat_map(|word| word.bytes().chain(*b"\n")));
+            words.extend(TWIN_LENGTHS.iter().flat_map(|n| "sill".bytes().cycle().take(*n).chain(*b"\n")));
             combine(&coordinator, ("wc", &WordCount), words.repeat(2)).await;
         }
         if stage.step_enabled("growing values") {

@@ -3,10 +3,10 @@
 
 use stormglass_sim::time::sleep;
 use stormglass_systems::mapreduce::coordinator::Config;
-use stormglass_systems::mapreduce::message::{Assignment, Pong};
+use stormglass_systems::mapreduce::message::{Assignment, Pong, Task};
 use stormglass_systems::mapreduce::protocol::Backups;
 
-use super::fake_workers::FakeWorkers;
+use super::fake_workers::{FakeWorkers, Held};
 use super::{MARGIN, expect, ms};
 use crate::{Stage, Story};
 
@@ -24,6 +24,9 @@ pub(super) fn story() -> Story {
             if stage.step_enabled("mean") {
                 follow_the_mean(&workers, reduces).await;
             }
+        }
+        if stage.step_enabled("one of two is cancelled") {
+            cancel_one_of_two(&workers).await;
         }
         for is_repeated in stage.each("result", [false, true]) {
             end_job(&workers, is_repeated).await;
@@ -71,6 +74,19 @@ async fn end_one_of_two(workers: &FakeWorkers, reduces: bool, dies: bool) {
     expect(stage, "the progress has the backup, repeated and running tasks", found, (2, 1, 0));
 }
 
+/// The backup of a reduce task cannot fetch, so that the slow attempt is alone again.
+async fn cancel_one_of_two(workers: &FakeWorkers) {
+    let (least, mut config) = (ms(500), workers.config(1, 2));
+    (config.policy.backups, config.policy.complaints) = (Some(Backups { least, percent_of_mean: 100 }), 1);
+    workers.begin(&config, 3).await;
+    let maps = [workers.complete(0).await];
+    workers.complete(0).await;
+    let slow = workers.take(1).await;
+    sleep(least + MARGIN).await;
+    workers.report(&workers.take(2).await, &maps).await;
+    expect(&workers.stage, "a slow task gets a backup", workers.take(0).await.task, slow.task);
+}
+
 /// Messages about a failed attempt arrive when the same worker executes the task again, and after its completion.
 async fn report_earlier_attempt(workers: &FakeWorkers, reduces: bool) {
     let config = begin(workers, reduces, 2, None).await;
@@ -79,6 +95,9 @@ async fn report_earlier_attempt(workers: &FakeWorkers, reduces: bool) {
     workers.fail(&earlier, None, "a scratch").await;
     workers.maybe_resume(&config).await;
     let current = workers.take(1).await;
+    let unknown = Held { task: Task::Map(2), ..current.clone() };
+    let found = workers.done(&unknown).await;
+    expect(&workers.stage, "a task that does not exist is not completed", found, false);
     for _ in 0..2 {
         workers.fail(&earlier, None, "a scratch").await;
         let found =

@@ -14,8 +14,9 @@ use stormglass_systems::mapreduce::protocol::Job;
 use stormglass_systems::mapreduce::store;
 
 use super::super::cluster::put_files;
+use super::super::setup::address;
 use super::fake_workers::FakeWorkers;
-use super::{EIO, clear, expect, expect_in, fail_nth, ms};
+use super::{EIO, clear, expect, expect_in, fail_nth, ms, shorten};
 use crate::{Stage, Story};
 
 const PATH: &str = "checkpoint/checkpoint";
@@ -50,8 +51,14 @@ async fn run(stage: Stage) {
     if stage.step_enabled("other version") {
         add_unknown_record(&workers, &config).await;
     }
-    if stage.step_enabled("damage") {
-        damage(&workers, &config).await;
+    for is_restarted in stage.each("damage", [false, true]) {
+        damage(&workers, &config, is_restarted).await;
+    }
+    if stage.step_enabled("page cache") {
+        resume_from_cache(&workers, &config).await;
+    }
+    if stage.step_enabled("nested directories") {
+        nest_directories(&workers, config.clone()).await;
     }
     if stage.step_enabled("other job") {
         other_jobs(&workers).await;
@@ -82,6 +89,8 @@ async fn other_jobs(workers: &FakeWorkers) {
             format!("{error:?} for {:?}", other.job)
         });
     }
+    workers.restart(&config).await;
+    expect(&workers.stage, "a refused checkpoint stays as it is", workers.next_progress().await.workers, 1);
 }
 
 /// Lets the `n`th operation fail. Returns whether there were as many.
@@ -122,6 +131,7 @@ async fn keep_ids(workers: &FakeWorkers, store: Option<store::Config>) {
     let mut config = Config { store, ..workers.config(0, 3) };
     let (first, mut attempts) = (config.job.id, BTreeSet::new());
     workers.begin(&config, 1).await;
+    shorten(workers.world, workers.coordinator);
     for _ in 0..3 {
         let job = match workers.join(0, 0).await {
             Some(Joined::Welcome(job)) => Some(job.job),
@@ -168,8 +178,16 @@ async fn share_syncs(workers: &FakeWorkers) {
     workers.begin(&workers.config(1, 1), 0).await;
     let delay = ms(50);
     workers.world.disk(workers.coordinator, |disk| disk.fault(FaultRule::new(Fault::Stall(delay))));
-    let replies = join_all((0..30).map(|worker| workers.join(worker, worker))).await;
-    expect(&workers.stage, "requests that wait together share a sync", replies.iter().flatten().count(), 30);
+    let join = async |worker| {
+        let (reply, address) = (workers.join(worker, worker).await?, address(worker as usize));
+        let durable = workers.world.disk(workers.coordinator, |disk| disk.platter_content(PATH));
+        let is_durable = String::from_utf8_lossy(&durable.unwrap_or_default()).contains(&address);
+        workers.stage.claim(is_durable, "no reply leaves before its record is durable", || address);
+        Some(reply)
+    };
+    // Each request is sent twice, and the copy has no record of its own.
+    let replies = join_all((0..60).map(|number| join(number / 2))).await;
+    expect(&workers.stage, "requests that wait together share a sync", replies.iter().flatten().count(), 60);
     let start = workers.world.now();
     workers.call(Ping { worker: 0, running: None }).await;
     expect_in(
@@ -193,12 +211,42 @@ async fn add_unknown_record(workers: &FakeWorkers, config: &Config) {
     workers.stage.claim(is_refused, "a checkpoint of another version is refused", || format!("{error:?}"));
 }
 
-async fn damage(workers: &FakeWorkers, config: &Config) {
+/// The sync of a record of several blocks fails, so that the next process finds it only in the page cache.
+async fn resume_from_cache(workers: &FakeWorkers, config: &Config) {
+    let (world, name) = (workers.world, "sea".repeat(4000));
+    workers.begin(config, 1).await;
+    let held = workers.take(0).await;
+    world.disk(workers.coordinator, |disk| disk.fault(FaultRule::new(Fault::SyncError).once()));
+    workers.done_with(&held, &[(&name, 1)]).await;
+    workers.restart(config).await;
+    let is_confirmed = workers.done(&held).await;
+    world.power_off(workers.coordinator);
+    workers.restart(config).await;
+    let found = (is_confirmed, workers.next_progress().await.reduces.0);
+    expect(&workers.stage, "a confirmed task stays completed", found, (true, 1));
+}
+
+/// None of the directories above the checkpoint and the output exists yet.
+async fn nest_directories(workers: &FakeWorkers, mut config: Config) {
+    let (checkpoint, output) = ("state/today/job", "results/today/out");
+    config.checkpoint = Some(checkpoint.into());
+    config.store.iter_mut().for_each(|store| store.output = output.into());
+    workers.begin(&config, 1).await;
+    let is_durable = |path| workers.world.disk(workers.coordinator, |disk| disk.is_durable(path).ok());
+    let claim = "the directories of the checkpoint and the output outlast a power loss";
+    expect(&workers.stage, claim, [checkpoint, output].map(is_durable), [Some(true); 2]);
+}
+
+async fn damage(workers: &FakeWorkers, config: &Config, is_restarted: bool) {
     let world = workers.world;
     workers.begin(config, 1).await;
     // Later records show that these bytes were durable.
     let durable = content(workers).len();
-    workers.complete(0).await;
+    if is_restarted {
+        workers.restart(config).await;
+    } else {
+        workers.complete(0).await;
+    }
     world.crash(workers.coordinator);
     let at = world.stream("damage").below(durable.max(1) as u64);
     let flipped = world.disk(workers.coordinator, |disk| disk.flip_bit(PATH, at, 0));

@@ -36,6 +36,9 @@ async fn run(stage: Stage) {
     if stage.step_enabled("one worker") {
         script.only_worker_reports_itself().await;
     }
+    if stage.step_enabled("all reducers") {
+        script.all_report_each_other().await;
+    }
     if stage.step_enabled("no free worker") {
         script.reducer_is_needed().await;
     }
@@ -89,7 +92,9 @@ impl Script {
         self.report(self.limit - 1, &reducer, &maps[..1]).await;
         let continues = workers.report(&reducer, &maps[..1]).await;
         expect(stage, "a reducer that alone cannot fetch is cancelled", continues, false);
-        expect(stage, "a cancelled reducer stays cancelled", workers.report(&reducer, &[]).await, false);
+        // What it reports now must not be added to the reports of the next reducer.
+        let continues = workers.report(&reducer, &maps[1..]).await;
+        expect(stage, "a cancelled reducer stays cancelled", continues, false);
         self.expect_dead("the reports of one reducer do not make a worker dead", 0);
         expect(stage, "another worker gets the reducer's task", workers.ask(2).await, Some(Assignment::Wait));
         // The second reducer cannot fetch from another worker, and one is left that has not tried.
@@ -112,7 +117,7 @@ impl Script {
 
     async fn two_reducers_report(&self, mappers: u32) {
         let (workers, stage) = (&self.workers, &self.workers.stage);
-        let maps = self.begin(4, mappers, 2).await;
+        let maps = self.begin(4, mappers, 3).await;
         let reducers = [workers.take(2).await, workers.take(3).await];
         for reducer in reducers.iter().cycle().take(self.limit as usize) {
             self.expect_dead("too few reports do not make a worker dead", 0);
@@ -122,7 +127,12 @@ impl Script {
         workers.join(10, 0).await;
         let reply = workers.ask(10).await;
         expect(stage, "a map task does not return to an unreachable address", reply, Some(Assignment::Wait));
-        expect(stage, "another worker repeats the map task", workers.take(1).await.task, maps[0].task);
+        expect(stage, "another worker repeats the map task", workers.complete(1).await.task, maps[0].task);
+        // The output is lost again, and the reducer at the unreachable address can do nothing about it.
+        let third = workers.take(10).await;
+        workers.gone(1).await;
+        let continues = workers.report(&third, &[]).await;
+        expect(stage, "a reducer yields only to a map task that it may get", continues, mappers == 1);
     }
 
     async fn reducers_report_all(&self, mappers: u32) {
@@ -181,6 +191,8 @@ impl Script {
         sleep(ms(500) + MARGIN).await;
         expect(stage, claim, workers.ask(10).await, Some(Assignment::Wait));
         expect(stage, "the progress has the running tasks of both phases", workers.progress().running, 3);
+        workers.join(11, 11).await;
+        expect(stage, "a repeated map task gets a backup, too", workers.take(11).await.task, maps[0].task);
     }
 
     /// The disk of the only worker has lost an output.
@@ -196,12 +208,29 @@ impl Script {
         workers.complete(10).await;
     }
 
+    /// No worker reaches another, and each tries the reduce task in turn.
+    async fn all_report_each_other(&self) {
+        let maps = self.begin(3, 3, 1).await;
+        for worker in 0..3 {
+            self.expect_dead("reducers that reach no worker make none dead", 0);
+            let reducer = self.workers.take(worker).await;
+            let lost: Vec<Held> = maps.iter().filter(|map| map.worker != worker).cloned().collect();
+            for _ in 0..self.limit {
+                self.workers.report(&reducer, &lost).await;
+            }
+        }
+        self.expect_dead("all workers that the last reducer reports are dead", 2);
+    }
+
     async fn reducer_is_needed(&self) {
         let (workers, stage) = (&self.workers, &self.workers.stage);
-        self.begin(2, 1, 1).await;
+        self.begin(3, 1, 1).await;
         let reducer = workers.take(1).await;
         self.report(1, &reducer, &[]).await;
         workers.gone(0).await;
+        // A free worker can repeat the map task, until it dies, too.
+        self.report(1, &reducer, &[]).await;
+        workers.gone(2).await;
         let continues = workers.report(&reducer, &[]).await;
         expect(stage, "a reducer does not wait for a map task that only it can execute", continues, false);
         workers.maybe_resume(&self.config(1, 1)).await;

@@ -12,11 +12,11 @@ use stormglass_systems::mapreduce::worker::{Config, Error};
 
 use super::apps::{BAD_MAP, lines};
 use super::fake_coordinator::{FakeCoordinator, PING};
-use super::{expect, expect_in, ms, restart, sent};
+use super::{expect, expect_in, lost_messages, ms, restart, sent};
 use crate::{Stage, Story};
 
 /// A time in which a worker asks for a task, pings, and acts on the reply.
-const ROUND: Duration = Duration::from_millis(700);
+pub(super) const ROUND: Duration = Duration::from_millis(700);
 
 /// The delay of a task that does not end by itself.
 const ENDLESS: Duration = Duration::from_secs(3600);
@@ -77,6 +77,9 @@ pub(super) fn patience() -> Story {
         for kind in stage.each("one kind is lost", ["Ping", "Ask", "Done"]) {
             lose_one_kind(&coordinator, &config, kind).await;
         }
+        if stage.step_enabled("lost messages") {
+            lost_messages::lose_messages(&coordinator, &config).await;
+        }
         if stage.step_enabled("no store") {
             lose_store(&coordinator, &config).await;
         }
@@ -93,7 +96,7 @@ fn expect_running(coordinator: &FakeCoordinator, running: Option<(Task, Attempt)
 }
 
 /// Checks that requests of a type are sent about once in an interval, for two seconds.
-async fn expect_rate(coordinator: &FakeCoordinator, kind: &str, every: Duration) {
+pub(super) async fn expect_rate(coordinator: &FakeCoordinator, kind: &str, every: Duration) {
     let (time, before) = (ms(2000), sent(coordinator.world, kind));
     sleep(time).await;
     let (found, usual) = (sent(coordinator.world, kind) - before, time.div_duration_f64(every) as u64);
@@ -287,6 +290,10 @@ async fn lose_one_kind(coordinator: &FakeCoordinator, config: &Config, kind: &st
         // The cancellations, which came too late for their attempt, do not end the next one.
         coordinator.completion().await;
         coordinator.map(1, INPUT).await;
+    } else {
+        // After an outage, the pauses are as short as before it.
+        sleep(config.reply).await;
+        expect_rate(coordinator, kind, if kind == "Ping" { PING } else { config.poll }).await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! A worker gets jobs and input of unusual kinds: one job after another, jobs that it cannot execute, a file on its
 //! own disk, and very large numbers.
 
-use stormglass_sim::fs::{Fault, FaultRule};
+use stormglass_sim::fs::Fault;
 use stormglass_sim::net::{Fate, Rule};
 use stormglass_sim::time::sleep;
 use stormglass_systems::mapreduce::message::{Assignment, Bytes, JobInfo};
@@ -11,7 +11,8 @@ use stormglass_systems::mapreduce::worker::{Config, Error};
 use super::super::cluster::put_files;
 use super::apps::{lines, sorted};
 use super::fake_coordinator::FakeCoordinator;
-use super::{expect, ms};
+use super::heartbeats::expect_rate;
+use super::{expect, fail_nth, files, ms, shorten};
 use crate::{Stage, Story};
 
 pub(super) fn story() -> Story {
@@ -34,6 +35,9 @@ pub(super) fn story() -> Story {
         }
         if stage.step_enabled("own disk") {
             read_own_disk(&coordinator).await;
+        }
+        if stage.step_enabled("damaged output") {
+            damage_output(&coordinator).await;
         }
         if stage.step_enabled("large job") {
             join_large_job(&coordinator).await;
@@ -60,8 +64,10 @@ async fn change_job(coordinator: &FakeCoordinator, app: &str, args: &[&str], red
 
 async fn follow_jobs(coordinator: &FakeCoordinator) {
     coordinator.begin(&coordinator.config(), "wc", 2).await;
-    for (text, reduces) in [("sea", 3), ("sail", 1)] {
+    for (text, reduces, ping_every) in [("sea", 3, ms(100)), ("sail", 1, ms(500))] {
+        coordinator.orders().job.iter_mut().for_each(|job| job.ping_every = ping_every);
         change_job(coordinator, "grep", &[text], reduces).await;
+        expect_rate(coordinator, "Ping", ping_every).await;
         let (output, mut all) = (coordinator.map(0, &b"sea\nsail\n".repeat(8)).await, Vec::new());
         for reduce in 0..reduces {
             coordinator.reduce(reduce, &[output]).await;
@@ -72,17 +78,31 @@ async fn follow_jobs(coordinator: &FakeCoordinator) {
     }
 }
 
-/// The worker shares the store's disk, whose reads return fewer bytes than they could.
+/// The worker shares the store's disk, whose reads and writes handle fewer bytes than they could.
 async fn read_own_disk(coordinator: &FakeCoordinator) {
     let (world, content) = (coordinator.world, lines(coordinator.world, 30, 20));
-    coordinator.begin(&Config { near_store: true, chunk: 200, ..coordinator.config() }, "copy", 1).await;
+    let config = Config { near_store: true, chunk: 200, memory: 500, ..coordinator.config() };
+    coordinator.begin(&config, "copy", 1).await;
     put_files(world, coordinator.worker, &[("in/0.txt".to_owned(), content.clone())]);
-    world.disk(coordinator.worker, |disk| disk.fault(FaultRule::new(Fault::ShortRead)));
+    shorten(world, coordinator.worker);
+    let has_synced = fail_nth(world, coordinator.worker, Fault::SyncError, 1);
     let output = coordinator.map(0, &content).await;
     let reads = coordinator.heard(|heard| heard.reads.len());
     expect(&coordinator.stage, "a worker does not ask the store for input that it has", reads, 0);
     coordinator.reduce(0, &[output]).await;
     coordinator.expect_output(&sorted(&content));
+    expect(&coordinator.stage, "a worker does not sync files that a restart deletes", has_synced(), false);
+}
+
+/// The first pair of a map output claims to be longer than the whole output.
+async fn damage_output(coordinator: &FakeCoordinator) {
+    coordinator.begin(&coordinator.config(), "copy", 1).await;
+    let (world, output) = (coordinator.world, coordinator.map(0, b"sea\n").await);
+    let name = files(world, coordinator.worker, "worker").concat();
+    put_files(world, coordinator.worker, &[(format!("worker/{name}"), vec![100])]);
+    coordinator.assign_reduce(0, &[output], 1);
+    let found = coordinator.report().await.map_err(|failed| failed.why.contains("damaged"));
+    expect(&coordinator.stage, "a run that ends within a pair fails the attempt", found, Err(true));
 }
 
 /// The offsets of a split need 33 bits, tasks have large numbers, and replies take longer than the default time limit.

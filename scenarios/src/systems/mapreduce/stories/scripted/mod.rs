@@ -11,6 +11,7 @@ mod fake_coordinator;
 mod fake_workers;
 mod heartbeats;
 mod jobs;
+mod lost_messages;
 mod resources;
 mod retries;
 mod scheduling;
@@ -101,6 +102,11 @@ fn fail_nth(world: World, node: NodeId, fault: Fault, n: u64) -> impl Fn() -> bo
     let rule = FaultRule::new(fault).when(move |_| counted.replace(counted.get() + 1) + 1 == n);
     world.disk(node, |disk| disk.fault(rule));
     move || count.get() >= n
+}
+
+/// Lets each read and write of a node handle fewer bytes than it could.
+fn shorten(world: World, node: NodeId) {
+    world.disk(node, |disk| [Fault::ShortRead, Fault::ShortWrite].map(|it| disk.fault(FaultRule::new(it))));
 }
 
 /// Returns the names in a directory.

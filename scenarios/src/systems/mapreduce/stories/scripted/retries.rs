@@ -44,6 +44,20 @@ async fn run(stage: Stage) {
     for last in stage.each("mixed causes", [Cause::Application, Cause::Disk, Cause::Death]) {
         mix_causes(&workers, last).await;
     }
+    if stage.step_enabled("busy workers") {
+        fail_beside_others(&workers).await;
+    }
+    if stage.step_enabled("lost output") {
+        // The death of a worker is not counted against the task that it has completed.
+        let mut config = workers.config(1, 1);
+        config.policy.max_failures = 2;
+        workers.begin(&config, 3).await;
+        workers.complete(0).await;
+        workers.gone(0).await;
+        workers.take(1).await;
+        workers.gone(1).await;
+        workers.complete(2).await;
+    }
 }
 
 fn culprit(task: Task, number: u8) -> Culprit {
@@ -102,12 +116,8 @@ async fn fail_until_the_limit(workers: &FakeWorkers, task: Task, cause: Cause) {
     }
     sleep(config.linger / 2).await;
     for worker in [STRANGER, 0] {
-        expect(
-            stage,
-            "workers learn that the job has failed",
-            workers.ask(worker).await,
-            Some(Assignment::Exit),
-        );
+        let found = workers.ask(worker).await;
+        expect(stage, "workers learn that the job has failed", found, Some(Assignment::Exit));
     }
     sleep(config.linger + workers.tick * 2 + ms(100)).await;
     expect_failure(workers, cause);
@@ -228,4 +238,29 @@ async fn die_after_restart(workers: &FakeWorkers, is_reported: bool, is_heard: b
     }
     workers.join(1, 1).await;
     workers.complete(1).await;
+}
+
+/// The job fails while other workers have tasks. The last of them only pings, and so never learns of the end.
+async fn fail_beside_others(workers: &FakeWorkers) {
+    let (stage, mut config) = (&workers.stage, workers.config(4, 1));
+    (config.policy.max_failures, config.linger) = (2, ms(2000));
+    workers.begin(&config, 4).await;
+    let (_, last, other) = (workers.take(1).await, workers.take(2).await, workers.take(0).await);
+    workers.fail(&workers.take(3).await, None, "a scratch").await;
+    // The completion of another task does not begin a new count.
+    workers.done(&other).await;
+    workers.fail(&workers.take(3).await, None, "a scratch").await;
+    let end = workers.world.now() + config.linger;
+    for worker in [0, 1, 3] {
+        let found = workers.ask(worker).await;
+        expect(stage, "workers learn that the job has failed", found, Some(Assignment::Exit));
+    }
+    expect(stage, "a completion counts for the next start of a failed job", workers.done(&last).await, true);
+    while workers.world.now() < end - MARGIN {
+        let is_there = workers.ping(&last).await.is_some();
+        expect(stage, "a coordinator waits for workers that do not know of the end", is_there, true);
+        sleep(ms(100)).await;
+    }
+    sleep(MARGIN * 2).await;
+    expect_failure(workers, Cause::Disk);
 }

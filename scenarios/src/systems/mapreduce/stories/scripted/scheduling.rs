@@ -38,10 +38,21 @@ pub(super) fn silence() -> Story {
         if stage.step_enabled("ping in a pause") {
             ping_in_a_pause(&workers).await;
         }
+        if stage.step_enabled("many at once") {
+            let mut config = workers.config(1, 1);
+            workers.begin(&config, 40).await;
+            config.policy.dead_after = ms(1000);
+            workers.restart(&config).await;
+            sleep(config.policy.dead_after + MARGIN).await;
+            let found = workers.progress().buried;
+            expect(&stage, "workers that fall silent together are dead on time", found, 40);
+        }
         if stage.step_enabled("successor") {
             workers.begin(&workers.config(2, 1), 1).await;
             workers.complete(0).await;
             workers.join(1, 0).await;
+            // A late copy of the first worker's request.
+            workers.join(0, 0).await;
             let progress = workers.progress();
             let found = (progress.workers, progress.buried, progress.maps.0);
             expect(&stage, "a worker is dead when another joins at its address", found, (1, 1, 0));
@@ -83,16 +94,18 @@ async fn back_up(workers: &FakeWorkers) {
     let (stage, world, draw) = (&workers.stage, workers.world, workers.world.stream("backups"));
     let usual = ms(2000 + draw.below(1000));
     let least = if draw.below(3) == 0 { usual * 3 } else { usual / 2 };
-    let percent_of_mean = 140 + draw.below(40) as u32;
+    let percent_of_mean = 140 + draw.below(25) as u32;
     let limit = least.max(usual * percent_of_mean / 100);
     let mut config = workers.config(3, 3);
     config.policy.backups = Some(Backups { least, percent_of_mean });
-    workers.begin(&config, 3).await;
+    workers.begin(&config, 4).await;
     for phase in 0..2 {
         let start = world.now();
         let until = |time: Duration| sleep((start + time).saturating_sub(world.now()));
         let (quick, slow, slower) = (workers.take(0).await, workers.take(1).await, workers.take(2).await);
         until(usual).await;
+        let found = workers.ask(3).await;
+        expect(stage, "no task gets a backup before there is a mean", found, Some(Assignment::Wait));
         workers.done(&quick).await;
         let progress = workers.progress();
         let found = (progress.maps.0 + progress.reduces.0, progress.running, progress.stragglers);
@@ -108,6 +121,8 @@ async fn back_up(workers: &FakeWorkers) {
         until(limit + MARGIN).await;
         let backup = workers.take(0).await;
         expect(stage, "the task that has run longest gets a backup", backup.task, slow.task);
+        let stragglers = u32::from(limit > usual * 2);
+        expect(stage, "a slow task has run for twice the mean", workers.progress().stragglers, stragglers);
         until(usual * 2 + MARGIN).await;
         let progress = workers.next_progress().await;
         let found = (progress.running, progress.stragglers, progress.backups);

@@ -3,6 +3,7 @@
 
 use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::rpc::Request;
+use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 use stormglass_systems::mapreduce::message::{Answer, Attempt, Bytes, CommitOutput, ReadInput, WriteOutput};
 use stormglass_systems::mapreduce::spec::Probe;
@@ -10,7 +11,7 @@ use stormglass_systems::mapreduce::store;
 
 use super::super::cluster::put_files;
 use super::super::setup::ID;
-use super::{EIO, add_caller, call, clear, expect, fail_nth, files, ms, restart};
+use super::{EIO, add_caller, call, clear, expect, expect_in, fail_nth, files, ms, restart, shorten};
 use crate::{Stage, Story, harness};
 
 /// The number of pieces of an output.
@@ -34,6 +35,15 @@ async fn run(stage: Stage) {
     if stage.step_enabled("same time") {
         reducers.commit_together().await;
     }
+    if stage.step_enabled("slow commits") {
+        reducers.watch_commits().await;
+    }
+    if stage.step_enabled("two tasks") {
+        reducers.commit_two_tasks().await;
+    }
+    if stage.step_enabled("reads") {
+        reducers.read().await;
+    }
     if stage.step_enabled("other files") {
         reducers.keep_other_files().await;
     }
@@ -56,6 +66,7 @@ struct Reducers {
     world: World,
     store: NodeId,
     caller: NodeId,
+    reduce: u32,
     /// The length of a piece.
     piece: u64,
 }
@@ -63,7 +74,7 @@ struct Reducers {
 impl Reducers {
     fn new(stage: &Stage) -> Reducers {
         let (world, bugs) = (stage.world(), harness::planted_bugs(stage));
-        let inputs = vec!["in/0.txt".to_owned()];
+        let inputs = vec!["in/0.txt".to_owned(), "in/missing.txt".to_owned()];
         let config = store::Config { inputs, output: "out".into(), bugs, probe: Probe::disabled() };
         let checked = stage.clone();
         let store = world.node("store", move || {
@@ -80,7 +91,7 @@ impl Reducers {
         });
         // Some outputs have several blocks.
         let piece = world.stream("pieces").log_uniform(10.0, 5000.0) as u64;
-        Reducers { stage: stage.clone(), world, store, caller: add_caller(world), piece }
+        Reducers { stage: stage.clone(), world, store, caller: add_caller(world), reduce: 0, piece }
     }
 
     async fn call<T, R: Request<Reply = Answer<T>>>(&self, request: R) -> Answer<T> {
@@ -92,11 +103,12 @@ impl Reducers {
     /// Returns a piece of an attempt's output. All pieces of all attempts differ.
     fn piece(&self, number: u32, index: u64) -> WriteOutput {
         let bytes = Bytes(vec![1 + (u64::from(number) * PIECES + index) as u8; self.piece as usize]);
-        WriteOutput { job: ID, reduce: 0, attempt: attempt(number), offset: index * self.piece, bytes }
+        let offset = index * self.piece;
+        WriteOutput { job: ID, reduce: self.reduce, attempt: attempt(number), offset, bytes }
     }
 
     fn commit(&self, number: u32) -> CommitOutput {
-        CommitOutput { job: ID, reduce: 0, attempt: attempt(number), length: PIECES * self.piece }
+        CommitOutput { job: ID, reduce: self.reduce, attempt: attempt(number), length: PIECES * self.piece }
     }
 
     async fn write(&self, number: u32, pieces: impl IntoIterator<Item = u64>) {
@@ -110,16 +122,17 @@ impl Reducers {
         }
     }
 
-    /// Checks that the output of this attempt is durable, and is the only file.
+    /// Checks that the output of this attempt is durable, and that there are only the outputs up to this task.
     fn expect_output(&self, number: u32) {
         let output: Vec<u8> = (0..PIECES).flat_map(|index| self.piece(number, index).bytes.0).collect();
-        let path = format!("out/{}", store::name(0));
+        let path = format!("out/{}", store::name(self.reduce));
         let found = self.world.disk(self.store, |disk| {
             (disk.platter_content(&path).is_ok_and(|found| found == output), disk.is_durable(&path).ok())
         });
         expect(&self.stage, "a confirmed output is complete and durable", found, (true, Some(true)));
         let names = files(self.world, self.store, "out");
-        expect(&self.stage, "a store removes the files of other attempts", names, vec![store::name(0)]);
+        let outputs = (0..=self.reduce).map(store::name).collect();
+        expect(&self.stage, "a store removes the files of other attempts", names, outputs);
     }
 
     async fn send_wrong_requests(&self) {
@@ -132,7 +145,8 @@ impl Reducers {
         let refused = |what: &str, is_refused| {
             stage.claim(is_refused, "a wrong request is refused", || what.to_owned())
         };
-        refused("a read of no input", self.call(ReadInput { input: 1, ..read }).await.is_err());
+        refused("a read of a missing file", self.call(ReadInput { input: 1, ..read }).await.is_err());
+        refused("a read of no input", self.call(ReadInput { input: 2, ..read }).await.is_err());
         refused("a read for another job", self.call(ReadInput { job: ID + 1, ..read }).await.is_err());
         refused(
             "a write for another job",
@@ -162,6 +176,7 @@ impl Reducers {
         let stage = &self.stage;
         clear(self.world, self.store);
         restart(self.world, self.store).await;
+        shorten(self.world, self.store);
         self.write(0, 0..1).await;
         self.write(1, 0..PIECES).await;
         self.write(2, 0..PIECES).await;
@@ -201,10 +216,71 @@ impl Reducers {
         ));
     }
 
-    async fn keep_other_files(&self) {
-        let names = [".mapreduce", "mr-out-1", "notes"];
+    /// The power may fail at any moment of a commit, also of one that is repeated after a restart.
+    async fn watch_commits(&self) {
+        let (world, path) = (self.world, format!("out/{}", store::name(0)));
+        clear(world, self.store);
+        for is_repeated in [false, true] {
+            restart(world, self.store).await;
+            self.write(0, 0..if is_repeated { 0 } else { PIECES }).await;
+            let slow = world.disk(self.store, |disk| disk.fault(FaultRule::new(Fault::Stall(ms(10)))));
+            let watch = async {
+                for _ in 0..40 {
+                    sleep(ms(5)).await;
+                    let found = world.disk(self.store, |disk| disk.platter_content(&path));
+                    let Ok(found) = found else {
+                        continue;
+                    };
+                    let claim = "an output is on the platter before it gets its name";
+                    expect(&self.stage, claim, found.len() as u64, PIECES * self.piece);
+                }
+            };
+            let (is_confirmed, ()) = futures::join!(self.try_commit(0), watch);
+            expect(&self.stage, "a commit can be repeated after a restart", is_confirmed, true);
+            world.disk(self.store, |disk| disk.remove_fault(slow));
+        }
+    }
+
+    /// One task commits while another writes. The second commit fails at the sync of the directory, and is repeated.
+    async fn commit_two_tasks(&self) {
+        let second = Reducers { reduce: 1, ..self.clone() };
         clear(self.world, self.store);
-        put_files(self.world, self.store, &names.map(|name| (format!("out/{name}"), b"sea".to_vec())));
+        restart(self.world, self.store).await;
+        second.write(0, 0..1).await;
+        self.write(1, 0..PIECES).await;
+        let first = self.call(self.commit(1)).await;
+        let has_synced = fail_nth(self.world, self.store, Fault::SyncError, 2);
+        second.write(0, 1..PIECES).await;
+        expect(&self.stage, "a store does not sync each piece", has_synced(), false);
+        let found = (first, second.try_commit(0).await);
+        expect(&self.stage, "the outputs of two tasks do not affect each other", found, (Ok(()), true));
+    }
+
+    /// A worker asks for more than a store should hold for one request, and for bytes far beyond the end.
+    async fn read(&self) {
+        // A large file takes longer than all other steps together.
+        let size = if self.world.stream("input").below(4) == 1 { 5 << 20 } else { 100 };
+        clear(self.world, self.store);
+        put_files(self.world, self.store, &[("in/0.txt".to_owned(), vec![b'a'; size])]);
+        restart(self.world, self.store).await;
+        for (offset, expected) in [(0, 1..=4 << 20), (1 << 32, 0..=0)] {
+            let read = self.call(ReadInput { job: ID, input: 0, offset, length: 8 << 20 }).await;
+            let found = read.map_or(usize::MAX, |bytes| bytes.0.len());
+            expect_in(&self.stage, "a read has only bytes of its file, and at most 4 MiB", found, expected);
+        }
+        let open = self.world.disk(self.store, |disk| disk.handles().len());
+        expect_in(&self.stage, "a store has an input open at most once", open, 0..=1);
+    }
+
+    /// The first of the temporary files cannot be removed, which must not keep the store from its work.
+    async fn keep_other_files(&self) {
+        let names = [".mapreduce", ".mr-out-0.9.0", "mr-out-1", "notes"];
+        clear(self.world, self.store);
+        let all = names.iter().chain(&[".mr-out-1.1.0", ".mr-out-1.copy"]);
+        let all = all.map(|name| (format!("out/{name}"), b"sea".to_vec()));
+        put_files(self.world, self.store, &all.collect::<Vec<_>>());
+        let stuck = FaultRule::new(Fault::WriteError).when(move |path| path.ends_with(names[1]));
+        self.world.disk(self.store, |disk| disk.fault(stuck));
         restart(self.world, self.store).await;
         let mut found = files(self.world, self.store, "out");
         found.sort_unstable();
@@ -214,6 +290,7 @@ impl Reducers {
             found,
             names.map(str::to_owned).into(),
         );
+        self.write(0, [0]).await;
     }
 
     /// Commits, and once more after an error. Returns whether that has succeeded.
