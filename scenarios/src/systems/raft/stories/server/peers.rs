@@ -6,7 +6,7 @@ use futures::future::{join, join_all};
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_systems::raft::message::{Configuration, PreVote};
 use stormglass_systems::raft::protocol::Refusal;
-use stormglass_systems::raft::server::{self, Error, SnapshotPolicy, SubmitError};
+use stormglass_systems::raft::server::{self, Error, SnapshotPolicy};
 
 use super::super::background::millis;
 use super::host::{DISK_WORK, Host, answer};
