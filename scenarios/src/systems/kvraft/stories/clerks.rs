@@ -304,6 +304,13 @@ async fn idle(stage: &Stage, script: &RefCell<Script>) {
             format!("after a pause of {pause} s it had opened {opened} sessions")
         });
     }
+    // The minute ends between two messages of one write. In a new session the write could be executed again.
+    sleep(Duration::from_secs(59)).await;
+    let mut answers = vec![Reply::Done(WriteStatus::Done(Answer::Done))];
+    answers.resize(9, Reply::Unknown);
+    script.replace(Script { answers, sessions: 2, ..Script::default() });
+    _ = clerk.put("k", "v").await;
+    check_identities(stage, &[], &script.borrow().writes, false);
 }
 
 /// The time limit ends while the clerk waits for the reply to its second message.
