@@ -8,7 +8,39 @@
 use std::process::Command;
 
 /// Story, seed, and the cause of the failure.
-const KEPT: [(&str, u64, &str); 45] = [
+const KEPT: [(&str, u64, &str); 53] = [
+    (
+        "kv/results",
+        0,
+        "of several new directories above a log only the nearest was synced, so a power loss took acknowledged puts",
+    ),
+    ("raft/follower_files", 1, "of several new directories above a server's own only the nearest was synced"),
+    (
+        "mapreduce/bad_checkpoints",
+        0,
+        "of several new directories above the checkpoint and the output only the nearest was synced",
+    ),
+    (
+        "raft/script_calls",
+        0,
+        "with a stopped clock and a bound on drift of 100 %, a leader's lease never ended",
+    ),
+    (
+        "kvraft/mixed_writes",
+        0,
+        "the check of the history took other writes to a key with versioned puts for reads",
+    ),
+    (
+        "shardkv/group_without_servers",
+        0,
+        "a group without servers could join; the others waited for it forever",
+    ),
+    (
+        "shardkv/too_few_shards",
+        0,
+        "a controller published a configuration although a group had refused its shard",
+    ),
+    ("shardkv/directory_outage", 0, "a clerk exceeded its time limit while the directory was silent"),
     (
         "raft/operator",
         603_959_089,
