@@ -70,7 +70,8 @@ async fn in_a_row(stage: Stage) {
 }
 
 async fn many(stage: Stage) {
-    let config = server::Config { storage: small_log(), clerks: 4, ..server::Config::default() };
+    let clerks = [4, 0][stage.world().stream("plan").below(2) as usize];
+    let config = server::Config { storage: small_log(), clerks, ..server::Config::default() };
     let (world, cluster) = (stage.world(), Cluster::with_server(&stage, config));
     for version in 0..50 {
         cluster.client(move |clerk| async move { _ = clerk.put("k", &clerk.fresh_value(), version).await });
@@ -83,8 +84,8 @@ async fn many(stage: Stage) {
     cluster.finish(Duration::from_secs(10)).await;
     let used = world.disk(cluster.server, |disk| disk.used());
     // A record has less than 100 bytes.
-    stage.claim(used <= 5 * 100, "the server forgets clerks", || {
-        format!("the disk has {used} bytes for one value and four clerks")
+    stage.claim(used <= (1 + clerks as u64) * 100, "the server forgets clerks", || {
+        format!("the disk has {used} bytes for one value and {clerks} clerks")
     });
 }
 

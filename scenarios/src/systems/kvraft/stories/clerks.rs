@@ -163,7 +163,7 @@ async fn redirects(stage: Stage) {
     stage.clients_finish(Duration::from_secs(700)).await;
 }
 
-/// The leader is not on the clerk's list, or busy, or no server knows it, at last for minutes. Then it fails.
+/// The leader is not on the clerk's list, or busy, or no server knows it, at last for minutes. Then it fails, and returns.
 async fn searches(stage: &Stage, script: &RefCell<Script>, servers: usize) {
     let (world, mut all) = (stage.world(), clerk(stage, servers, PATIENCE));
     script.replace(Script { leader: servers - 1, ..Script::default() });
@@ -202,7 +202,7 @@ async fn searches(stage: &Stage, script: &RefCell<Script>, servers: usize) {
     let result = all.put("k", "v").await;
     let is_certain = result == Err(WriteError::NotDone);
     stage.claim(is_certain, "a write to a closed port is not executed", || format!("{result:?}"));
-    world.rule(Rule::new(Fate::Drop).to(node));
+    let silence = world.rule(Rule::new(Fate::Drop).to(node));
     for next in stage.each("successors", 1..servers) {
         script.borrow_mut().leader = (leader + servers - next) % servers;
         let start = world.now();
@@ -211,6 +211,11 @@ async fn searches(stage: &Stage, script: &RefCell<Script>, servers: usize) {
         let is_quick = took < millis(500 + 100) + 2 * servers as u32 * LATENCY;
         stage.claim(is_quick, "a clerk leaves a server that is silent", || format!("{found:?}, {took:?}"));
     }
+    world.remove_rule(silence);
+    world.restart(node);
+    script.borrow_mut().leader = leader;
+    let found = all.get("k").await;
+    stage.claim(found.is_ok(), "a clerk returns to a server that was down", || format!("{found:?}"));
 }
 
 async fn doubts(stage: Stage) {
@@ -227,6 +232,7 @@ async fn doubts(stage: Stage) {
             earlier.extend(writes);
         }
         idle(&checks, &script).await;
+        late_session(&checks).await;
         unanswered_reads(&checks).await;
     });
     stage.clients_finish(Duration::from_secs(500)).await;
@@ -311,6 +317,16 @@ async fn idle(stage: &Stage, script: &RefCell<Script>) {
     script.replace(Script { answers, sessions: 2, ..Script::default() });
     _ = clerk.put("k", "v").await;
     check_identities(stage, &[], &script.borrow().writes, false);
+}
+
+/// The session is opened when too little time is left for the reply to a write.
+async fn late_session(stage: &Stage) {
+    let patience = 20 * LATENCY;
+    stage.world().rule(Rule::new(Fate::Delay(patience - 3 * LATENCY)).kind("Open reply").first(1));
+    let result = clerk(stage, 1, patience).put("k", "v").await;
+    stage.claim(result == Err(WriteError::NotDone), "a write is not sent without time for its reply", || {
+        format!("it returned {result:?}")
+    });
 }
 
 /// The time limit ends while the clerk waits for the reply to its second message.
