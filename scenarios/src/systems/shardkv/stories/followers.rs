@@ -8,7 +8,7 @@ use stormglass_sim::time::sleep;
 use stormglass_systems::rsm::{Reply, encode};
 use stormglass_systems::shardkv::message::{Gid, Received, StepResult};
 use stormglass_systems::shardkv::protocol::Limits;
-use stormglass_systems::shardkv::spec::Ghost;
+use stormglass_systems::shardkv::spec::{Ghost, Phase};
 
 use super::admin::{Admin, millis};
 use super::client::Client;
@@ -55,7 +55,7 @@ fn plan() -> Plan {
     Plan { shards: 1, groups: GROUPS[..2].to_vec(), patience: PATIENCE, ..Plan::followers() }.members(1)
 }
 
-/// A shard of many parts moves, and moves back while some of them are lost.
+/// A shard of many parts moves, and moves back while some of them are lost. A third move is interrupted.
 async fn pace_of_parts(stage: Stage) {
     let draw = stage.world().stream("plan");
     let (part, parts) = (50 + draw.below(50) as usize, 30);
@@ -89,9 +89,42 @@ async fn pace_of_parts(stage: Stage) {
                 format!("{parts} parts with {losses} losses took {took:?}, and at most {most:?} are expected")
             });
         }
+        if cluster.stage.step_enabled("interrupted move") {
+            resume_without_controller(&mut admin).await;
+        }
         admin.client.get("k").await;
     })
     .await;
+}
+
+/// The controller goes down during a move. Then the sender ceases to lead its group, and is elected again.
+async fn resume_without_controller(admin: &mut Admin) {
+    let cluster = admin.client.cluster.clone();
+    let (world, [old, new, _]) = (cluster.world, GROUPS);
+    cluster.shut(new);
+    admin.move_shard(0, new).await;
+    let is_frozen = || cluster.probe.ghost(|ghost| ghost.held(0, old).phase == Phase::Frozen) == Some(true);
+    admin.client.perform("start of the move", until(is_frozen)).await;
+    sleep(NOTICE).await;
+    cluster.controllers.iter().for_each(|member| world.crash(member.node));
+
+    let mut followers = cluster.group(old);
+    followers.retain(|member| !member.queue.status().is_some_and(|status| status.leads));
+    // A server without peers leads until it crashes.
+    if followers.is_empty() {
+        cluster.shut(old);
+    }
+    for follower in followers {
+        world.crash(follower.node);
+        world.rule(Rule::new(Fate::Drop).kind("RequestVote").from(follower.node));
+    }
+    sleep(PATIENCE * 2).await;
+    cluster.restart(old);
+    cluster.restart(new);
+    let has_arrived = || cluster.probe.ghost(|ghost| ghost.serving(0)) == Some(Some(new));
+    admin.client.perform("end of the move without the controller", until(has_arrived)).await;
+    cluster.controllers.iter().for_each(|member| world.restart(member.node));
+    admin.completes().await;
 }
 
 /// The group that is to receive the shard is down while the configuration changes many times.

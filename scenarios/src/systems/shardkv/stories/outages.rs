@@ -154,6 +154,11 @@ async fn directory_outage(stage: Stage) {
         if design == Design::Store {
             return;
         }
+        let node = world.id(client.name()).expect("a client has the name of its node");
+        world.rule(Rule::new(Fate::Drop).kind("Query").from(node).first(1));
+        let claim = "a lost question to the controller costs one timeout";
+        _ = within(&client, REPLY * 3 / 2, claim, cluster.clerk().get("k")).await;
+
         world.links(LinkConfig::with_latency(Latency::Constant(millis(600))));
         let mut distant = cluster.clerk_with_retry(Retry { reply: millis(1500), ..prompt() });
         _ = within(&client, millis(3000), "a distant clerk waits as long as it is told", distant.get("k"))

@@ -133,6 +133,12 @@ async fn routes(stage: Stage) {
         Operator::new(client.second()).change(&ConfigChange::Move(moved, 3)).await;
         meter.check("a get after a move", ONE_LOOK, last.get(&keys[moved])).await;
         meter.check("a get of another shard", DIRECT, last.get(&keys[late])).await;
+
+        // The store's clerk repeats a lost read, and the answer to the other one is not thrown away.
+        let store = cluster.store.expect("the plan has a store");
+        cluster.world.rule(Rule::new(Fate::Drop).to(store).first(1));
+        let most = Route { reads: 3, ..DIRECT };
+        meter.check("a first get with a lost read", most, meter.clerk().get(&keys[late])).await;
     })
     .await;
 }

@@ -10,8 +10,8 @@ use stormglass_systems::raft;
 use stormglass_systems::raft::protocol::ReadProof;
 use stormglass_systems::rsm::Reply;
 use stormglass_systems::shardkv::client::{ChangeOutcome, WriteError};
-use stormglass_systems::shardkv::message::{Get, Query};
-use stormglass_systems::shardkv::protocol::Limits;
+use stormglass_systems::shardkv::message::{ConfigChange, Get, Query};
+use stormglass_systems::shardkv::protocol::{LeaseConfig, Limits};
 use stormglass_systems::shardkv::server::{ControllerConfig, GroupConfig, run};
 use stormglass_systems::shardkv::spec::Probe;
 
@@ -57,48 +57,60 @@ fn start_second(cluster: &Cluster, adjust: impl Fn(GroupConfig) -> GroupConfig +
 
 /// Group 2 runs with one shard in place of two when it is to receive the second, and when a controller takes it back.
 async fn too_few_shards(stage: Stage) {
-    let design = [Design::Store, Design::Followers(1)][stage.world().stream("plan").below(2) as usize];
-    scripted(&stage, Plan { design, shards: 2, ..Plan::store() }.members(1), async move |mut client| {
-        let (cluster, keys, is_wrong) = (client.cluster.clone(), client.keys(), Rc::new(Cell::new(true)));
-        let wrong = is_wrong.clone();
-        // A group that follows the controller would notice its mistake and stop.
-        let node = start_second(&cluster, move |group| {
-            if wrong.get() {
-                GroupConfig { shards: 1, controller: Vec::new(), probe: Probe::disabled(), ..group }
-            } else {
-                group
+    let draw = stage.world().stream("plan");
+    let design = [Design::Store, Design::Followers(1)][draw.below(2) as usize];
+    let lease = (draw.below(3) > 0).then_some(LeaseConfig { duration: millis(4000), drift_ppm: 1000 });
+    scripted(
+        &stage,
+        Plan { design, lease, shards: 2, ..Plan::store() }.members(1),
+        async move |mut client| {
+            let (cluster, keys, is_wrong) = (client.cluster.clone(), client.keys(), Rc::new(Cell::new(true)));
+            let wrong = is_wrong.clone();
+            // A group that follows the controller would notice its mistake and stop.
+            let node = start_second(&cluster, move |group| {
+                if wrong.get() {
+                    GroupConfig { shards: 1, controller: Vec::new(), probe: Probe::disabled(), ..group }
+                } else {
+                    group
+                }
+            });
+            let restart = |wrong| {
+                is_wrong.set(wrong);
+                cluster.world.crash(node);
+                cluster.world.restart(node);
+            };
+            if design != Design::Store {
+                let mut admin = Admin::new(client);
+                admin.join(&[1]).await;
+                admin.client.set_all(&keys).await;
+                admin.join(&[2]).await;
+                sleep(millis(1500)).await;
+                restart(false);
+                return admin.client.check_and_append(&keys).await;
             }
-        });
-        let restart = |wrong| {
-            is_wrong.set(wrong);
-            cluster.world.crash(node);
-            cluster.world.restart(node);
-        };
-        if design != Design::Store {
-            let mut admin = Admin::new(client);
-            admin.join(&[1]).await;
-            admin.client.set_all(&keys).await;
-            admin.join(&[2]).await;
-            sleep(millis(1500)).await;
-            restart(false);
-            return admin.client.check_and_append(&keys).await;
-        }
-        let operator = Operator::new(client.second());
-        client.set_all(&keys).await;
-        for joins in [true, false] {
-            restart(true);
-            let outcome = if joins { operator.join(&[2]).await } else { operator.leave(&[2]).await };
-            expect(
-                &cluster.stage,
-                "a change whose shard cannot move stays open",
-                outcome,
-                ChangeOutcome::Unknown,
-            );
-            restart(false);
-            operator.recover().await;
-            client.check_and_append(&keys).await;
-        }
-    })
+            let operator = Operator::new(client.second());
+            client.set_all(&keys).await;
+            for joins in [true, false] {
+                restart(true);
+                let outcome = if joins { operator.join(&[2]).await } else { operator.leave(&[2]).await };
+                expect(
+                    &cluster.stage,
+                    "a change whose shard cannot move stays open",
+                    outcome,
+                    ChangeOutcome::Unknown,
+                );
+                if lease.is_some() {
+                    // The holder of the lease has no rival, so it must not say that another controller is at work.
+                    let outcome = operator.change(&ConfigChange::Move(0, 1)).await;
+                    let claim = "a controller that cannot complete an open change says so";
+                    expect(&cluster.stage, claim, outcome, ChangeOutcome::Unknown);
+                }
+                restart(false);
+                operator.recover().await;
+                client.check_and_append(&keys).await;
+            }
+        },
+    )
     .await;
 }
 
