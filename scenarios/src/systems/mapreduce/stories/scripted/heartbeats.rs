@@ -160,6 +160,11 @@ async fn cancel_waiting_reducer(coordinator: &FakeCoordinator, by_ping: bool) {
         waits,
         (Some(false), Some(true)),
     );
+    // Fetches take time, which could hide a missing pause. So the reducer also waits with nothing to fetch.
+    let located = coordinator.orders().located.replace(Located::Here { places: Vec::new(), of: 3 });
+    expect_rate(coordinator, "Locate", config.poll).await;
+    coordinator.orders().located = located;
+    sleep(ROUND).await;
     if by_ping {
         coordinator.orders().cancelled = Some(attempt);
     } else {
