@@ -19,6 +19,8 @@ pub(super) async fn story(stage: Stage) {
     play(&stage, ("rounds", 3), |_| {}, rounds).await;
     play(&stage, ("frozen", 3), |config| config.protocol.drift_ppm = bound, frozen).await;
     play(&stage, ("lease", 3), |config| config.protocol.drift_ppm = drift, lease).await;
+    let voters = 4 + draw.below(4);
+    play(&stage, ("minority", voters), |config| config.protocol.check_quorum = false, minority).await;
     play(&stage, ("transfer", 3), |_| {}, transfer).await;
     play(&stage, ("joint", 3), |_| {}, joint).await;
     play(&stage, ("learner", 3), |config| config.protocol.batch_entries = batch, learner).await;
@@ -180,6 +182,30 @@ async fn lease(script: &Script) {
     script.succeeds(script.read(ReadProof::Lease), "a read during a lease needs no message").await;
     sleep(left()).await;
     script.waits(&script.read(ReadProof::Lease), "a lease ends before a follower's promise can").await;
+}
+
+/// The leader is cut off together with a learner and some voters, one too few for a quorum. Then one more returns.
+async fn minority(script: &Script) {
+    script.lead().await;
+    let learner = script.voters + 1;
+    [2, learner].into_iter().for_each(|id| script.answers(id, Answers::All));
+    let added = script.begin(|queue| async move { queue.change(Change::AddLearner(learner)).await });
+    script.succeeds(added, "a learner can be added").await;
+    let quorum = script.voters / 2 + 1;
+    (quorum..=script.voters).for_each(|id| script.answers(id, Answers::Nothing));
+    sleep(ELECTION).await;
+    let reads = [ReadProof::Lease, ReadProof::Quorum].map(|proof| script.read(proof));
+    for read in &reads {
+        script.waits(read, "the replies of a minority neither renew a lease nor confirm a read").await;
+    }
+    script.answers(script.voters, Answers::All);
+    sleep(HEARTBEAT).await;
+    for read in reads {
+        script.succeeds(read, "a bare majority confirms a read").await;
+    }
+    script.next_round().await;
+    (2..=learner).for_each(|id| script.answers(id, Answers::Nothing));
+    script.succeeds(script.read(ReadProof::Lease), "a bare majority renews a lease").await;
 }
 
 /// The target of a transfer lags, and then does not campaign, although it may do so at any time. Another transfer follows.
