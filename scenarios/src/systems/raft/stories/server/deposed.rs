@@ -9,7 +9,7 @@ use stormglass_sim::net::rpc;
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
 use stormglass_systems::raft::message::{
-    AppendEntries, Appended, Entry, Index, Outcome, PreVote, RequestVote, Vote,
+    AppendEntries, Appended, Entry, Index, Outcome, Payload, PreVote, RequestVote, Vote,
 };
 use stormglass_systems::raft::protocol::{Change, ReadProof, Refusal};
 use stormglass_systems::raft::server::SubmitError;
@@ -70,7 +70,7 @@ async fn deposed(stage: Stage) {
     }));
     let voter = Rc::new(Voter::default());
     drop(stage.world().spawn_on(next.node, voter.clone().serve()));
-    for scene in stage.each("scenes", 0..4) {
+    for scene in stage.each("scenes", 0..5) {
         voter.limit.set(Index::MAX);
         next.host.leads().await;
         next.host.submit(vec![b'a']).await;
@@ -79,7 +79,8 @@ async fn deposed(stage: Stage) {
         (next.term, next.commit) = (status.term + 1, status.last_index);
         match scene {
             0 => same_group(&mut next, &voter).await,
-            1 | 2 => replaced(&mut next, &voter, scene == 2).await,
+            1 => covered(&mut next, &voter).await,
+            2 | 3 => replaced(&mut next, &voter, scene == 3).await,
             _ => steady_load(&next.host, &voter).await,
         }
     }
@@ -109,6 +110,33 @@ async fn replaced(next: &mut ScriptedLeader, voter: &Voter, is_change: bool) {
     let is_right = expected.is_certain() != is_change && result == Err(expected);
     stage.claim(is_right, "a replaced command had no effect, but a change of members may have one", || {
         format!("{result:?}")
+    });
+    sleep(DISK_WORK).await;
+    next.host.check_state(&next.state(next.commit));
+}
+
+/// The first message of the next leader is a snapshot, which does not tell which of two waiting commands it includes.
+async fn covered(next: &mut ScriptedLeader, voter: &Voter) {
+    let (stage, queue, executed) = (next.host.stage.clone(), next.host.queue.clone(), next.draw.below(3));
+    let submit = || answer(&stage, queue.submit(vec![b'x']));
+    let take_over = async {
+        sleep(DISK_WORK).await;
+        next.log = voter.log.take();
+        for _ in 0..executed {
+            let payload = Payload::Command(vec![b'x'].into());
+            next.log.push(Entry { index: next.last() + 1, term: next.term - 1, payload });
+        }
+        next.commit_more();
+        voter.log.replace(next.log.clone());
+        let mut snapshot = next.chunks(1).remove(0);
+        snapshot.meta.config = next.host.config.initial.clone();
+        next.install(snapshot).await
+    };
+    let (first, second, _) = join3(submit(), submit(), take_over).await;
+    let results = [first, second];
+    let are_open = results.iter().all(|result| *result == Err(SubmitError::Unknown));
+    stage.claim(are_open, "the outcome of a command that a leader's snapshot covers is unknown", || {
+        format!("{executed} of the commands were executed: {results:?}")
     });
     sleep(DISK_WORK).await;
     next.host.check_state(&next.state(next.commit));

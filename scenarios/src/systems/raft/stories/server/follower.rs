@@ -32,7 +32,7 @@ async fn files(stage: Stage) {
     let syncs = count(stage.world(), leader.host.node, Fault::SyncError, "");
     for step in stage.each("steps", 0..40) {
         // The first vote is given with an empty log.
-        match if step == 0 { 8 } else { leader.draw.below(12) } {
+        match if step == 0 { 8 } else { leader.draw.below(13) } {
             0 | 1 => leader.write(),
             2 => leader.change_leader(),
             3 => overwritten_segment(&mut leader).await,
@@ -45,6 +45,7 @@ async fn files(stage: Stage) {
             7 => burst(&mut leader).await,
             8 => vote(&mut leader).await,
             9 => torn_write(&mut leader).await,
+            10 => rival_entries(&mut leader).await,
             _ => restart(&leader).await,
         }
         if leader.draw.below(2) == 0 {
@@ -114,7 +115,8 @@ async fn vote(leader: &mut ScriptedLeader) {
     }
 }
 
-/// The process ends at any byte of a write with a new term and its entries, so that no reply counts.
+/// The process ends at any byte of a write with a new term and its entries, so that no reply counts. A
+/// disk stores the parts of a write in any order, so later bytes may be there although earlier ones are not.
 async fn torn_write(leader: &mut ScriptedLeader) {
     leader.term += 1;
     leader.write();
@@ -125,9 +127,14 @@ async fn torn_write(leader: &mut ScriptedLeader) {
     let Some(name) = named(&after, SEGMENT).pop() else { return };
     let (from, to) = (before.get(&name).map_or(0, Vec::len) as u64, after[&name].len() as u64);
     let length = to - leader.draw.below(to - from + 1);
+    let hole = (leader.draw.below(2) == 0).then(|| vec![0; leader.draw.below(to - length + 1) as usize]);
     let cut = |disk: &mut Disk| {
         let file = disk.open(host.directory().join(name), OpenOptions::new().write(true), &mut Calm)?;
-        disk.set_len(file, length, &mut Calm).map(|()| disk.close(file))
+        match &hole {
+            Some(zeros) => disk.write_all_at(file, zeros, length, &mut Calm),
+            None => disk.set_len(file, length, &mut Calm),
+        }
+        .map(|()| disk.close(file))
     };
     host.world.disk(host.node, cut).expect("the disk has no errors");
     host.restart().await;
@@ -135,7 +142,7 @@ async fn torn_write(leader: &mut ScriptedLeader) {
     let is_ordered =
         status.last_index >= leader.confirmed && status.term >= leader.term_at(status.last_index);
     let claim = "a torn write leaves all earlier entries, and none without its term";
-    host.stage.claim(is_ordered, claim, || format!("{length} of {to} bytes were left: {status:?}"));
+    host.stage.claim(is_ordered, claim, || format!("it was torn at byte {length} of {to}: {status:?}"));
 }
 
 /// Fills segments that the next snapshot does not replace, and checks what each write costs.
@@ -281,6 +288,20 @@ async fn burst(leader: &mut ScriptedLeader) {
         "requests that wait for the disk are answered",
         || format!("{replied:?}; {}", leader.host.describe()),
     );
+}
+
+/// The disk stalls while leaders replace each other's entries, so that these share a write, which a restart replays.
+async fn rival_entries(leader: &mut ScriptedLeader) {
+    leader.host.stall(millis(20));
+    let mut replies = Vec::new();
+    for _ in 0..4 {
+        leader.change_leader();
+        replies.push(leader.send(leader.entries()));
+        sleep(Duration::from_micros(200)).await;
+    }
+    join_all(replies).await;
+    catch_up(leader).await;
+    restart(leader).await;
 }
 
 /// Restarts the follower, often after a power loss, and checks what it has recovered.
