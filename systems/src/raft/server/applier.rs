@@ -195,6 +195,7 @@ impl<S: StateMachine> Applier<S> {
         // mutants(early return, off by one): only a deposed leader has waiters here, and `Deposed` fails them all
         let later = self.waiting.split_off(&(index + 1));
         for (_, (_, waiter)) in std::mem::replace(&mut self.waiting, later) {
+            // mutants(call left out): a dropped sender means `Unknown`, too
             waiter.fail(SubmitError::Unknown);
         }
         Ok(())
