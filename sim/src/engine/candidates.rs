@@ -21,9 +21,12 @@ pub(crate) struct Candidates {
     stream: StreamId,
     /// All candidates by time. At equal times tasks come first, and otherwise the order is that of their
     /// appearance.
-    all: Vec<Candidate>,
-    /// The candidates that the strategy may choose now.
+    all: Vec<Event>,
+    /// The task or the planned event of each one in `all`.
+    sources: Vec<Source>,
+    /// The candidates that the strategy may choose now, unless these are all.
     enabled: Vec<Event>,
+    are_all_enabled: bool,
     appeared: u64,
     /// For each event that happened, the number of trace events before it, and its id. This determines the
     /// cause of a candidate.
@@ -32,12 +35,6 @@ pub(crate) struct Candidates {
     chosen: Option<(u64, Planned)>,
     /// The id of the oldest candidate, and how often it was not chosen.
     oldest: (u64, u32),
-}
-
-#[derive(Clone, Copy)]
-struct Candidate {
-    event: Event,
-    source: Source,
 }
 
 #[derive(Clone, Copy)]
@@ -59,7 +56,9 @@ impl Candidates {
             lateness,
             stream,
             all: Vec::new(),
+            sources: Vec::new(),
             enabled: Vec::new(),
+            are_all_enabled: true,
             appeared: 0,
             history: Vec::new(),
             chosen: None,
@@ -70,23 +69,21 @@ impl Candidates {
     /// Adds the tasks that have become ready and the planned events that are near enough. Removes candidates
     /// that have become stale.
     fn update(&mut self, exec: &mut Executor, world: &mut WorldState) {
-        let (timers, queue) = (&world.timers, &mut world.queue);
-        self.all.retain(|all| match all.source {
-            Source::Task(key) => exec.is_queued(key),
-            Source::Planned(planned) => {
-                let stale = timers.is_stale(planned);
-                if stale {
-                    queue.skipped();
-                }
-                !stale
+        for place in (0..self.sources.len()).rev() {
+            match self.sources[place] {
+                Source::Task(key) if exec.is_queued(key) => continue,
+                Source::Planned(planned) if !world.timers.is_stale(planned) => continue,
+                Source::Task(_) => {}
+                Source::Planned(_) => world.queue.skipped(),
             }
-        });
+            self.remove(place);
+        }
         let now = world.now;
         while let Some((key, node, cause)) = exec.next_ready() {
             self.add(Source::Task(key), Kind::Task, node, node, now, cause);
         }
         loop {
-            let oldest = self.all.iter().map(|all| all.event.at).min();
+            let oldest = self.all.first().map(|event| event.at);
             let latest = match (self.lateness, oldest) {
                 (None, _) => NEVER,
                 (_, None) => NEVER - 1,
@@ -99,7 +96,11 @@ impl Candidates {
             };
             self.add_planned(world, at, planned);
         }
-        self.all.sort_by_key(|Candidate { event, .. }| (event.at, event.kind != Kind::Task, event.id));
+    }
+
+    fn remove(&mut self, place: usize) -> Source {
+        self.all.remove(place);
+        self.sources.remove(place)
     }
 
     fn add_planned(&mut self, world: &mut WorldState, at: u64, planned: Planned) {
@@ -119,17 +120,48 @@ impl Candidates {
 
     fn add(&mut self, source: Source, kind: Kind, node: NodeId, from: NodeId, at: u64, cause: u64) {
         self.appeared += 1;
-        let before = self.history.partition_point(|(events, _)| *events < cause);
-        let cause = before.checked_sub(1).map(|place| self.history[place].1);
-        self.all.push(Candidate { event: Event { id: self.appeared, kind, node, from, at, cause }, source });
+        let event = Event { id: self.appeared, kind, node, from, at, cause: self.id_of_cause(cause) };
+        let order = |event: &Event| (event.at, event.kind != Kind::Task);
+        let place =
+            self.all.iter().rposition(|other| order(other) <= order(&event)).map_or(0, |last| last + 1);
+        self.all.insert(place, event);
+        self.sources.insert(place, source);
     }
 
-    /// Determines which candidates may be chosen, the oldest first. Advances time if there are none
-    /// otherwise.
+    /// Returns the id of the candidate during which the trace event with this number happened.
+    fn id_of_cause(&self, cause: u64) -> Option<u64> {
+        // Most causes are recent, so the search begins with a short end of the history and widens it.
+        let mut recent = 4;
+        while recent < self.history.len() && self.history[self.history.len() - recent].0 >= cause {
+            recent *= 8;
+        }
+        let recent = &self.history[self.history.len().saturating_sub(recent)..];
+        recent[..recent.partition_point(|(events, _)| *events < cause)].last().map(|(_, id)| *id)
+    }
+
+    /// Determines which candidates may be chosen, the oldest first.
     fn enable(&mut self, world: &mut WorldState) {
+        self.are_all_enabled = self.lateness.is_some() && !world.net.has_fifo();
+        if !self.are_all_enabled {
+            self.enable_some(world);
+        }
+        let enabled = if self.are_all_enabled { &self.all } else { &self.enabled };
+        let Some(&first) = enabled.first() else { return };
+        match &mut self.oldest {
+            (id, passed) if *id == first.id => *passed += 1,
+            oldest => *oldest = (first.id, 0),
+        }
+        if self.oldest.1 > MAX_PASSED_OVER && self.lateness.is_some() {
+            (self.are_all_enabled, self.enabled) = (false, vec![first]);
+        }
+    }
+
+    /// Leaves out the timers that must wait, and the messages behind another one on a link with `fifo`. Advances time
+    /// if nothing is left otherwise.
+    fn enable_some(&mut self, world: &mut WorldState) {
         self.enabled.clear();
         let mut in_order: Vec<(NodeId, NodeId)> = Vec::new();
-        for Candidate { event, .. } in &self.all {
+        for event in &self.all {
             if self.lateness.is_none() && event.kind == Kind::Timer && event.at > world.now {
                 continue;
             }
@@ -142,18 +174,22 @@ impl Candidates {
             self.enabled.push(*event);
         }
         if let (true, Some(first)) = (self.enabled.is_empty(), self.all.first()) {
-            world.now = first.event.at;
-            let due = |all: &&Candidate| all.event.at == world.now;
-            self.enabled.extend(self.all.iter().filter(due).map(|all| all.event));
+            world.now = first.at;
+            self.enabled.extend(self.all.iter().filter(|event| event.at == first.at));
         }
-        let Some(first) = self.enabled.first() else { return };
-        match &mut self.oldest {
-            (id, passed) if *id == first.id => *passed += 1,
-            oldest => *oldest = (first.id, 0),
+    }
+
+    /// Removes the enabled candidate at this place, and tells the strategy that it happens.
+    fn begin(&mut self, place: usize) -> Option<(Event, Source)> {
+        if self.are_all_enabled {
+            let (event, source) = (self.all[place], self.remove(place));
+            self.strategy.happens(&event, &self.all);
+            return Some((event, source));
         }
-        if self.oldest.1 > MAX_PASSED_OVER && self.lateness.is_some() {
-            self.enabled.truncate(1);
-        }
+        let event = self.enabled.remove(place);
+        let source = self.remove(self.all.iter().position(|other| other.id == event.id)?);
+        self.strategy.happens(&event, &self.enabled);
+        Some((event, source))
     }
 }
 
@@ -171,8 +207,7 @@ pub(crate) fn pick(context: &ThreadContext) -> Option<Option<TaskKey>> {
     {
         let (exec, world) = (&mut *context.executor.borrow_mut(), &mut *context.world.borrow_mut());
         candidates.update(exec, world);
-        let idle = candidates.all.iter().all(|all| all.event.kind != Kind::Task);
-        if idle && !world.wakers.is_empty() {
+        if !world.wakers.is_empty() && candidates.all.iter().all(|event| event.kind != Kind::Task) {
             // The wakers will make a task ready.
             return None;
         }
@@ -181,26 +216,24 @@ pub(crate) fn pick(context: &ThreadContext) -> Option<Option<TaskKey>> {
     if !candidates.history.is_empty() {
         candidates.strategy.happened(context.shared_access.replace(false));
     }
-    let wanted = match candidates.enabled.len() {
+    let enabled = if candidates.are_all_enabled { &candidates.all } else { &candidates.enabled };
+    let wanted = match enabled.len() {
         0 => return None,
         1 => 0,
         _ => {
             let drawn = context.world.borrow().chance.ahead(candidates.stream);
             // The strategy may be user code, so no borrow is held.
-            candidates.strategy.choose(&candidates.enabled, &mut Dice::new(drawn))
+            candidates.strategy.choose(enabled, &mut Dice::new(drawn))
         }
     };
     let (exec, world) = (&mut *context.executor.borrow_mut(), &mut *context.world.borrow_mut());
-    let place = match candidates.enabled.len() {
+    let place = match enabled.len() {
         1 => 0,
         many => (world.chance.decide(candidates.stream, DecisionKind::Event, 0, |_| wanted as u64) as usize)
             .min(many - 1),
     };
-    let event = candidates.enabled.remove(place);
-    let at = candidates.all.iter().position(|all| all.event.id == event.id)?;
-    let Candidate { source, .. } = candidates.all.remove(at);
+    let (event, source) = candidates.begin(place)?;
     candidates.history.push((world.events, event.id));
-    candidates.strategy.happens(&event, &candidates.enabled);
     match source {
         Source::Task(key) => Some(exec.runnable(key.slot() as u32).map(|slot| slot.key)),
         Source::Planned(planned) => {
@@ -227,7 +260,7 @@ pub(crate) fn end_strategy(context: &ThreadContext) -> bool {
     context.has_strategy.set(false);
     let (exec, world) = (&mut *context.executor.borrow_mut(), &mut *context.world.borrow_mut());
     world.end_strategy(candidates.stream);
-    for Candidate { event, source } in &candidates.all {
+    for (event, source) in candidates.all.iter().zip(&candidates.sources) {
         match *source {
             Source::Task(key) => exec.put_in_line(key),
             Source::Planned(planned) => world.queue.push(event.at.max(world.now), planned),

@@ -144,6 +144,11 @@ impl Net {
         &self.wires[self.link(from, to).config as usize]
     }
 
+    /// Returns whether a link may keep the order of its messages.
+    pub(crate) fn has_fifo(&self) -> bool {
+        self.wires.iter().any(|wire| wire.config.fifo)
+    }
+
     pub(crate) fn backlog(&mut self, from: NodeId, to: NodeId) -> &mut Backlog {
         self.backlogs.entry((from, to)).or_default()
     }

@@ -13,11 +13,28 @@ use super::{Dice, Event, Strategy};
 /// point fewer.
 pub(super) const DEPTH: u8 = 3;
 
+/// A number for each event or lane, at its id; 0 until it is set. Ids are counted within a run, so the table has no gaps.
+#[derive(Default)]
+struct Table(Vec<u64>);
+
+impl Table {
+    #[inline]
+    fn at(&mut self, id: u64) -> &mut u64 {
+        let id = id as usize;
+        if id >= self.0.len() {
+            self.0.resize(id + 1024, 0);
+        }
+        &mut self.0[id]
+    }
+}
+
 /// The priorities of PCT. Each lane keeps its priority until a change point.
 #[derive(Default)]
 struct Lanes {
     /// The priority of each lane; the highest goes first. Lowered priorities are below all random ones.
-    priority: FxHashMap<u64, u64>,
+    priority: Table,
+    /// The lanes that have a priority in this section.
+    drawn: Vec<u64>,
     /// The number of choices left in this section.
     left: u64,
     /// The numbers of remaining choices at which the highest lane is lowered. Its new priority is the index
@@ -30,24 +47,30 @@ struct Lanes {
 const DRAWN: u64 = 1 << 32;
 
 impl Lanes {
+    #[inline]
     fn priority(&mut self, lane: u64, dice: &mut Dice) -> u64 {
-        *self.priority.entry(lane).or_insert_with(|| dice.bits() | DRAWN)
+        let priority = self.priority.at(lane);
+        if *priority == 0 {
+            *priority = dice.bits() | DRAWN;
+            self.drawn.push(lane);
+        }
+        *priority
     }
 
-    /// Returns the index of the event with the highest lane, after applying the change points that are due.
-    /// The oldest event wins a tie.
-    fn choose(&mut self, enabled: &[Event], dice: &mut Dice, lane: impl Fn(&Event) -> u64) -> usize {
+    /// Returns the index of the highest lane, given those of the enabled events, after applying the change points that
+    /// are due. The oldest event wins a tie.
+    fn choose(&mut self, enabled: &[u64], dice: &mut Dice) -> usize {
         if self.left == 0 {
             let length = dice.power(6, 14);
-            self.priority.clear();
+            self.drawn.drain(..).for_each(|lane| *self.priority.at(lane) = 0);
             self.left = length;
             self.changes = (1..DEPTH).map(|_| dice.below(length)).collect();
         }
         self.left -= 1;
         let mut highest = |lanes: &mut Lanes| {
             let mut best = (0, 0);
-            for (place, event) in enabled.iter().enumerate() {
-                let priority = lanes.priority(lane(event), dice);
+            for (place, lane) in enabled.iter().enumerate() {
+                let priority = lanes.priority(*lane, dice);
                 if priority > best.1 {
                     best = (place, priority);
                 }
@@ -57,7 +80,7 @@ impl Lanes {
         let mut place = highest(self);
         for point in 0..self.changes.len() {
             if self.changes[point] == self.left {
-                self.priority.insert(lane(&enabled[place]), 1 + point as u64);
+                *self.priority.at(enabled[place]) = 1 + point as u64;
                 place = highest(self);
             }
         }
@@ -72,40 +95,45 @@ impl Lanes {
 pub(super) struct Chains {
     lanes: Lanes,
     /// The chain of each candidate.
-    chain: FxHashMap<u64, u64>,
+    chain: Table,
     /// The chains that can be continued, by their last event.
     open: FxHashMap<u64, u64>,
     opened: u64,
+    /// The chains of the enabled events. Only its memory lasts from one choice to the next.
+    enabled: Vec<u64>,
 }
 
 impl Chains {
+    /// Returns the chain of a candidate.
+    #[inline]
     fn enter(&mut self, event: &Event) -> u64 {
-        if let Some(&chain) = self.chain.get(&event.id) {
-            return chain;
+        let chain = self.chain.at(event.id);
+        if *chain == 0 {
+            *chain = event.cause.and_then(|cause| self.open.remove(&cause)).unwrap_or_else(|| {
+                self.opened += 1;
+                self.opened
+            });
         }
-        let chain = event.cause.and_then(|cause| self.open.remove(&cause)).unwrap_or_else(|| {
-            self.opened += 1;
-            self.opened
-        });
-        self.chain.insert(event.id, chain);
-        chain
+        *chain
     }
 }
 
 impl Strategy for Chains {
     fn choose(&mut self, enabled: &[Event], dice: &mut Dice) -> usize {
-        let chains: FxHashMap<u64, u64> = enabled.iter().map(|event| (event.id, self.enter(event))).collect();
-        self.lanes.choose(enabled, dice, |event| chains[&event.id])
+        self.enabled.clear();
+        for event in enabled {
+            let chain = self.enter(event);
+            self.enabled.push(chain);
+        }
+        self.lanes.choose(&self.enabled, dice)
     }
 
-    fn happens(&mut self, event: &Event, waiting: &[Event]) {
+    fn happens(&mut self, event: &Event, _: &[Event]) {
         let chain = self.enter(event);
-        self.chain.remove(&event.id);
         self.open.insert(event.id, chain);
         // Chains that were not continued for a long time are dropped. Candidates keep their chains.
         if self.open.len() > 4096 {
             self.open.retain(|id, _| event.id.saturating_sub(*id) < 2048);
-            self.chain.retain(|id, _| waiting.iter().any(|event| event.id == *id));
         }
     }
 }
@@ -114,29 +142,28 @@ impl Strategy for Chains {
 /// probability, whatever the number of other events.
 #[derive(Default)]
 pub(super) struct Orders {
-    priority: FxHashMap<u64, u64>,
+    /// The priority of each event; 0 if it is to be drawn.
+    priority: Table,
 }
 
 impl Strategy for Orders {
     fn choose(&mut self, enabled: &[Event], dice: &mut Dice) -> usize {
         let mut best = (0, 0);
         for (place, event) in enabled.iter().enumerate() {
-            let priority = *self.priority.entry(event.id).or_insert_with(|| dice.bits() | 1);
-            if priority > best.1 {
-                best = (place, priority);
+            let priority = self.priority.at(event.id);
+            if *priority == 0 {
+                *priority = dice.bits() | 1;
+            }
+            if *priority > best.1 {
+                best = (place, *priority);
             }
         }
         best.0
     }
 
     fn happens(&mut self, event: &Event, waiting: &[Event]) {
-        self.priority.remove(&event.id);
         for rival in waiting.iter().filter(|rival| rival.node == event.node) {
-            self.priority.remove(&rival.id);
-        }
-        if self.priority.len() > 4 * waiting.len() + 1024 {
-            // Removes the priorities of cancelled timers.
-            self.priority.retain(|id, _| waiting.iter().any(|event| event.id == *id));
+            *self.priority.at(rival.id) = 0;
         }
     }
 }
@@ -144,21 +171,14 @@ impl Strategy for Orders {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::NodeId;
-    use crate::strategy::Kind;
 
     /// Returns the first and the last choice of ten between two lanes, with change points at these numbers of
     /// remaining choices.
     fn first_and_last(changes: [u64; 2]) -> (u64, u64) {
-        let event = |id| {
-            let node = NodeId::at(id as usize);
-            Event { id, kind: Kind::Task, node, from: node, at: 0, cause: None }
-        };
-        let enabled = [1, 2].map(event);
+        let enabled = [1, 2];
         let mut lanes = Lanes { left: 10, changes: changes.into(), ..Lanes::default() };
         let dice = &mut Dice::new(417);
-        let chosen: Vec<u64> =
-            (0..10).map(|_| enabled[lanes.choose(&enabled, dice, |event| event.id)].id).collect();
+        let chosen: Vec<u64> = (0..10).map(|_| enabled[lanes.choose(&enabled, dice)]).collect();
         (chosen[0], chosen[9])
     }
 
