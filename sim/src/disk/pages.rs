@@ -104,7 +104,7 @@ impl Pages {
             let (index, within) = (at / self.size, to_usize(at % self.size));
             let (now, later) = rest.split_at(rest.len().min(to_usize(self.size) - within));
             self.fetch(index);
-            overwrite(Rc::make_mut(self.cache.entry(index).or_default()), within, now);
+            overwrite(self.cache.entry(index).or_default(), within, now);
             self.dirty.insert(index);
             at += now.len() as u64;
             rest = later;
@@ -165,7 +165,11 @@ pub(super) fn to_usize(n: u64) -> usize {
 }
 
 pub(super) fn cut(blocks: &mut Blocks, size: u64, len: u64) {
-    drop(blocks.split_off(&len.div_ceil(size)));
+    while let Some(last) = blocks.last_entry()
+        && *last.key() >= len.div_ceil(size)
+    {
+        last.remove();
+    }
     if let Some(last) = blocks.get_mut(&(len / size))
         && last.len() as u64 > len % size
     {
@@ -173,7 +177,14 @@ pub(super) fn cut(blocks: &mut Blocks, size: u64, len: u64) {
     }
 }
 
-fn overwrite(block: &mut Vec<u8>, at: usize, data: &[u8]) {
+fn overwrite(block: &mut Block, at: usize, data: &[u8]) {
+    if Rc::get_mut(block).is_none() {
+        // Unlike the copy that `make_mut` makes, this one has room for the data.
+        let mut copy = Vec::with_capacity(block.len().max(at + data.len()));
+        copy.extend_from_slice(block);
+        *block = Rc::new(copy);
+    }
+    let block = Rc::make_mut(block);
     if block.len() < at {
         block.resize(at, 0);
     }

@@ -44,8 +44,8 @@ impl Pages {
     /// Begins an fsync. Since it may end before those that are unfinished, it also covers the blocks that
     /// they must write.
     pub(super) fn begin_sync(&mut self, id: u64) {
-        let mut blocks: BTreeMap<u64, Option<Block>> =
-            self.dirty.iter().map(|index| (*index, self.cache.get(index).cloned())).collect();
+        let mut blocks = BTreeMap::new();
+        blocks.extend(self.dirty.iter().map(|index| (*index, self.cache.get(index).cloned())));
         for sync in self.syncs.iter().rev() {
             for index in &sync.owed {
                 if let (false, Some(block)) = (blocks.contains_key(index), sync.owes(*index, self.size)) {
