@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::io;
+use std::pin::{Pin, pin};
 
 /// Runs the main function of a node on this thread until it returns.
 ///
@@ -11,11 +12,19 @@ use std::io;
 /// # Panics
 /// If called in a world or within another runtime.
 pub fn block_on<F: Future>(main: F) -> io::Result<F::Output> {
+    let mut output = None;
+    run(pin!(async { output = Some(main.await) }))?;
+    Ok(output.expect("the main function has returned"))
+}
+
+/// Does the same as [`block_on`] without a type parameter, so that tokio's runtime is compiled once.
+fn run(main: Pin<&mut dyn Future<Output = ()>>) -> io::Result<()> {
     assert!(
         !crate::engine::is_simulated(),
         "real::block_on called in a world, whose nodes are simulated already"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let local = tokio::task::LocalSet::new();
-    Ok(local.block_on(&runtime, main))
+    local.block_on(&runtime, main);
+    Ok(())
 }
