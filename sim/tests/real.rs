@@ -1,6 +1,8 @@
 //! The same node code, in a world and on real loopback sockets.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::task::{Context, Wake};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -267,4 +269,38 @@ fn a_failed_write_is_reported_by_sync_all() {
         file.sync_all().await
     });
     assert_eq!(synced.expect("a runtime").expect_err("no room").kind(), std::io::ErrorKind::StorageFull);
+}
+
+/// Polls a future that waits, and drops it. Returns how many copies of its waker were kept before and after the drop.
+fn kept_wakers(future: impl Future) -> (usize, usize) {
+    struct Counted;
+    impl Wake for Counted {
+        fn wake(self: Arc<Self>) {}
+    }
+    let counted = Arc::new(Counted);
+    let mut future = Box::pin(future);
+    assert!(future.as_mut().poll(&mut Context::from_waker(&counted.clone().into())).is_pending());
+    let before = Arc::strong_count(&counted) - 1;
+    drop(future);
+    (before, Arc::strong_count(&counted) - 1)
+}
+
+#[test]
+fn dropped_sleeps_and_calls_keep_nothing() {
+    #[derive(Serialize, Deserialize)]
+    struct Ignored;
+    impl Request for Ignored {
+        type Reply = ();
+        const NAME: &'static str = "Ignored";
+    }
+    in_every_world(|| async {
+        let hour = Duration::from_secs(3600);
+        assert_eq!(kept_wakers(sleep(hour)), (1, 0));
+        let listener = rpc::listen::<Ignored>(LOOPBACK).await.expect("a free port");
+        let address = listener.local_addr();
+        // Opens the connection, if there is one.
+        rpc::call(address, &Ignored, Duration::from_millis(50)).await.expect_err("it is not answered");
+        let (before, after) = kept_wakers(rpc::call(address, &Ignored, hour));
+        assert!(after < before && after == 0, "{before} wakers, then {after}");
+    });
 }

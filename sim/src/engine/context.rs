@@ -145,25 +145,29 @@ impl CurrentContext {
 
     /// Calls `f` with the context, unless the thread is ending.
     #[inline(always)]
-    #[expect(unsafe_code, reason = "the context may belong to another thread, which waits")]
     pub(crate) fn try_with<R>(&self, f: impl FnOnce(&ThreadContext) -> R) -> Result<R, AccessError> {
-        // Unlike `get`, `try_with` can be inlined, also without link-time optimisation.
-        let mut current = CURRENT.try_with(Cell::get)?;
-        if current.is_null() {
-            current = first_use()?;
+        if CURRENT.try_with(Cell::get)?.is_null() {
+            first_use()?;
         }
-        // SAFETY: the pointer is to `OWN` of this thread, which resets it when it is destroyed, or was set by
+        Ok(self.if_used(f).expect("the context is set"))
+    }
+
+    /// Calls `f` with the context, unless the thread is ending or has never used it. So it has no world.
+    #[inline(always)]
+    #[expect(unsafe_code, reason = "the context may belong to another thread, which waits")]
+    pub(crate) fn if_used<R>(&self, f: impl FnOnce(&ThreadContext) -> R) -> Option<R> {
+        // Unlike `get`, `try_with` can be inlined, also without link-time optimisation.
+        let current = CURRENT.try_with(Cell::get).ok()?;
+        // SAFETY: the pointer is null, or to `OWN` of this thread, which resets it when it is destroyed, or was set by
         // `ContextOfWorld::adopt`, whose caller guarantees that it is valid and not in use elsewhere.
-        Ok(f(unsafe { &*current }))
+        let context = unsafe { current.as_ref() }?;
+        Some(f(context))
     }
 }
 
 #[cold]
-fn first_use() -> Result<*const ThreadContext, AccessError> {
-    OWN.try_with(|own| {
-        CURRENT.set(own);
-        std::ptr::from_ref(own)
-    })
+fn first_use() -> Result<(), AccessError> {
+    OWN.try_with(|own| CURRENT.set(own))
 }
 
 /// The context of the thread on which a world runs, for the threads of its processes.

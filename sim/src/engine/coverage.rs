@@ -55,15 +55,10 @@ impl Coverage {
 
 impl crate::engine::WorldState {
     /// Records that a node receives a message.
-    #[inline(always)]
     pub(crate) fn cover_delivery(&mut self, from: NodeId, to: NodeId, label: Label) {
-        if self.coverage.is_wanted() {
-            self.count_delivery(from, to, label);
+        if !self.coverage.is_wanted() {
+            return;
         }
-    }
-
-    #[cold]
-    fn count_delivery(&mut self, from: NodeId, to: NodeId, label: Label) {
         let kind = name_hash(self.net.kind_name(label)) ^ u64::from(label.is_reply());
         self.coverage.step(to.index() as u64, kind ^ (from.index() as u64) << 32);
     }

@@ -7,6 +7,8 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::FutureExt;
+
 use crate::NodeId;
 use crate::engine::executor::{self, Runnable};
 use crate::engine::trace::code;
@@ -59,14 +61,14 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) fn new(
-        name: &str,
+        name: Rc<str>,
         ip: IpAddr,
         factory: Option<Factory>,
         site: &'static Location<'static>,
     ) -> Node {
         Node {
-            name: name.into(),
-            key: name_hash(name),
+            key: name_hash(&name),
+            name,
             ip,
             life: NodeStatus::Down,
             paused: false,
@@ -140,18 +142,20 @@ pub(crate) fn start(node: NodeId) {
     });
 }
 
-/// Creates the task that runs the main function of a node.
-pub(crate) fn main_task(
+/// Creates the task that runs the main function of a node. `exit` converts its result.
+pub(crate) fn main_task<F: Future + 'static>(
     node: NodeId,
-    main: impl Future<Output = Result<(), String>> + 'static,
+    main: F,
+    exit: fn(F::Output) -> Result<(), String>,
 ) -> Pin<Box<dyn Runnable>> {
-    executor::hosted(node, Box::pin(futures::future::maybe_done(run(node, main))))
+    // Unlike an async block, `map` has no room for a second copy of the future.
+    let task = main.map(move |output| end_main(node, exit(output)));
+    executor::hosted(node, Box::pin(futures::future::maybe_done(task)))
 }
 
-/// Runs the main function of a node. The tasks that it has spawned end with it, as those of a process do. An error is
-/// recorded.
-async fn run(node: NodeId, main: impl Future<Output = Result<(), String>>) {
-    if let Err(error) = main.await {
+/// Ends the tasks that the main function of a node has spawned, as those of a process end with it. Records an error.
+fn end_main(node: NodeId, result: Result<(), String>) {
+    if let Err(error) = result {
         record_error(node, error.clone());
         tracing::error!("the node's main function failed: {error}");
     }

@@ -13,7 +13,7 @@ use super::executor::TaskPanic;
 use super::lifecycle::Node;
 use super::property::Properties;
 use super::stream::Stream;
-use super::trace::Trace;
+use super::trace::{Trace, code};
 use crate::config::Config;
 use crate::network::{Net, Rules};
 use crate::outcome::Finding;
@@ -46,6 +46,8 @@ pub(crate) struct WorldState {
     pub(crate) event_limit: u64,
     max_steps_at_once: u64,
     pub(crate) trace: Option<Box<Trace>>,
+    /// Whether there is a trace or coverage.
+    pub(crate) is_observed: bool,
     pub(crate) chance: Chance,
     pub(crate) queue: Queue,
     pub(crate) timers: Timers,
@@ -111,6 +113,7 @@ impl WorldState {
             event_limit: u64::MAX,
             max_steps_at_once: u64::MAX,
             trace: None,
+            is_observed: false,
             chance: Chance::new(),
             queue: Queue::new(),
             timers: Timers::new(),
@@ -162,6 +165,7 @@ impl WorldState {
         // Half of the range is as good as no limit, and the sum with the number of events does not overflow.
         self.max_steps_at_once = config.max_steps_at_once.min(u64::MAX / 2);
         self.trace = config.trace.then(Box::default);
+        self.is_observed = config.trace || config.coverage;
         self.chance.reset(seed, config.overrides.clone(), config.record_decisions, config.witness.clone());
         self.chance.set_cause(|| CONTEXT.with(|context| context.cause.get()));
         self.queue.clear();
@@ -210,10 +214,11 @@ impl WorldState {
         self.clock(node).when(local).unwrap_or(NEVER)
     }
 
-    /// Begins the step of a task: resets the limit on its events.
-    #[inline]
-    pub(crate) fn begin_step(&mut self) {
+    /// Begins the step of a task: resets the limit on its events. Returns the number of its first event.
+    #[inline(always)]
+    pub(crate) fn begin_step(&mut self, node: NodeId, task: u64) -> u64 {
         self.event_limit = self.events + self.max_steps_at_once;
+        self.digest_event(code::RUN, node, task, 0)
     }
 
     /// Aborts a step that does not yield: it has caused as many events as the limit on steps at one instant.
@@ -222,7 +227,7 @@ impl WorldState {
     /// Always: unwinding is the only way out of a poll that does not return. The executor turns the panic
     /// into a finding that names the task.
     #[cold]
-    pub(crate) fn abort_step(&mut self) {
+    pub(crate) fn abort_step(&mut self) -> ! {
         self.event_limit = u64::MAX;
         std::panic::panic_any(NeverYields);
     }

@@ -43,7 +43,10 @@ impl From<(IpAddr, u16)> for Target {
 
 impl From<&str> for Target {
     fn from(text: &str) -> Self {
-        // Names are parsed more often than addresses.
+        // Most sockets are bound to this, and names are parsed more often than other addresses.
+        if let Some(Ok(port)) = text.strip_prefix("0.0.0.0:").map(str::parse) {
+            return Target::Address((Ipv4Addr::UNSPECIFIED, port).into());
+        }
         if text.starts_with(|c: char| c.is_ascii_digit() || c == '[')
             && let Ok(address) = text.parse()
         {

@@ -38,9 +38,9 @@ impl WorldState {
     /// Returns a free port of a node: `wanted`, or an ephemeral port if `wanted` is 0.
     pub(crate) fn claim_port(&mut self, protocol: Protocol, node: NodeId, wanted: u16) -> io::Result<u16> {
         // Outside of a world calls travel over TCP, so both have the same ports.
-        let protocols = match protocol {
-            Protocol::Datagram => [Protocol::Datagram; 2],
-            Protocol::Stream | Protocol::Call => [Protocol::Stream, Protocol::Call],
+        let protocols: &[Protocol] = match protocol {
+            Protocol::Datagram => &[Protocol::Datagram],
+            Protocol::Stream | Protocol::Call => &[Protocol::Stream, Protocol::Call],
         };
         let taken = |world: &WorldState, port| {
             protocols.iter().any(|protocol| world.net.bound(*protocol, node, port).is_some())

@@ -58,29 +58,34 @@ impl WorldState {
         tally.bytes += size;
         let to_and_size = (to.index() as u64) << 32 | size;
         let sent = self.count_event(code::SEND, from, to_and_size, label.index() as u64);
-        if self.trace.is_some() {
-            self.write_event(code::SEND, from, |line, world| {
-                line.text("to", world.node_name(to));
-                describe(line, world, label, size);
-            });
-        }
         let link = self.net.link_mut(from, to);
         link.messages += 1;
         link.bytes += size;
         let (stream, least, delays) = (link.stream, link.least_delay, link.delays);
         let header = Header { from, to, label, epoch: link.epoch, sent, content };
-        let index = self.net.messages.add(header, fill);
+        let (index, payload) = self.net.messages.add(header);
         let delay = match delays {
-            0 => return self.apply_link_faults(index),
+            0 => {
+                fill(payload);
+                return self.apply_link_faults(index);
+            }
             1 => least,
             _ => least + scale(self.chance.next_bits(stream), delays),
         };
-        self.plan(index, self.now.saturating_add(delay));
+        self.queue.push(self.now.saturating_add(delay), Planned::new(Kind::Message, 0, index));
+        fill(payload);
     }
 
-    /// Sends a message over a link with faults or rules, or for the first time.
+    /// Sends a message over a link with faults or rules, for the first time, or in a world with a trace.
     fn apply_link_faults(&mut self, index: u32) {
-        let Header { from, to, .. } = self.net.messages.get(index).header;
+        let Header { from, to, label, .. } = self.net.messages.get(index).header;
+        if self.trace.is_some() {
+            let size = self.net.messages.get(index).payload.len() as u64;
+            self.write_event(code::SEND, from, |line, world| {
+                line.text("to", world.node_name(to));
+                describe(line, world, label, size);
+            });
+        }
         let link = self.net.link_mut(from, to);
         if link.cut {
             return self.drop_message(index, Loss::Partition);
@@ -95,7 +100,7 @@ impl WorldState {
             link.stream = self.chance.open(id, || StreamName::Link { from: &a.name, to: &b.name });
         }
         let stream = link.stream;
-        if !self.chance.is_watched(stream) {
+        if !self.chance.is_watched(stream) && self.trace.is_none() {
             self.net.remember_delay(from, to);
         }
         let mut extra = 0;
@@ -154,7 +159,9 @@ impl WorldState {
             call.copies += 1;
         }
         let payload = self.net.messages.get(index).payload.clone();
-        self.net.messages.add(header, |buffer| *buffer = payload)
+        let (copy, buffer) = self.net.messages.add(header);
+        *buffer = payload;
+        copy
     }
 
     /// Determines the arrival time of a message that is not lost.
@@ -225,7 +232,7 @@ impl WorldState {
     /// `self.wakers` instead.
     #[inline(always)]
     pub(crate) fn arrive(&mut self, context: &ThreadContext, index: u32) -> Option<Waker> {
-        let Header { from, to, label, epoch, sent, content } = self.net.messages.get(index).header;
+        let Header { from, to, label, epoch, sent, .. } = self.net.messages.get(index).header;
         let link = self.net.link_mut(from, to);
         if link.epoch != epoch
             || link.held
@@ -237,17 +244,12 @@ impl WorldState {
         link.delivered += 1;
         let last_port = link.port;
         self.net.tally(label).delivered += 1;
-        let event = self.count_event(code::DELIVER, to, sent, 0);
-        if self.trace.is_some() {
-            let size = self.net.messages.get(index).payload.len() as u64;
-            self.write_event(code::DELIVER, to, |line, world| {
-                line.text("from", world.node_name(from)).field("sent", sent);
-                describe(line, world, label, size);
-            });
+        let event = self.digest_event(code::DELIVER, to, sent, 0);
+        if self.is_observed {
+            self.observe_delivery(index);
         }
-        self.cover_delivery(from, to, label);
         context.cause.set(event);
-        match content {
+        match self.net.messages.get(index).header.content {
             Content::Datagram { source, target } => {
                 self.datagram_arrives(index, last_port, (from, source), (to, target))
             }
@@ -259,6 +261,18 @@ impl WorldState {
             }
             Content::Unreachable { port } => self.refusal_arrives(index, to, port),
         }
+    }
+
+    /// Adds the delivery of a message to the trace and the coverage.
+    #[cold]
+    fn observe_delivery(&mut self, index: u32) {
+        let message = self.net.messages.get(index);
+        let (Header { from, to, label, sent, .. }, size) = (message.header, message.payload.len() as u64);
+        self.write_event(code::DELIVER, to, |line, world| {
+            line.text("from", world.node_name(from)).field("sent", sent);
+            describe(line, world, label, size);
+        });
+        self.cover_delivery(from, to, label);
     }
 
     /// Keeps a message on a link that is held. Drops one whose link was cut or whose receiver is off.

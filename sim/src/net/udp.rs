@@ -12,7 +12,7 @@ use super::transmit::Loss;
 use crate::NodeId;
 use crate::engine::executor::Wait;
 use crate::engine::{CONTEXT, ThreadContext, WorldState, fenced_error, is_simulated, with_world};
-use crate::network::{Content, PortKey, PortName, Protocol};
+use crate::network::{Content, Message, PortKey, PortName, Protocol};
 
 /// The maximum size of a datagram.
 const LARGEST: usize = 65_507;
@@ -30,8 +30,16 @@ pub struct UdpSocket {
 
 #[derive(Debug)]
 enum Inner {
-    Simulated { port: PortKey, local: SocketAddr },
+    Simulated(Bound),
     Real(tokio::net::UdpSocket),
+}
+
+/// A socket in a world.
+#[derive(Debug)]
+struct Bound {
+    port: PortKey,
+    ip: IpAddr,
+    number: u16,
 }
 
 impl UdpSocket {
@@ -46,7 +54,7 @@ impl UdpSocket {
             return Ok(UdpSocket { inner: Inner::Real(tokio::net::UdpSocket::bind(address).await?) });
         }
         let (port, local) = open_port(Protocol::Datagram, address)?;
-        Ok(UdpSocket { inner: Inner::Simulated { port, local } })
+        Ok(UdpSocket { inner: Inner::Simulated(Bound { port, ip: local.ip(), number: local.port() }) })
     }
 
     /// Returns the local address.
@@ -56,13 +64,13 @@ impl UdpSocket {
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         match &self.inner {
             // A connected socket shows the address from which it sends.
-            Inner::Simulated { port, local } if local.ip().is_unspecified() => CONTEXT.with(|context| {
+            Inner::Simulated(Bound { port, ip, number }) if ip.is_unspecified() => CONTEXT.with(|context| {
                 let world = &mut *context.world.borrow_mut();
                 let is_connected = world.net.ports.get(*port).is_some_and(|port| port.peer.is_some());
-                let ip = if is_connected { world.nodes[context.node.get().index()].ip } else { local.ip() };
-                Ok(SocketAddr::new(ip, local.port()))
+                let ip = if is_connected { world.nodes[context.node.get().index()].ip } else { *ip };
+                Ok(SocketAddr::new(ip, *number))
             }),
-            Inner::Simulated { local, .. } => Ok(*local),
+            Inner::Simulated(Bound { ip, number, .. }) => Ok(SocketAddr::new(*ip, *number)),
             Inner::Real(socket) => socket.local_addr(),
         }
     }
@@ -74,7 +82,7 @@ impl UdpSocket {
     pub async fn connect(&self, peer: impl Into<Target>) -> io::Result<()> {
         let mut peer = peer.into().resolve().await?;
         match &self.inner {
-            Inner::Simulated { port, .. } => CONTEXT.with(|context| {
+            Inner::Simulated(Bound { port, .. }) => CONTEXT.with(|context| {
                 let world = &mut *context.world.borrow_mut();
                 if peer.ip().is_loopback() || peer.ip().is_unspecified() {
                     // Datagrams of a node to itself come from its address.
@@ -99,12 +107,10 @@ impl UdpSocket {
         target: impl Into<Target>,
     ) -> impl Future<Output = io::Result<usize>> {
         match (&self.inner, target.into()) {
-            (Inner::Simulated { local, .. }, Target::Address(target)) => {
-                Sending::To { bytes, source: local.port(), target }
+            (Inner::Simulated(bound), Target::Address(target)) => {
+                Sending::To { bytes, source: bound.number, target }
             }
-            (Inner::Simulated { local, .. }, target) => {
-                Sending::ToName { bytes, source: local.port(), target }
-            }
+            (Inner::Simulated(bound), target) => Sending::ToName { bytes, source: bound.number, target },
             (Inner::Real(socket), target) => Sending::Real(Box::pin(async move {
                 let target = target.resolve().await?;
                 socket.send_to(bytes, target).await
@@ -119,7 +125,7 @@ impl UdpSocket {
     /// [`send_to`](Self::send_to).
     pub async fn send(&self, bytes: &[u8]) -> io::Result<usize> {
         match &self.inner {
-            Inner::Simulated { port, local } => {
+            Inner::Simulated(Bound { port, number, .. }) => {
                 let state = with_world(|world| {
                     world.net.ports.get(*port).map(|port| (port.peer, std::mem::take(&mut port.is_refused)))
                 });
@@ -128,7 +134,7 @@ impl UdpSocket {
                     return Err(refused());
                 }
                 let peer = peer.ok_or_else(|| errno(DESTINATION_REQUIRED))?;
-                send(bytes, local.port(), peer)
+                send(bytes, *number, &peer)
             }
             Inner::Real(socket) => socket.send(bytes).await,
         }
@@ -143,9 +149,7 @@ impl UdpSocket {
         buffer: &'a mut [u8],
     ) -> impl Future<Output = io::Result<(usize, SocketAddr)>> {
         match &self.inner {
-            Inner::Simulated { port, local } => {
-                Receiving::Simulated { port: *port, number: local.port(), buffer }
-            }
+            Inner::Simulated(bound) => Receiving::Simulated { bound, buffer },
             Inner::Real(socket) => Receiving::Real(Box::pin(socket.recv_from(buffer))),
         }
     }
@@ -168,7 +172,7 @@ impl UdpSocket {
 impl UdpSocket {
     /// Returns whether a datagram can be received. If not, `waker` is woken when one can.
     pub(crate) fn is_ready(&self, waker: &Waker) -> bool {
-        let Inner::Simulated { port, .. } = &self.inner else { return true };
+        let Inner::Simulated(Bound { port, .. }) = &self.inner else { return true };
         with_world(|world| {
             // A closed port has an error to report.
             let Some(port) = world.net.ports.get(*port) else { return true };
@@ -187,7 +191,7 @@ impl UdpSocket {
         f: impl FnOnce(&[u8]) -> T,
     ) -> Poll<io::Result<(T, SocketAddr)>> {
         match &self.inner {
-            Inner::Simulated { port, local } => poll_receive(*port, local.port(), f, cx),
+            Inner::Simulated(bound) => poll_receive(bound, f, cx),
             Inner::Real(_) => Poll::Ready(Err(fenced_error())),
         }
     }
@@ -209,11 +213,11 @@ impl Future for Sending<'_> {
     #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match self.get_mut() {
-            Sending::To { bytes, source, target } => Poll::Ready(send(bytes, *source, *target)),
+            Sending::To { bytes, source, target } => Poll::Ready(send(bytes, *source, target)),
             Sending::ToName { bytes, source, target } => {
                 let resolve =
                     |context: &ThreadContext| context.world.borrow().resolve(target, context.node.get());
-                Poll::Ready(CONTEXT.with(resolve).and_then(|target| send(bytes, *source, target)))
+                Poll::Ready(CONTEXT.with(resolve).and_then(|target| send(bytes, *source, &target)))
             }
             Sending::Real(sending) => sending.as_mut().poll(cx),
         }
@@ -222,7 +226,7 @@ impl Future for Sending<'_> {
 
 /// The future of [`UdpSocket::recv_from`].
 enum Receiving<'a> {
-    Simulated { port: PortKey, number: u16, buffer: &'a mut [u8] },
+    Simulated { bound: &'a Bound, buffer: &'a mut [u8] },
     Real(Real<'a, (usize, SocketAddr)>),
 }
 
@@ -232,13 +236,13 @@ impl Future for Receiving<'_> {
     #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match self.get_mut() {
-            Receiving::Simulated { port, number, buffer } => {
+            Receiving::Simulated { bound, buffer } => {
                 let copy = |bytes: &[u8]| {
                     let length = bytes.len().min(buffer.len());
                     buffer[..length].copy_from_slice(&bytes[..length]);
                     length
                 };
-                poll_receive(*port, *number, copy, cx)
+                poll_receive(bound, copy, cx)
             }
             Receiving::Real(receiving) => receiving.as_mut().poll(cx),
         }
@@ -247,7 +251,7 @@ impl Future for Receiving<'_> {
 
 /// Sends a datagram from a port of the running node.
 #[inline]
-fn send(bytes: &[u8], source: u16, target: SocketAddr) -> io::Result<usize> {
+fn send(bytes: &[u8], source: u16, target: &SocketAddr) -> io::Result<usize> {
     if bytes.len() > LARGEST {
         return Err(errno(TOO_LARGE));
     }
@@ -260,7 +264,7 @@ fn send(bytes: &[u8], source: u16, target: SocketAddr) -> io::Result<usize> {
         // A datagram to an unknown address is lost without an error, as on a real network.
         let to = world.node_at(target.ip(), from);
         if to.is_none() && is_for_all(target.ip()) {
-            return Err(for_all(target));
+            return Err(for_all(*target));
         }
         if let Some(to) = to {
             let label = world.net.datagram_label();
@@ -298,33 +302,33 @@ fn for_all(target: SocketAddr) -> io::Error {
 
 #[inline(always)]
 fn poll_receive<T>(
-    port: PortKey,
-    number: u16,
+    bound: &Bound,
     f: impl FnOnce(&[u8]) -> T,
     cx: &mut Context<'_>,
 ) -> Poll<io::Result<(T, SocketAddr)>> {
-    CONTEXT.with(|context| {
-        let world = &mut *context.world.borrow_mut();
-        let Some(port) = world.net.ports.get(port) else { return Poll::Ready(Err(fenced_error())) };
-        if let Some(index) = world.net.messages.dequeue(&mut port.inbox) {
-            let message = world.net.messages.get(index);
-            let result = f(&message.payload);
-            let from = SocketAddr::new(world.ip_of(message.header.from), message.source());
-            world.net.messages.release(index);
-            return Poll::Ready(Ok((result, from)));
-        }
-        port.waiters.add(cx.waker());
-        if std::mem::take(&mut port.is_refused) {
-            return Poll::Ready(Err(refused()));
-        }
-        context.wait.set(Wait::Datagram(number));
-        Poll::Pending
-    })
+    CONTEXT.with(
+        #[inline(always)]
+        |context| {
+            let world = &mut *context.world.borrow_mut();
+            let Some(port) = world.net.ports.get(bound.port) else { return Poll::Ready(Err(fenced_error())) };
+            let read = |message: &Message| (message.header.from, message.source(), f(&message.payload));
+            if let Some((from, source, result)) = world.net.messages.consume(&mut port.inbox, read) {
+                return Poll::Ready(Ok((result, SocketAddr::new(world.ip_of(from), source))));
+            }
+            port.waiters.add(cx.waker());
+            if port.is_refused {
+                port.is_refused = false;
+                return Poll::Ready(Err(refused()));
+            }
+            context.wait.set(Wait::Datagram(bound.number));
+            Poll::Pending
+        },
+    )
 }
 
 impl Drop for UdpSocket {
     fn drop(&mut self) {
-        if let Inner::Simulated { port, .. } = self.inner {
+        if let Inner::Simulated(Bound { port, .. }) = self.inner {
             close_port(port);
         }
     }

@@ -75,6 +75,18 @@ pub(crate) struct Header {
     pub(crate) content: Content,
 }
 
+impl Header {
+    /// The header of a slot that never had a message.
+    pub(super) const NONE: Header = Header {
+        from: NodeId::WORLD,
+        to: NodeId::WORLD,
+        label: Label(0),
+        epoch: 0,
+        sent: 0,
+        content: Content::Segment,
+    };
+}
+
 /// The bytes of a message. Buffers change places with messages at every hop, so each is behind one pointer.
 pub(crate) type Buffer = Box<Vec<u8>>;
 

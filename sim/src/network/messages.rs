@@ -22,9 +22,23 @@ struct Slot {
     next: u32,
 }
 
+impl Slot {
+    /// Makes this slot, which has the given index, the first free one.
+    #[inline(always)]
+    fn release(&mut self, index: u32, free: &mut u32) {
+        self.next = std::mem::replace(free, index);
+        let payload = &mut *self.message.payload;
+        payload.clear();
+        if payload.capacity() > POOLED_BYTES || index >= POOLED {
+            *payload = Vec::new();
+        }
+    }
+}
+
 /// The messages that have arrived at a port, in the order of their arrival.
 pub(crate) struct Inbox {
     first: u32,
+    /// Has no meaning while the inbox is empty.
     last: u32,
     length: usize,
 }
@@ -34,6 +48,13 @@ impl Inbox {
 
     pub(crate) fn len(&self) -> usize {
         self.length
+    }
+
+    /// Removes the first message, after which comes `next`.
+    #[inline(always)]
+    fn advance(&mut self, next: u32) {
+        self.first = next;
+        self.length -= 1;
     }
 }
 
@@ -46,8 +67,8 @@ impl Messages {
     /// ones.
     pub(crate) fn clear(&mut self) {
         self.free = NIL;
-        for index in (0..self.slots.len() as u32).rev() {
-            self.release(index);
+        for (index, slot) in self.slots.iter_mut().enumerate().rev() {
+            slot.release(index as u32, &mut self.free);
         }
     }
 
@@ -61,32 +82,29 @@ impl Messages {
         &mut self.slots[index as usize].message
     }
 
-    /// Adds a message. `fill` writes its payload into an empty buffer.
+    /// Adds a message. Returns its index, and the empty buffer for its payload.
     #[inline(always)]
-    pub(crate) fn add(&mut self, header: Header, fill: impl FnOnce(&mut Buffer)) -> u32 {
-        let index = self.free;
-        let Some(slot) = self.slots.get_mut(index as usize) else {
-            let mut payload = Buffer::default();
-            fill(&mut payload);
-            self.slots.push(Slot { message: Message { header, payload }, next: NIL });
-            return self.slots.len() as u32 - 1;
-        };
+    pub(crate) fn add(&mut self, header: Header) -> (u32, &mut Buffer) {
+        if self.free as usize >= self.slots.len() {
+            self.add_slot();
+        }
+        let (index, slot) = (self.free, &mut self.slots[self.free as usize]);
         self.free = std::mem::replace(&mut slot.next, NIL);
         slot.message.header = header;
-        fill(&mut slot.message.payload);
-        index
+        (index, &mut slot.message.payload)
+    }
+
+    #[cold]
+    fn add_slot(&mut self) {
+        self.free = self.slots.len() as u32;
+        self.slots
+            .push(Slot { message: Message { header: Header::NONE, payload: Buffer::default() }, next: NIL });
     }
 
     /// Frees the slot of a message.
     #[inline]
     pub(crate) fn release(&mut self, index: u32) {
-        let slot = &mut self.slots[index as usize];
-        let payload = &mut slot.message.payload;
-        payload.clear();
-        if payload.capacity() > POOLED_BYTES || index >= POOLED {
-            **payload = Vec::new();
-        }
-        slot.next = std::mem::replace(&mut self.free, index);
+        self.slots[index as usize].release(index, &mut self.free);
     }
 
     /// Frees the slot of a message and returns its payload. The slot keeps `buffer`, which must be empty, instead.
@@ -119,9 +137,10 @@ impl Messages {
     /// Appends a message to an inbox.
     #[inline]
     pub(crate) fn enqueue(&mut self, inbox: &mut Inbox, index: u32) {
-        match std::mem::replace(&mut inbox.last, index) {
-            NIL => inbox.first = index,
-            last => self.slots[last as usize].next = index,
+        let last = std::mem::replace(&mut inbox.last, index);
+        match inbox.length {
+            0 => inbox.first = index,
+            _ => self.slots[last as usize].next = index,
         }
         inbox.length += 1;
     }
@@ -130,11 +149,18 @@ impl Messages {
     #[inline]
     pub(crate) fn dequeue(&mut self, inbox: &mut Inbox) -> Option<u32> {
         let index = inbox.first;
-        inbox.first = self.slots.get(index as usize)?.next;
-        inbox.length -= 1;
-        if inbox.first == NIL {
-            inbox.last = NIL;
-        }
+        inbox.advance(self.slots.get(index as usize)?.next);
         Some(index)
+    }
+
+    /// Removes the first message of an inbox, passes it to `read`, and releases it.
+    #[inline(always)]
+    pub(crate) fn consume<T>(&mut self, inbox: &mut Inbox, read: impl FnOnce(&Message) -> T) -> Option<T> {
+        let index = inbox.first;
+        let slot = self.slots.get_mut(index as usize)?;
+        inbox.advance(slot.next);
+        let result = read(&slot.message);
+        slot.release(index, &mut self.free);
+        Some(result)
     }
 }

@@ -31,14 +31,8 @@ pub(super) fn drive(context: &ThreadContext, mut main: Pin<&mut dyn Future<Outpu
 
 /// Polls tasks and handles events until `main` completes or the run must stop.
 fn turn(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, limits: Limits) {
-    let mut steps = 0_u64;
+    let Some(mut steps) = scheduled_turns(context, main.as_mut(), limits) else { return };
     loop {
-        if context.has_strategy.get() {
-            if !scheduled_turn(context, main.as_mut(), limits, &mut steps) {
-                return;
-            }
-            continue;
-        }
         let picked = {
             let exec = &mut *context.executor.borrow_mut();
             let world = &mut *context.world.borrow_mut();
@@ -54,19 +48,25 @@ fn turn(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, li
     }
 }
 
-/// Does the same as a turn of the loop in [`turn`] while a scheduling strategy is in control.
-#[cold]
+/// Does the same as [`turn`] while a scheduling strategy is in control. It does not regain control later. Returns the number of
+/// steps at the current instant if the run continues.
 #[inline(never)]
-fn scheduled_turn(
+fn scheduled_turns(
     context: &ThreadContext,
-    main: Pin<&mut dyn Future<Output = ()>>,
+    mut main: Pin<&mut dyn Future<Output = ()>>,
     limits: Limits,
-    steps: &mut u64,
-) -> bool {
-    match next_scheduled(context, limits, steps) {
-        Ok(picked) => step(context, main, limits, steps, picked),
-        Err(other) => follow(context, other, limits),
+) -> Option<u64> {
+    let mut steps = 0;
+    while context.has_strategy.get() {
+        let continues = match next_scheduled(context, limits, &mut steps) {
+            Ok(picked) => step(context, main.as_mut(), limits, &mut steps, picked),
+            Err(other) => follow(context, other, limits),
+        };
+        if !continues {
+            return None;
+        }
     }
+    Some(steps)
 }
 
 /// Polls a task. Returns whether the run continues.
@@ -76,7 +76,7 @@ fn step(
     main: Pin<&mut dyn Future<Output = ()>>,
     limits: Limits,
     steps: &mut u64,
-    Picked { key, node, serial, task, .. }: Picked,
+    Picked { key, node, serial, task }: Picked,
 ) -> bool {
     *steps += 1;
     if *steps > limits.steps_at_once {
@@ -85,32 +85,44 @@ fn step(
     }
     let waker = std::mem::ManuallyDrop::new(executor::waker(key));
     let cx = &mut Context::from_waker(&waker);
+    let Some(mut task) = task else { return step_of_test(context, main, cx) };
     guard::enter();
-    let (task, poll) = match task {
-        Some(mut task) => {
-            let poll = task.as_mut().poll(cx);
-            (Some(task), poll)
-        }
-        None => (None, main.poll(cx)),
-    };
+    let poll = task.as_mut().poll(cx);
     guard::leave();
-    let mut is_over = false;
     if poll.is_ready() || context.fenced.get() {
-        match task {
-            Some(task) => end_task(context, key, node, serial, task, poll),
-            None if poll.is_ready() => is_over = true,
-            None => drop(context.executor.borrow_mut().put_back(key, None, context.wait.get())),
-        }
+        end_task(context, key, node, serial, task, poll);
     } else {
-        let killed = context.executor.borrow_mut().put_back(key, task, context.wait.get());
+        let killed = context.executor.borrow_mut().put_back(key, Some(task), &context.wait);
         if killed.is_some() {
             executor::dispose(node, (killed, None));
         }
     }
+    end_step(context)
+}
+
+/// Polls the test. Returns whether the run continues.
+#[inline(never)]
+fn step_of_test(
+    context: &ThreadContext,
+    main: Pin<&mut dyn Future<Output = ()>>,
+    cx: &mut Context<'_>,
+) -> bool {
+    guard::enter();
+    let poll = main.poll(cx);
+    guard::leave();
+    if poll.is_pending() {
+        context.executor.borrow_mut().put_back(TaskKey::MAIN, None, &context.wait);
+    }
+    end_step(context) && poll.is_pending()
+}
+
+/// Calls the watchers that are due. Returns whether the run continues.
+#[inline(always)]
+fn end_step(context: &ThreadContext) -> bool {
     if context.watchers_due.get() {
         world::run_watchers(context);
     }
-    !is_over && !context.stop.get()
+    !context.stop.get()
 }
 
 /// Removes a task that has finished, or whose node crashed during its step.
@@ -235,10 +247,9 @@ fn begin(context: &ThreadContext, world: &mut WorldState, slot: &mut Slot) -> Pi
     context.task.set(picked.key);
     context.wait.set(Wait::Nothing);
     context.untimed_calls.set(0);
-    context.cause.set(picked.cause);
-    world.begin_step();
-    let run = world.count_event(code::RUN, picked.node, picked.serial, 0);
+    let run = world.begin_step(picked.node, picked.serial);
     if world.trace.is_some() {
+        context.cause.set(slot.cause);
         let serial = picked.serial;
         world.write_event(code::RUN, picked.node, |line, _| {
             line.field("task", serial);
@@ -307,8 +318,11 @@ fn happens(
                 return None;
             };
             world.now = at;
-            context.cause.set(armed);
-            let event = world.record(code::TIMER, node, armed, 0, |_, _| ());
+            let event = world.digest_event(code::TIMER, node, armed, 0);
+            if world.trace.is_some() {
+                context.cause.set(armed);
+                world.write_event(code::TIMER, node, |_, _| ());
+            }
             context.cause.set(event);
             Some(Some(waker))
         }

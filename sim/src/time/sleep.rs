@@ -1,6 +1,7 @@
 //! Sleeping.
 
 use std::future::Future;
+use std::mem::ManuallyDrop;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -13,14 +14,15 @@ use crate::engine::{CONTEXT, ThreadContext, WorldState};
 use crate::timers::TimerKey;
 
 /// Waits for `duration` on the clock of the running node.
-#[inline]
+#[inline(always)]
 pub fn sleep(duration: Duration) -> Sleep {
     sleep_until(Instant::now() + duration)
 }
 
 /// Waits until the clock of the running node shows `deadline`.
+#[inline]
 pub fn sleep_until(deadline: Instant) -> Sleep {
-    Sleep { deadline, state: State::Unarmed }
+    Sleep { deadline, state: ManuallyDrop::new(State::Unarmed) }
 }
 
 /// The future of [`sleep`]. Dropping it cancels its timer.
@@ -28,7 +30,8 @@ pub fn sleep_until(deadline: Instant) -> Sleep {
 #[must_use = "futures do nothing unless awaited"]
 pub struct Sleep {
     deadline: Instant,
-    state: State,
+    /// Dropped by [`Sleep::cancel`], so that dropping a sleep which has completed costs one comparison.
+    state: ManuallyDrop<State>,
 }
 
 #[derive(Debug)]
@@ -47,7 +50,7 @@ impl Sleep {
     /// Changes the deadline. A waiting task is woken at the new one.
     pub fn reset(&mut self, deadline: Instant) {
         self.deadline = deadline;
-        if let State::Real(sleep) = &mut self.state {
+        if let State::Real(sleep) = &mut *self.state {
             sleep.as_mut().reset((real_origin() + Duration::from_nanos(deadline.0)).into());
         } else if let Some(waker) = self.cancel() {
             CONTEXT.with(|context| self.arm(context, &mut context.world.borrow_mut(), &waker));
@@ -59,11 +62,10 @@ impl Sleep {
         Instant::now() >= self.deadline
     }
 
-    /// Cancels the timer. Returns its waker.
+    /// Cancels the timer. Returns its waker, in a world.
     #[inline(never)]
     fn cancel(&mut self) -> Option<Waker> {
-        let State::Armed(key) = self.state else { return None };
-        self.state = State::Unarmed;
+        let State::Armed(key) = std::mem::replace(&mut *self.state, State::Unarmed) else { return None };
         let waker = CONTEXT.try_with(|context| {
             let world = &mut *context.world.borrow_mut();
             world.timers.cancel(&mut world.queue, key)
@@ -71,29 +73,58 @@ impl Sleep {
         waker.ok().flatten()
     }
 
-    #[inline(always)]
-    fn arm(&mut self, context: &ThreadContext, world: &mut WorldState, waker: &Waker) {
-        self.state = State::Armed(world.arm(context.node.get(), self.deadline.0, context.cause.get(), waker));
+    /// Cancels the timer and drops its waker.
+    #[inline(never)]
+    fn end(&mut self) {
+        drop(self.cancel());
     }
 
-    /// Makes the timer wake the task. This is not inlined, so that a poll after the deadline saves no registers.
+    /// Sets a timer, in a world. The sleep has none, or one that has fired.
+    #[inline(always)]
+    fn arm(&mut self, context: &ThreadContext, world: &mut WorldState, waker: &Waker) {
+        let key = world.arm(context.node.get(), self.deadline.0, context.cause.get(), waker);
+        self.state = ManuallyDrop::new(State::Armed(key));
+    }
+
+    /// Returns whether the timer has fired at the deadline, in a world whose clocks have no faults.
+    #[inline(always)]
+    fn has_fired(&self, key: TimerKey) -> bool {
+        let has_fired = |context: &ThreadContext| {
+            let Ok(world) = context.world.try_borrow() else { return false };
+            world.clocks_are_exact && world.now >= self.deadline.0 && world.timers.is_over(key)
+        };
+        CONTEXT.if_used(has_fired).unwrap_or(false)
+    }
+
+    /// Polls in any state. This is not inlined, so that the poll after a timer has fired saves no registers.
     #[inline(never)]
-    fn wait(&mut self, context: &ThreadContext, world: &mut WorldState, waker: &Waker) {
-        context.wait.set(Wait::Sleep);
-        match self.state {
-            State::Armed(key) if world.timers.rewake(key, waker) => {}
-            _ => self.arm(context, world, waker),
-        }
+    fn wait(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let simulated = CONTEXT.if_used(|context| {
+            if !context.running.get() || matches!(*self.state, State::Real(_)) {
+                return None;
+            }
+            let world = &mut *context.world.borrow_mut();
+            if world.local_time(context.node.get()) >= self.deadline.0 {
+                return Some(Poll::Ready(()));
+            }
+            context.wait.set(Wait::Sleep);
+            match *self.state {
+                State::Armed(key) if world.timers.rewake(key, cx.waker()) => {}
+                _ => self.arm(context, world, cx.waker()),
+            }
+            Some(Poll::Pending)
+        });
+        simulated.flatten().unwrap_or_else(|| self.poll_real(cx))
     }
 
     /// Sleeps with tokio, outside of a world.
     #[cold]
     fn poll_real(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if !matches!(self.state, State::Real(_)) {
+        if !matches!(*self.state, State::Real(_)) {
             let deadline = real_origin() + Duration::from_nanos(self.deadline.0);
-            self.state = State::Real(Box::pin(tokio::time::sleep_until(deadline.into())));
+            *self.state = State::Real(Box::pin(tokio::time::sleep_until(deadline.into())));
         }
-        match &mut self.state {
+        match &mut *self.state {
             State::Real(sleep) => sleep.as_mut().poll(cx),
             _ => Poll::Pending,
         }
@@ -105,26 +136,13 @@ impl Future for Sleep {
 
     #[inline]
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        let simulated = CONTEXT.try_with(|context| {
-            if !context.running.get() || matches!(self.state, State::Real(_)) {
-                return None;
-            }
-            let world = &mut *context.world.borrow_mut();
-            if world.local_time(context.node.get()) < self.deadline.0 {
-                self.wait(context, world, cx.waker());
-                return Some(Poll::Pending);
-            }
-            if let State::Armed(key) = self.state
-                && world.timers.is_over(key)
-            {
+        match *self.state {
+            State::Armed(key) if self.has_fired(key) => {
                 // Nothing to cancel when this is dropped.
-                self.state = State::Unarmed;
+                self.state = ManuallyDrop::new(State::Unarmed);
+                Poll::Ready(())
             }
-            Some(Poll::Ready(()))
-        });
-        match simulated {
-            Ok(Some(poll)) => poll,
-            _ => self.poll_real(cx),
+            _ => self.wait(cx),
         }
     }
 }
@@ -141,8 +159,8 @@ impl WorldState {
 impl Drop for Sleep {
     #[inline]
     fn drop(&mut self) {
-        if matches!(self.state, State::Armed(_)) {
-            drop(self.cancel());
+        if !matches!(*self.state, State::Unarmed) {
+            self.end();
         }
     }
 }

@@ -99,7 +99,7 @@ impl Timers {
     /// Returns whether a timer has fired or was cancelled.
     #[inline]
     pub(crate) fn is_over(&self, key: TimerKey) -> bool {
-        self.slots[key.0.index() as usize].planned != key.0
+        self.slots.get(key.0.index() as usize).is_some_and(|timer| timer.planned != key.0)
     }
 
     fn get(&mut self, key: TimerKey) -> Option<&mut Timer> {
@@ -117,7 +117,7 @@ impl Timers {
 
     /// Cancels a timer unless it has fired. Returns its waker, for the caller to drop while no borrow is
     /// held.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn cancel(&mut self, queue: &mut Queue, key: TimerKey) -> Option<Waker> {
         let timer = self.slots.get_mut(key.0.index() as usize).filter(|timer| timer.planned == key.0)?;
         let (waker, at) = (timer.waker.take(), timer.at);

@@ -1,13 +1,12 @@
 //! Creating, stopping and restarting nodes.
 
+use std::collections::hash_map::Entry;
 use std::fmt::Display;
 use std::future::Future;
 use std::net::IpAddr;
 use std::panic::Location;
 use std::rc::Rc;
 use std::time::Duration;
-
-use futures::FutureExt;
 
 use super::World;
 use crate::NodeId;
@@ -66,7 +65,10 @@ pub(crate) fn add_node(name: &str, ip: Option<IpAddr>, factory: Option<lifecycle
     let starts = factory.is_some();
     let id = CONTEXT.with(|context| {
         let world = &mut *context.world.borrow_mut();
-        assert!(!world.names.contains_key(name), "a node named '{name}' exists already");
+        let name: Rc<str> = name.into();
+        let Entry::Vacant(entry) = world.names.entry(name.clone()) else {
+            panic!("a node named '{name}' exists already")
+        };
         let id = NodeId::at(world.nodes.len());
         let address = ip.unwrap_or_else(|| standard_ip(id));
         let taken = world.nodes.iter().find(|node| node.ip == address);
@@ -76,7 +78,7 @@ pub(crate) fn add_node(name: &str, ip: Option<IpAddr>, factory: Option<lifecycle
             taken.map_or("", |node| &node.name)
         );
         world.nodes.push(Node::new(name, address, factory, site));
-        world.names.insert(world.nodes[id.index()].name.clone(), id);
+        entry.insert(id);
         world.net.add_node(world.nodes.len());
         if ip.is_some() {
             world.net.addresses.insert(address, id);
@@ -126,7 +128,7 @@ impl World {
     {
         // Unlike an async block, `map` has no room for a second copy of the future.
         let factory: lifecycle::Factory =
-            Rc::new(move |node| lifecycle::main_task(node, factory().map(IntoExit::into_exit)));
+            Rc::new(move |node| lifecycle::main_task(node, factory(), IntoExit::into_exit));
         add_node(name, ip, Some(factory))
     }
 

@@ -20,6 +20,7 @@ pub(crate) use slot::{Picked, Removed, Slot, TaskInfo, TaskKey, Wait};
 pub(crate) use task::{Runnable, detach, dispose, hosted, spawn_boxed, spawn_on};
 pub(crate) use waker::{task_of, waker};
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::panic::Location;
 use std::pin::Pin;
@@ -124,25 +125,13 @@ impl Executor {
         (slot.key, slot.serial)
     }
 
-    /// Queues the woken tasks.
+    /// Queues the woken tasks. This happens between steps, so a task that woke itself is idle by then.
     #[inline]
     pub(crate) fn admit(&mut self, woken: &mut Vec<(TaskKey, u64)>) {
         for &(key, cause) in woken.iter() {
-            let Some(slot) = self.slots.get_mut(key.slot()) else { continue };
-            if slot.key != key {
-                continue;
-            }
-            match slot.phase {
-                Phase::Idle => {
-                    slot.phase = Phase::Queued;
-                    slot.cause = cause;
-                    self.ready.push_back(key.slot() as u32);
-                }
-                Phase::Polling => {
-                    slot.phase = Phase::PollingAgain;
-                    slot.cause = cause;
-                }
-                Phase::Free | Phase::Queued | Phase::PollingAgain | Phase::Done => {}
+            if let Some(slot) = self.slot(key).filter(|slot| slot.phase == Phase::Idle) {
+                (slot.phase, slot.cause) = (Phase::Queued, cause);
+                self.ready.push_back(key.slot() as u32);
             }
         }
         woken.clear();
@@ -209,6 +198,7 @@ impl Executor {
     }
 
     /// Returns whether a task is ready, in this queue or in that of a scheduling strategy.
+    #[inline]
     pub(crate) fn is_queued(&self, key: TaskKey) -> bool {
         self.state(key) == Some(Phase::Queued)
     }
@@ -225,7 +215,7 @@ impl Executor {
         &mut self,
         key: TaskKey,
         task: Option<Pin<Box<dyn Runnable>>>,
-        wait: Wait,
+        wait: &Cell<Wait>,
     ) -> Option<Pin<Box<dyn Runnable>>> {
         let slot = &mut self.slots[key.slot()];
         if slot.key != key {
@@ -233,13 +223,7 @@ impl Executor {
         }
         // The slot has been empty during the step, so there is nothing to drop.
         std::mem::forget(std::mem::replace(&mut slot.task, task));
-        slot.wait = wait;
-        if slot.phase == Phase::PollingAgain {
-            slot.phase = Phase::Queued;
-            self.ready.push_back(key.slot() as u32);
-        } else {
-            slot.phase = Phase::Idle;
-        }
+        (slot.wait, slot.phase) = (wait.get(), Phase::Idle);
         None
     }
 
@@ -278,6 +262,7 @@ impl Executor {
     }
 
     /// Returns the slot of a task; `None` if the task is gone.
+    #[inline]
     pub(crate) fn slot(&mut self, key: TaskKey) -> Option<&mut Slot> {
         self.slots.get_mut(key.slot()).filter(|slot| slot.key == key)
     }
@@ -356,7 +341,7 @@ impl Executor {
 
     /// Returns whether a task is in the middle of a step and belongs to this node.
     pub(crate) fn is_running(&self, key: TaskKey, node: NodeId) -> bool {
-        let running = matches!(self.state(key), Some(Phase::Polling | Phase::PollingAgain));
+        let running = self.state(key) == Some(Phase::Polling);
         running && key != TaskKey::MAIN && self.slots[key.slot()].node == node
     }
 

@@ -66,8 +66,6 @@ pub(super) enum Phase {
     Idle,
     Queued,
     Polling,
-    /// Woken during its own poll.
-    PollingAgain,
     Done,
 }
 
@@ -86,7 +84,7 @@ pub(crate) struct Slot {
     pub(super) site: Option<&'static Location<'static>>,
     pub(super) wait: Wait,
     /// The event that woke the task.
-    pub(super) cause: u64,
+    pub(crate) cause: u64,
     pub(super) joiner: Option<Waker>,
     /// Whether the handle was dropped, so that nothing will take the result.
     pub(super) detached: bool,
@@ -101,7 +99,6 @@ pub(crate) struct Picked {
     pub(crate) key: TaskKey,
     pub(crate) node: NodeId,
     pub(crate) serial: u64,
-    pub(crate) cause: u64,
     /// `None` for the test, whose future is not in the slab.
     pub(crate) task: Option<Pin<Box<dyn Runnable>>>,
 }
@@ -141,7 +138,7 @@ impl Slot {
     pub(crate) fn begin(&mut self) -> Picked {
         self.phase = Phase::Polling;
         let task = self.task.take();
-        Picked { key: self.key, node: self.node, serial: self.serial, cause: self.cause, task }
+        Picked { key: self.key, node: self.node, serial: self.serial, task }
     }
 
     pub(super) fn info(&self) -> TaskInfo {

@@ -47,12 +47,19 @@ where
     F: Future<Output: 'static> + 'static,
 {
     if !is_simulated() {
-        // Boxed, so that the code of tokio is compiled once per result, not per future.
-        let future: Pin<Box<dyn Future<Output = F::Output>>> = Box::pin(future);
-        return JoinHandle { inner: Inner::Real(tokio::task::spawn_local(future)) };
+        return spawn_real(Box::pin(future));
     }
-    let node = CONTEXT.with(|context| context.node.get());
-    spawn_on(node, future, Location::caller())
+    spawn_on(running_node(), future, Location::caller())
+}
+
+/// Spawns a task on tokio. It is boxed, so that the code of tokio is compiled once per result, not per future.
+fn spawn_real<T: 'static>(future: Pin<Box<dyn Future<Output = T>>>) -> JoinHandle<T> {
+    JoinHandle { inner: Inner::Real(tokio::task::spawn_local(future)) }
+}
+
+#[inline]
+fn running_node() -> NodeId {
+    CONTEXT.with(|context| context.node.get())
 }
 
 pub(crate) fn spawn_on<F>(node: NodeId, future: F, site: &'static Location<'static>) -> JoinHandle<F::Output>
@@ -64,6 +71,7 @@ where
 }
 
 /// Gives a task a thread of its own, if the world does so: see [`ThreadContext::host`](crate::engine::ThreadContext).
+#[inline]
 pub(crate) fn hosted(node: NodeId, task: Pin<Box<dyn Runnable>>) -> Pin<Box<dyn Runnable>> {
     match CONTEXT.with(|context| context.host.get()) {
         Some(host) => host(node, task),
@@ -120,7 +128,7 @@ impl<T: 'static> JoinHandle<T> {
                         context.executor.borrow_mut().cancel(*key);
                     }
                     // The task aborts itself, and is dropped after this step.
-                    Some(Phase::Polling | Phase::PollingAgain) => {
+                    Some(Phase::Polling) => {
                         let removed = context.executor.borrow_mut().remove(*key);
                         dispose(context.node.get(), removed);
                     }

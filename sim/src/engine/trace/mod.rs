@@ -69,10 +69,17 @@ impl WorldState {
     /// Adds an event to the digest. Returns its number. If there is a trace, the caller writes the event into it.
     #[inline(always)]
     pub(crate) fn count_event(&mut self, code: Code, node: NodeId, a: u64, b: u64) -> u64 {
-        self.events += 1;
-        if self.events >= self.event_limit {
+        if self.events + 1 >= self.event_limit {
+            self.events += 1;
             self.abort_step();
         }
+        self.digest_event(code, node, a, b)
+    }
+
+    /// Does the same as [`count_event`](Self::count_event) between steps, where none can exceed its limit.
+    #[inline(always)]
+    pub(crate) fn digest_event(&mut self, code: Code, node: NodeId, a: u64, b: u64) -> u64 {
+        self.events += 1;
         let what = u64::from(code.0) << 56 | (node.index() as u64) << 32;
         self.digest = fold(fold(self.digest, self.now ^ what), a ^ b.rotate_left(32));
         self.events

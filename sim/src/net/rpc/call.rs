@@ -1,14 +1,15 @@
 //! The client side of calls.
 
 use std::future::Future;
+use std::mem::ManuallyDrop;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use super::{Encoded, Error, Request, decode, encode, method_of};
+use super::{Describe, Error, Request, Undecodable, decode, encode, method_of, stream};
 use crate::NodeId;
 use crate::engine::executor::Wait;
-use crate::engine::{CONTEXT, ThreadContext};
+use crate::engine::{CONTEXT, ThreadContext, WorldState};
 use crate::link::nanos;
 use crate::net::address::Target;
 use crate::network::{Buffer, CallKey, Content, Status};
@@ -25,7 +26,9 @@ pub fn call<R: Request>(
     request: &R,
     patience: Duration,
 ) -> impl Future<Output = Result<R::Reply, Error>> {
-    Exchange { to: to.into(), request, patience, stage: Stage::Unsent, over_stream: None }
+    let method = const { &Method { name: R::NAME, number: method_of::<R>() } };
+    let (to, stage) = (to.into(), ManuallyDrop::new(Stage::Unsent));
+    Typed { request, exchange: Exchange { to, method, patience: nanos(patience), stage } }
 }
 
 /// Returns the error for a request that the server did not accept.
@@ -38,27 +41,65 @@ pub(super) fn refusal(status: Status, to: &dyn std::fmt::Display, name: &str) ->
     })
 }
 
-/// A call, from the request to the reply or the timeout. What does not depend on the type of the request is in
-/// functions without a type parameter, which are compiled once.
-struct Exchange<'a, R: Request> {
-    to: Target,
-    request: &'a R,
-    patience: Duration,
-    stage: Stage,
-    /// The same call over TCP, if it travels there. Boxed, so that the future is small in a world.
-    over_stream: Option<OverStream<'a, R::Reply>>,
+/// A type of request.
+pub(super) struct Method {
+    pub(super) name: &'static str,
+    /// See [`method_of`].
+    pub(super) number: u64,
 }
 
-type OverStream<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + 'a>>;
+/// The future of [`call`]. It is compiled for each type of request, so it only encodes and decodes.
+struct Typed<'a, R> {
+    request: &'a R,
+    exchange: Exchange,
+}
 
-/// The stage of a call that does not travel over TCP.
+impl<R: Request> Future for Typed<'_, R> {
+    type Output = Result<R::Reply, Error>;
+
+    #[inline]
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Typed { request, exchange } = self.get_mut();
+        let reply = match *exchange.stage {
+            Stage::Unsent => {
+                let payload = encode(*request).map_err(unencodable)?;
+                exchange.send(payload, &|trace| trace.describe_next(*request), cx)
+            }
+            _ => exchange.poll_reply(cx),
+        };
+        Poll::Ready(decode(ready!(reply).map_err(|error| *error)?).map_err(undecodable))
+    }
+}
+
+#[cold]
+fn unencodable(error: postcard::Error) -> Error {
+    Error::Refused(format!("the request cannot be encoded: {error}"))
+}
+
+#[cold]
+fn undecodable(why: Undecodable) -> Error {
+    Error::Unknown(format!("the reply {why}"))
+}
+
+/// A call, from the encoded request to the encoded reply or the timeout.
+struct Exchange {
+    to: Target,
+    method: &'static Method,
+    /// In nanoseconds.
+    patience: u64,
+    /// Dropped by [`Exchange::abandon`], so that dropping a call which has ended costs one comparison.
+    stage: ManuallyDrop<Stage>,
+}
+
 enum Stage {
     Unsent,
     Sent(Sent),
+    /// The call travels over TCP. Boxed, so that the future is small in a world.
+    OverStream(Pin<Box<dyn Future<Output = Result<Buffer, Error>>>>),
     Ended,
 }
 
-/// A request that was sent.
+/// A request that was sent as a message.
 #[derive(Clone, Copy)]
 struct Sent {
     call: CallKey,
@@ -68,116 +109,131 @@ struct Sent {
     timer: TimerKey,
 }
 
-impl<R: Request> Exchange<'_, R> {
-    /// Sends the request.
-    #[inline]
-    fn send(&mut self, waker: &Waker) -> Result<(), Error> {
+/// An encoded reply. The error is boxed, so that this is returned in registers.
+type Reply = Poll<Result<Buffer, Box<Error>>>;
+
+#[cold]
+fn failed(error: Error) -> Reply {
+    Poll::Ready(Err(Box::new(error)))
+}
+
+impl Exchange {
+    /// Sends the request, and sets the timer of the call.
+    fn send(&mut self, mut payload: Buffer, describe: Describe<'_>, cx: &mut Context<'_>) -> Reply {
         CONTEXT.with(|context| {
-            if !context.running.get() || context.world.borrow_mut().rpc_over_streams {
-                let (to, request, patience) = (self.to.clone(), self.request, self.patience);
-                let call = async move { super::stream::call(&to, request, patience).await };
-                self.over_stream = Some(Box::pin(call));
-                return Ok(());
+            let mut borrowed = context.world.borrow_mut();
+            let world = &mut *borrowed;
+            if !context.running.get() || world.rpc_over_streams {
+                drop(borrowed);
+                return self.send_over_stream(payload, cx);
             }
-            let mut payload = context.take_buffer();
-            encode(self.request, &mut payload).map_err(|why| Error::Refused(format!("the request {why}")))?;
-            let request = Encoded { payload, describe: &|trace| trace.describe_next(self.request) };
-            let name = (R::NAME, method_of::<R>());
-            send(context, &mut self.to, name, request, self.patience, waker, &mut self.stage)
+            let node = context.node.get();
+            let known = match self.to {
+                Target::Address(to) if !context.fenced.get() => {
+                    world.node_at(to.ip(), node).zip(Some(to.port()))
+                }
+                _ => None,
+            };
+            let (server, port) = match known.map_or_else(|| self.resolve(context, world), Ok) {
+                Ok(found) => found,
+                Err(error) => return Poll::Ready(Err(error)),
+            };
+            if let Some(trace) = &mut world.trace {
+                describe(trace);
+            }
+            let call = world.net.calls.open(cx.waker());
+            let label = world.net.label(self.method.name, false);
+            let content = Content::Call { call, port, method: self.method.number };
+            let size = payload.len() as u64;
+            world.transmit_with(node, server, label, content, size, |buffer| {
+                std::mem::swap(buffer, &mut payload)
+            });
+            context.buffer.set(Some(payload));
+            let deadline = world.local_time(node).saturating_add(self.patience);
+            let timer = world.arm(node, deadline, context.cause.get(), cx.waker());
+            context.wait.set(Wait::Reply(server));
+            self.stage = ManuallyDrop::new(Stage::Sent(Sent { call, server, deadline, timer }));
+            if self.patience == 0 { self.time_out() } else { Poll::Pending }
         })
     }
 
+    /// Returns the node and the port to which the request goes.
+    #[inline(never)]
+    fn resolve(&mut self, context: &ThreadContext, world: &WorldState) -> Result<(NodeId, u16), Box<Error>> {
+        let refused = |why: String| Box::new(Error::Refused(why));
+        if context.fenced.get() {
+            return Err(refused("the caller's node has crashed".to_owned()));
+        }
+        let node = context.node.get();
+        let address = world.resolve(&self.to, node).map_err(|error| refused(error.to_string()))?;
+        // Errors name the address.
+        self.to = Target::Address(address);
+        let server = world.node_at(address.ip(), node);
+        let server = server.ok_or_else(|| refused(format!("no node has the address {}", address.ip())))?;
+        Ok((server, address.port()))
+    }
+
+    #[inline(never)]
+    fn send_over_stream(&mut self, payload: Buffer, cx: &mut Context<'_>) -> Reply {
+        let patience = Duration::from_nanos(self.patience);
+        *self.stage =
+            Stage::OverStream(Box::pin(stream::call(self.to.clone(), self.method, payload, patience)));
+        self.poll_reply(cx)
+    }
+
     /// Checks for the reply and the timeout.
-    #[inline]
-    fn check(&mut self, waker: &Waker) -> Poll<Result<R::Reply, Error>> {
-        let Stage::Sent(sent) = &mut self.stage else { panic!("the call has ended already") };
-        match CONTEXT.with(|context| check(context, sent, waker)) {
+    fn poll_reply(&mut self, cx: &mut Context<'_>) -> Reply {
+        let sent = match &mut *self.stage {
+            Stage::Sent(sent) => sent,
+            Stage::OverStream(call) => return call.as_mut().poll(cx).map_err(Box::new),
+            Stage::Unsent | Stage::Ended => panic!("the call has ended already"),
+        };
+        // The waker of the timer is user code: it is dropped here, where no borrow is held.
+        let (progress, _waker) = CONTEXT.with(|context| look(context, sent, cx.waker()));
+        match progress {
             Progress::Waiting => Poll::Pending,
-            Progress::TimedOut => {
-                let why = format!("no reply from {} within {:?}", self.to, self.patience);
-                Poll::Ready(Err(Error::Unknown(why)))
-            }
-            Progress::Answered(Status::Ok, payload) => {
-                self.stage = Stage::Ended;
-                let reply = decode(&payload).map_err(|why| Error::Unknown(format!("the reply {why}")));
-                CONTEXT.with(|context| context.keep_buffer(payload));
-                Poll::Ready(reply)
-            }
-            Progress::Answered(status, _) => {
-                self.stage = Stage::Ended;
-                Poll::Ready(Err(refusal(status, &self.to, R::NAME)))
+            Progress::TimedOut => self.time_out(),
+            Progress::Answered(status, payload) => {
+                self.stage = ManuallyDrop::new(Stage::Ended);
+                match status {
+                    Status::Ok => Poll::Ready(Ok(payload)),
+                    _ => failed(refusal(status, &self.to, self.method.name)),
+                }
             }
         }
     }
-}
 
-impl<R: Request> Future for Exchange<'_, R> {
-    type Output = Result<R::Reply, Error>;
+    #[cold]
+    fn time_out(&self) -> Reply {
+        let patience = Duration::from_nanos(self.patience);
+        failed(Error::Unknown(format!("no reply from {} within {patience:?}", self.to)))
+    }
 
-    #[inline]
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let exchange = self.get_mut();
-        if let Stage::Unsent = exchange.stage {
-            exchange.stage = Stage::Ended;
-            exchange.send(cx.waker())?;
-            if let (Stage::Sent(_), false) = (&exchange.stage, exchange.patience.is_zero()) {
-                return Poll::Pending;
+    /// Ends a call without a reply.
+    #[cold]
+    fn abandon(&mut self) {
+        let Stage::Sent(sent) = std::mem::replace(&mut *self.stage, Stage::Ended) else { return };
+        // The wakers are dropped after the borrow has ended.
+        let wakers = CONTEXT.try_with(|context| {
+            let world = &mut *context.world.borrow_mut();
+            let timer = world.timers.cancel(&mut world.queue, sent.timer);
+            let (waker, reply) = world.net.calls.close(sent.call);
+            if let Some(index) = reply {
+                world.net.messages.release(index);
             }
-        }
-        match &mut exchange.over_stream {
-            Some(call) => call.as_mut().poll(cx),
-            None => exchange.check(cx.waker()),
-        }
+            (timer, waker)
+        });
+        drop(wakers);
     }
 }
 
-impl<R: Request> Drop for Exchange<'_, R> {
+impl Drop for Exchange {
     #[inline]
     fn drop(&mut self) {
-        if let Stage::Sent(sent) = self.stage {
-            abandon(sent);
+        if !matches!(*self.stage, Stage::Ended) {
+            self.abandon();
         }
     }
-}
-
-/// Sends an encoded request, of a type with this name and number, and sets the timer of its call. Writes the new stage to
-/// `stage`.
-fn send(
-    context: &ThreadContext,
-    to: &mut Target,
-    (name, method): (&'static str, u64),
-    Encoded { mut payload, describe }: Encoded<'_>,
-    patience: Duration,
-    waker: &Waker,
-    stage: &mut Stage,
-) -> Result<(), Error> {
-    if context.fenced.get() {
-        return Err(Error::Refused("the caller's node has crashed".to_owned()));
-    }
-    let world = &mut *context.world.borrow_mut();
-    let node = context.node.get();
-    let address = world.resolve(to, node).map_err(|error| Error::Refused(error.to_string()))?;
-    let Some(server) = world.node_at(address.ip(), node) else {
-        return Err(Error::Refused(format!("no node has the address {}", address.ip())));
-    };
-    if !matches!(to, Target::Address(_)) {
-        // Errors name the address.
-        *to = Target::Address(address);
-    }
-    let call = world.net.calls.open(waker);
-    let label = world.net.label(name, false);
-    let content = Content::Call { call, port: address.port(), method };
-    if let Some(trace) = &mut world.trace {
-        describe(trace);
-    }
-    let size = payload.len() as u64;
-    world.transmit_with(node, server, label, content, size, |buffer| std::mem::swap(buffer, &mut payload));
-    context.buffer.set(Some(payload));
-    let deadline = world.local_time(node).saturating_add(nanos(patience));
-    let timer = world.arm(node, deadline, context.cause.get(), waker);
-    context.wait.set(Wait::Reply(server));
-    *stage = Stage::Sent(Sent { call, server, deadline, timer });
-    Ok(())
 }
 
 /// What a call has led to.
@@ -187,14 +243,7 @@ enum Progress {
     Answered(Status, Buffer),
 }
 
-/// Checks for the reply and the timeout of a call.
-fn check(context: &ThreadContext, sent: &mut Sent, waker: &Waker) -> Progress {
-    // The waker of the timer is user code: it is dropped here, where no borrow is held.
-    let (progress, _waker) = look(context, sent, waker);
-    progress
-}
-
-/// Does the same as [`check`]. Also returns a waker, which must be dropped while no borrow is held.
+/// Checks for the reply and the timeout of a call. Also returns a waker, which must be dropped while no borrow is held.
 #[inline(always)]
 fn look(context: &ThreadContext, sent: &mut Sent, waker: &Waker) -> (Progress, Option<Waker>) {
     let world = &mut *context.world.borrow_mut();
@@ -219,20 +268,4 @@ fn look(context: &ThreadContext, sent: &mut Sent, waker: &Waker) -> (Progress, O
     }
     context.wait.set(Wait::Reply(sent.server));
     (Progress::Waiting, None)
-}
-
-/// Ends a call without a reply.
-#[cold]
-fn abandon(sent: Sent) {
-    // The wakers are dropped after the borrow has ended.
-    let wakers = CONTEXT.try_with(|context| {
-        let world = &mut *context.world.borrow_mut();
-        let timer = world.timers.cancel(&mut world.queue, sent.timer);
-        let (waker, reply) = world.net.calls.close(sent.call);
-        if let Some(index) = reply {
-            world.net.messages.release(index);
-        }
-        (timer, waker)
-    });
-    drop(wakers);
 }

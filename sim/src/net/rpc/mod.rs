@@ -24,6 +24,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::engine::trace::Trace;
+use crate::engine::{CONTEXT, ThreadContext};
 use crate::network::Buffer;
 
 /// The request of a call. It determines the type of the reply.
@@ -58,16 +59,26 @@ pub(crate) const fn method_of<R: Request>() -> u64 {
     crate::random::name_hash(R::NAME)
 }
 
-/// An encoded request or reply, and the function that describes it for a trace.
-struct Encoded<'a> {
-    payload: Buffer,
-    describe: &'a dyn Fn(&mut Trace),
+/// The function that describes a request or reply for a trace.
+type Describe<'a> = &'a dyn Fn(&mut Trace);
+
+// These two are not closures in `encode` and `decode`, which would be compiled for each type.
+#[inline]
+fn take_buffer() -> Buffer {
+    CONTEXT.with(ThreadContext::take_buffer)
 }
 
-/// Appends the encoded value to the buffer.
-pub(crate) fn encode<T: Serialize>(value: &T, buffer: &mut Vec<u8>) -> Result<(), String> {
-    postcard::serialize_with_flavor(value, Appended(buffer))
-        .map_err(|error| format!("cannot be encoded: {error}"))
+#[inline]
+fn keep_buffer(buffer: Buffer) {
+    CONTEXT.with(|context| context.keep_buffer(buffer));
+}
+
+/// Encodes a request or reply into the buffer that is kept for it.
+#[inline(always)]
+fn encode<T: Serialize>(value: &T) -> postcard::Result<Buffer> {
+    let mut buffer = take_buffer();
+    postcard::serialize_with_flavor(value, Appended(&mut buffer))?;
+    Ok(buffer)
 }
 
 /// A buffer to which postcard appends whole slices, which is faster than single bytes.
@@ -98,10 +109,23 @@ impl Flavor for Appended<'_> {
     }
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    match postcard::take_from_bytes(bytes) {
+/// The reason why a request or reply was not decoded.
+#[derive(Debug, thiserror::Error)]
+enum Undecodable {
+    #[error("has {0} extra bytes")]
+    Longer(usize),
+    #[error("cannot be decoded: {0}")]
+    Malformed(postcard::Error),
+}
+
+/// Decodes a request or reply, and keeps its buffer for the next one that is encoded.
+#[inline(always)]
+fn decode<T: DeserializeOwned>(payload: Buffer) -> Result<T, Undecodable> {
+    let decoded = match postcard::take_from_bytes(&payload) {
         Ok((value, [])) => Ok(value),
-        Ok((_, rest)) => Err(format!("has {} extra bytes", rest.len())),
-        Err(error) => Err(format!("cannot be decoded: {error}")),
-    }
+        Ok((_, rest)) => Err(Undecodable::Longer(rest.len())),
+        Err(error) => Err(Undecodable::Malformed(error)),
+    };
+    keep_buffer(payload);
+    decoded
 }

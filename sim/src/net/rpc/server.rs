@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
 
-use super::{Encoded, Request, decode, encode, method_of, stream};
+use super::{Describe, Request, decode, encode, method_of, stream};
 use crate::NodeId;
 use crate::engine::crash_point::{self, CrashPoint};
 use crate::engine::executor::{Wait, spawn};
@@ -54,7 +54,7 @@ impl<R: Request> Listener<R> {
                     reply.refuse(Status::NoMethod);
                     continue;
                 }
-                match decode_request(payload) {
+                match decode(payload) {
                     Ok(request) => return Poll::Ready(Ok(Call { request, reply })),
                     Err(_) => reply.refuse(Status::Undecodable),
                 }
@@ -136,14 +136,14 @@ impl Server {
         F: Fn(SocketAddr, R) -> Fut + 'static,
         Fut: Future<Output = Option<R::Reply>> + 'static,
     {
-        let serve = move |from, payload: Buffer, to: ReplyTo| match decode_request::<R>(payload) {
+        let serve = move |from, payload: Buffer, to: ReplyTo| match decode::<R>(payload) {
             // Unlike an async block, `map` has no room for a second copy of the handler's future.
             Ok(request) => drop(spawn(handler(from, request).map(move |reply: Option<R::Reply>| {
                 if let Some(reply) = reply {
                     to.encode(&reply);
                 }
             }))),
-            Err(_) => drop(spawn(async move { to.refuse(Status::Undecodable) })),
+            Err(_) => to.refuse_in_task(),
         };
         self.handlers.insert(method_of::<R>(), Box::new(serve));
     }
@@ -161,14 +161,6 @@ impl Server {
             }
         }
     }
-}
-
-/// Decodes a request and keeps its buffer.
-#[inline]
-fn decode_request<R: Request>(payload: Buffer) -> Result<R, String> {
-    let request = decode(&payload);
-    CONTEXT.with(|context| context.keep_buffer(payload));
-    request
 }
 
 /// A received request that has not been decoded.
@@ -205,22 +197,25 @@ impl ReplyTo {
     #[inline]
     fn encode<T: serde::Serialize>(self, reply: &T) {
         crash_point::reach(CrashPoint::Replying);
-        let mut payload = CONTEXT.with(|context| context.take_buffer());
-        match encode(reply, &mut payload) {
-            Ok(()) => {
-                self.send(Status::Ok, Encoded { payload, describe: &|trace| trace.describe_next(reply) });
-            }
-            Err(why) => tracing::error!("a reply {why}; its client gets none"),
+        match encode(reply) {
+            Ok(payload) => self.send(Status::Ok, payload, &|trace| trace.describe_next(reply)),
+            Err(error) => log_unencodable(&error),
         }
     }
 
     /// Answers that the request had no effect.
     #[cold]
     fn refuse(self, why: Status) {
-        self.send(why, Encoded { payload: Buffer::default(), describe: &|_| () });
+        self.send(why, Buffer::default(), &|_| ());
     }
 
-    fn send(self, status: Status, Encoded { mut payload, describe }: Encoded<'_>) {
+    /// Answers that the request could not be decoded, in a task like that of a handler.
+    #[cold]
+    fn refuse_in_task(self) {
+        drop(spawn(async move { self.refuse(Status::Undecodable) }));
+    }
+
+    fn send(self, status: Status, mut payload: Buffer, describe: Describe<'_>) {
         let (server, client, call, label) = match self {
             ReplyTo::Message { server, client, call, label } => (server, client, call, label),
             ReplyTo::Stream(frame) => return frame.send(status, &payload),
@@ -240,6 +235,11 @@ impl ReplyTo {
             context.buffer.set(Some(payload));
         });
     }
+}
+
+#[cold]
+fn log_unencodable(error: &postcard::Error) {
+    tracing::error!("a reply cannot be encoded: {error}; its client gets none");
 }
 
 /// An open port, in a world or on a real socket.

@@ -18,15 +18,15 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
-use super::call::refusal;
+use super::Error;
+use super::call::{Method, refusal};
 use super::server::{RawCall, ReplyTo};
-use super::{Error, Request, decode, encode, method_of};
 use crate::NodeId;
 use crate::engine::executor::{JoinSet, spawn};
 use crate::engine::{CONTEXT, is_simulated, with_world};
 use crate::net::address::Target;
 use crate::net::tcp::{TcpListener, TcpStream};
-use crate::network::Status;
+use crate::network::{Buffer, Status};
 use crate::time::{Sleep, sleep, timeout};
 
 const REQUEST: u8 = 0;
@@ -41,15 +41,14 @@ pub(super) fn carries_calls() -> bool {
     !is_simulated() || with_world(|world| world.rpc_over_streams)
 }
 
-/// Makes a call over the connection to its address, which is opened if necessary.
-pub(super) async fn call<R: Request>(
-    to: &Target,
-    request: &R,
+/// Makes a call over the connection to its address, which is opened if necessary. Returns the encoded reply.
+pub(super) async fn call(
+    to: Target,
+    method: &Method,
+    payload: Buffer,
     patience: Duration,
-) -> Result<R::Reply, Error> {
+) -> Result<Buffer, Error> {
     let refused = |error: io::Error| Error::Refused(format!("{to}: {error}"));
-    let mut payload = Vec::new();
-    encode(request, &mut payload).map_err(|why| Error::Refused(format!("the request {why}")))?;
     // Whether the request may have been sent. Until then a timeout means that it had no effect.
     let sent = std::cell::Cell::new(false);
     let exchange = async {
@@ -57,12 +56,12 @@ pub(super) async fn call<R: Request>(
         let connection = connection(address).await.map_err(refused)?;
         let (answer, reply) = oneshot::channel();
         sent.set(true);
-        connection.send(method_of::<R>(), &payload, answer);
+        connection.send(method.number, &payload, answer);
         let broken = |_| Error::Unknown(format!("the connection to {to} broke"));
         let (status, payload) = reply.await.map_err(broken)?;
         match status {
-            Status::Ok => decode(&payload).map_err(|why| Error::Unknown(format!("the reply {why}"))),
-            other => Err(refusal(other, to, R::NAME)),
+            Status::Ok => Ok(Box::new(payload)),
+            other => Err(refusal(other, &to, method.name)),
         }
     };
     match timeout(patience, exchange).await {

@@ -39,9 +39,11 @@ pub(crate) struct Queue {
     marks: [u64; PAGES / 64],
     /// The entries that were beyond the last page when they were planned.
     far: BinaryHeap<Reverse<Entry>>,
+    /// The number of entries planned so far.
     sequence: u64,
-    /// The number of entries, and how many of them are stale because their event was cancelled.
-    length: usize,
+    /// The number of entries that are gone again.
+    removed: u64,
+    /// The number of entries whose event was cancelled.
     stale: usize,
 }
 
@@ -56,7 +58,7 @@ impl Queue {
             marks: [0; PAGES / 64],
             far: BinaryHeap::new(),
             sequence: 0,
-            length: 0,
+            removed: 0,
             stale: 0,
         }
     }
@@ -66,34 +68,49 @@ impl Queue {
         self.late.clear();
         self.far.clear();
         empty_pages(&mut self.pages, &mut self.marks, Vec::clear);
-        (self.tick, self.sequence, self.length, self.stale) = (0, 0, 0, 0);
+        (self.tick, self.sequence, self.removed, self.stale) = (0, 0, 0, 0);
         self.is_list = true;
     }
 
     #[inline(always)]
     pub(crate) fn push(&mut self, at: u64, planned: Planned) {
         self.sequence += 1;
-        self.length += 1;
         let entry = Entry { at, sequence: self.sequence, planned };
-        if self.is_list { self.insert(entry) } else { self.push_on_page(entry) }
+        if self.is_list {
+            return self.insert(entry);
+        }
+        let tick = at >> SHIFT;
+        match &mut self.pages {
+            Some(pages) if is_on_page(tick, self.tick) && has_room(&pages[tick as usize % PAGES]) => {
+                push_on_page(pages, &mut self.marks, entry);
+            }
+            _ => self.push_anywhere(at, entry.sequence, planned),
+        }
     }
 
     /// Adds an entry to the list, after those for the same time.
     #[inline(always)]
     fn insert(&mut self, entry: Entry) {
-        match self.sorted.last() {
-            Some(next) if next.at <= entry.at => self.insert_later(entry),
-            _ => self.sorted.push(entry),
+        self.sorted.push(entry);
+        let mut unsorted = &mut self.sorted[..];
+        while let [.., before, last] = unsorted
+            && before.at <= entry.at
+        {
+            (*before, *last) = (entry, *before);
+            unsorted = unsorted.split_last_mut().map_or(&mut [], |(_, rest)| rest);
         }
         if self.sorted.len() > FEW {
             self.leave_list();
         }
     }
 
-    #[inline(never)]
-    fn insert_later(&mut self, entry: Entry) {
-        let place = self.sorted.partition_point(|other| other.at > entry.at);
-        self.sorted.insert(place, entry);
+    fn len(&self) -> usize {
+        (self.sequence - self.removed) as usize
+    }
+
+    /// Records that this many entries are left, and that none of them is stale.
+    fn recount(&mut self, length: usize) {
+        (self.removed, self.stale) = (self.sequence - length as u64, 0);
     }
 
     /// Moves all entries but those of the first tick from the list to the pages.
@@ -103,7 +120,8 @@ impl Queue {
         self.tick = self.sorted.last().map_or(0, |next| next.at >> SHIFT);
         let later = self.sorted.partition_point(|entry| entry.at >> SHIFT > self.tick);
         for place in 0..later {
-            self.push_on_page(self.sorted[place]);
+            let Entry { at, sequence, planned } = self.sorted[place];
+            self.push_anywhere(at, sequence, planned);
         }
         self.sorted.drain(..later);
     }
@@ -116,35 +134,21 @@ impl Queue {
         empty_pages(&mut self.pages, &mut self.marks, |page| self.sorted.append(page));
         self.sorted.retain(|entry| !is_stale(entry.planned));
         self.sorted.sort_unstable_by(|a, b| b.cmp(a));
-        (self.length, self.stale) = (self.sorted.len(), 0);
+        self.recount(self.sorted.len());
     }
 
-    #[inline]
-    fn push_on_page(&mut self, entry: Entry) {
-        let tick = entry.at >> SHIFT;
-        match &mut self.pages {
-            Some(pages) if tick > self.tick && tick - self.tick < PAGES as u64 => {
-                let page = tick as usize % PAGES;
-                self.marks[page / 64] |= 1 << (page % 64);
-                pages[page].push(entry);
-            }
-            _ => self.push_elsewhere(entry),
-        }
-    }
-
-    /// Adds an entry for the current tick or a far one, or the first entry on a page.
+    /// Adds an entry for any tick, and allocates what it needs. It comes in parts, which are passed in registers.
     #[inline(never)]
-    fn push_elsewhere(&mut self, entry: Entry) {
-        let tick = entry.at >> SHIFT;
-        if tick <= self.tick {
-            self.late.push(Reverse(entry));
-        } else if tick - self.tick >= PAGES as u64 {
-            self.far.push(Reverse(entry));
-        } else {
-            let page = tick as usize % PAGES;
-            self.marks[page / 64] |= 1 << (page % 64);
+    fn push_anywhere(&mut self, at: u64, sequence: u64, planned: Planned) {
+        let (tick, entry) = (at >> SHIFT, Entry { at, sequence, planned });
+        if is_on_page(tick, self.tick) {
             let pages = self.pages.get_or_insert_with(|| Box::new([const { Vec::new() }; PAGES]));
-            pages[page].push(entry);
+            pages[tick as usize % PAGES].reserve(FEW);
+            push_on_page(pages, &mut self.marks, entry);
+        } else if tick <= self.tick {
+            self.late.push(Reverse(entry));
+        } else {
+            self.far.push(Reverse(entry));
         }
     }
 
@@ -154,7 +158,7 @@ impl Queue {
         if self.late.is_empty()
             && let Some(Entry { at, planned, .. }) = self.sorted.pop()
         {
-            self.length -= 1;
+            self.removed += 1;
             return Some((at, planned));
         }
         self.pop_any(is_stale)
@@ -170,7 +174,7 @@ impl Queue {
                 _ => self.sorted.pop(),
             };
             if let Some(Entry { at, planned, .. }) = next {
-                self.length -= 1;
+                self.removed += 1;
                 return Some((at, planned));
             }
             self.turn(&is_stale)?;
@@ -198,9 +202,9 @@ impl Queue {
         if self.is_list {
             return None;
         }
-        if self.length <= FEW / 4 {
+        if self.len() <= FEW / 4 {
             self.return_to_list(is_stale);
-            return (self.length > 0).then_some(());
+            return (self.len() > 0).then_some(());
         }
         let ahead = self.next_mark();
         let beyond = self.far.peek().map(|Reverse(entry)| entry.at >> SHIFT);
@@ -214,13 +218,13 @@ impl Queue {
             if let Some(pages) = &mut self.pages {
                 std::mem::swap(&mut self.sorted, &mut pages[page]);
             }
-            let before = self.sorted.len();
             if self.stale > 0 {
+                let before = self.sorted.len();
                 self.sorted.retain(|entry| !is_stale(entry.planned));
+                let left_out = before - self.sorted.len();
+                self.stale = self.stale.saturating_sub(left_out);
+                self.removed += left_out as u64;
             }
-            let left_out = before - self.sorted.len();
-            self.stale = self.stale.saturating_sub(left_out);
-            self.length -= left_out;
             self.sorted.sort_unstable_by(|a, b| b.cmp(a));
         }
         while self.far.peek().is_some_and(|Reverse(entry)| entry.at >> SHIFT == self.tick) {
@@ -231,21 +235,14 @@ impl Queue {
 
     /// Returns the next tick whose page has entries.
     fn next_mark(&self) -> Option<u64> {
-        let first = (self.tick + 1) as usize % PAGES;
-        let words = PAGES / 64;
-        // The word with the first page is checked twice: first from that page on, and at the end up to it.
-        for step in 0..=words {
-            let word = (first / 64 + step) % words;
-            let mask = match step {
-                0 => u64::MAX << (first % 64),
-                _ if step == words => !(u64::MAX << (first % 64)),
-                _ => u64::MAX,
-            };
-            let marks = self.marks[word] & mask;
+        let mut tick = self.tick + 1;
+        // The word with the first page is read twice: first from that page on, and at the end up to it.
+        for _ in 0..=PAGES / 64 {
+            let marks = self.marks[tick as usize % PAGES / 64] >> (tick % 64);
             if marks != 0 {
-                let page = word * 64 + marks.trailing_zeros() as usize;
-                return Some(self.tick + 1 + ((page + PAGES - first) % PAGES) as u64);
+                return Some(tick + u64::from(marks.trailing_zeros()));
             }
+            tick += 64 - tick % 64;
         }
         None
     }
@@ -263,20 +260,21 @@ impl Queue {
         if self.is_list
             && let Some(place) = self.sorted.iter().position(|entry| entry.planned == planned)
         {
-            self.sorted.remove(place);
-            self.length -= 1;
+            // So few entries move faster one by one than through `remove`.
+            (place + 1..self.sorted.len()).for_each(|next| self.sorted.swap(next - 1, next));
+            self.sorted.pop();
+            self.removed += 1;
             return;
         }
         let tick = at >> SHIFT;
         if let Some(pages) = &mut self.pages
-            && tick > self.tick
-            && tick - self.tick < PAGES as u64
+            && is_on_page(tick, self.tick)
         {
             let page = &mut pages[tick as usize % PAGES];
             let place = page.iter().take(SEARCHED).position(|entry| entry.planned == planned);
             if let Some(place) = place {
                 page.swap_remove(place);
-                self.length -= 1;
+                self.removed += 1;
                 if page.is_empty() {
                     self.marks[tick as usize % PAGES / 64] &= !(1 << (tick % 64));
                 }
@@ -284,7 +282,7 @@ impl Queue {
             }
         }
         self.stale += 1;
-        if self.stale > 1024 && self.stale * 2 > self.length {
+        if self.stale > 1024 && self.stale * 2 > self.len() {
             self.sweep(is_stale);
         }
     }
@@ -299,8 +297,28 @@ impl Queue {
             page.retain(|entry| !is_stale(entry.planned));
             pages += page.len();
         }
-        self.length = self.sorted.len() + self.late.len() + self.far.len() + pages;
-        self.stale = 0;
+        self.recount(self.sorted.len() + self.late.len() + self.far.len() + pages);
+    }
+}
+
+/// Returns whether a tick has a page while `current` is the current one.
+#[inline(always)]
+fn is_on_page(tick: u64, current: u64) -> bool {
+    tick.wrapping_sub(current + 1) < PAGES as u64 - 1
+}
+
+#[inline(always)]
+fn has_room(page: &Vec<Entry>) -> bool {
+    page.len() != page.capacity()
+}
+
+/// Adds an entry to the page of its tick, and marks the page.
+#[inline(always)]
+fn push_on_page(pages: &mut [Vec<Entry>; PAGES], marks: &mut [u64; PAGES / 64], entry: Entry) {
+    let page = (entry.at >> SHIFT) as usize % PAGES;
+    pages[page].push(entry);
+    if pages[page].len() == 1 {
+        marks[page / 64] |= 1 << (page % 64);
     }
 }
 
