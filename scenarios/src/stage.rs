@@ -5,6 +5,7 @@ use std::future::{Future, pending};
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_checker::{Counterexample, Model};
 use stormglass_sim::task::JoinHandle;
 use stormglass_sim::{NodeId, Seed, World};
@@ -87,6 +88,12 @@ impl Stage {
     /// for it.
     #[track_caller]
     pub fn client(&self, name: &str, work: impl Future<Output = ()> + 'static) -> NodeId {
+        self.boxed_client(name, Box::pin(work))
+    }
+
+    /// Does the same as [`client`](Stage::client) without a type parameter, so that it is compiled once.
+    #[track_caller]
+    fn boxed_client(&self, name: &str, work: LocalBoxFuture<'static, ()>) -> NodeId {
         let node = self.world.node(name, pending::<()>);
         let task = self.world.spawn_on(node, work);
         self.record.borrow_mut().clients.push(Client { name: name.into(), task });
@@ -255,6 +262,17 @@ impl Stage {
         claim: &str,
         condition: impl Fn() -> bool,
         describe: impl Fn() -> String,
+    ) {
+        self.wait_until(within, claim, &condition, &describe).await;
+    }
+
+    /// Does the same as [`converges`](Stage::converges) without type parameters, so that it is compiled once.
+    async fn wait_until(
+        &self,
+        within: Duration,
+        claim: &str,
+        condition: &dyn Fn() -> bool,
+        describe: &dyn Fn() -> String,
     ) {
         let start = self.world.now();
         // Another wait may have replaced the schedule that was not fair.

@@ -40,13 +40,17 @@ impl Story {
         F: Fn(Stage) -> T + Send + Sync + 'static,
         T: Future<Output = ()> + 'static,
     {
+        Story::boxed(name, claim, Arc::new(move |stage| Box::pin(run(stage))))
+    }
+
+    /// Does the same as [`new`](Story::new) without type parameters, so that it is compiled once.
+    fn boxed(name: &'static str, claim: &'static str, run: Run) -> Story {
         let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '/';
         assert!(
             !name.is_empty() && name.chars().all(is_valid),
             "`{name}` is not a valid name of a story: use lower-case letters, digits, `_` and `/`, as in \
              `system/what_happens`"
         );
-        let run: Run = Arc::new(move |stage| Box::pin(run(stage)));
         Story {
             name,
             claim,

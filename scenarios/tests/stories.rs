@@ -3,7 +3,11 @@
 
 #![cfg(feature = "systems")]
 
+use std::collections::BTreeSet;
 use std::process::Command;
+
+use serde_json::Value;
+use stormglass::Story;
 
 /// Runs the command and expects exit code 0. Returns its output.
 #[track_caller]
@@ -41,7 +45,7 @@ fn a_log_without_snapshots_is_too_long_in_every_variant() {
     let output = command.args(line.split_whitespace()).current_dir(folder.path()).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
     let report = std::fs::read_to_string(folder.path().join("r.json")).unwrap();
-    let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+    let report: Value = serde_json::from_str(&report).unwrap();
     let stories = report["stories"].as_array().unwrap();
     assert!(stories.len() >= 12, "{report}");
     for story in stories {
@@ -68,13 +72,53 @@ fn names_are_unique_and_claims_are_one_phrase() {
     }
 }
 
+/// Returns the entries of `stormglass systems`, each with its stories. Unit tests do not read the registry: all stories would
+/// be compiled a second time for them.
+fn systems() -> Vec<(Value, Vec<Story>)> {
+    let list: Vec<Value> = serde_json::from_str(&stormglass("systems --json")).unwrap();
+    let stories = stormglass::stories();
+    let own =
+        |system: &Value| stories.iter().filter(|story| story.system() == system["name"]).cloned().collect();
+    list.into_iter().map(|system| (system.clone(), own(&system))).collect()
+}
+
 #[test]
-fn every_system_of_the_registry_is_listed() {
-    let list: serde_json::Value = serde_json::from_str(&stormglass("systems --json")).unwrap();
-    let named: Vec<&str> =
-        list.as_array().unwrap().iter().filter_map(|system| system["name"].as_str()).collect();
-    assert!(stormglass::stories().iter().all(|story| named.contains(&story.system())), "{named:?}");
-    let commands = list.to_string();
+fn every_story_is_named_after_its_system() {
+    for (system, stories) in systems() {
+        assert_eq!(system["stories"], stories.len(), "{}", system["name"]);
+    }
+}
+
+#[test]
+fn no_story_lists_a_bug_twice() {
+    for story in stormglass::stories() {
+        let listed = [story.bugs(), story.harmless()].concat();
+        assert_eq!(listed.iter().collect::<BTreeSet<_>>().len(), listed.len(), "{}", story.name());
+    }
+}
+
+#[test]
+fn every_system_has_a_known_failure() {
+    let stories = stormglass::stories();
+    for (system, _) in systems() {
+        let command = system["known_failure"]["command"].as_str().unwrap_or_default();
+        let ["fuzz", name, "--bug", bug, ..] = command.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{system}")
+        };
+        assert!(stories.iter().any(|story| story.name() == name && story.bugs().contains(&bug)), "{command}");
+    }
+}
+
+#[test]
+fn the_page_has_all_systems() {
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/systems.md")).unwrap();
+    let written = stormglass("systems --markdown");
+    assert_eq!(page, written, "`cargo run -- systems --markdown > docs/systems.md` writes the page");
+}
+
+#[test]
+fn commands_of_the_systems_are_listed() {
+    let commands = stormglass("systems --json");
     for command in
         ["serve kv server", "client raft", "serve shardkv group", "cluster kvraft", "\"mapreduce\""]
     {
@@ -92,7 +136,7 @@ fn a_crash_at_a_chosen_point_survives_shrinking() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
     let what = format!("kv/rare_puts:{}:value-before-version", seed - 1);
     let output = command.args(["shrink", &what, "--json"]).current_dir(folder.path()).output().unwrap();
-    let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(report["faults"], 1, "{report}");
     assert!(report["after"].as_str().unwrap().contains("one crash right after an fsync"), "{report}");
 }

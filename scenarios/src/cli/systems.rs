@@ -101,20 +101,3 @@ fn table(entries: &[Entry]) -> String {
     }
     page
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_page_has_all_systems() {
-        let entries: Vec<Entry> = crate::systems::systems().iter().map(entry).collect();
-        let page =
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/systems.md")).unwrap();
-        assert_eq!(
-            page,
-            table(&entries),
-            "`cargo run -- systems --markdown > docs/systems.md` writes the page"
-        );
-    }
-}

@@ -6,10 +6,14 @@ use std::future::Future;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_sim::{NodeId, World};
 
 use crate::units::span;
 use crate::{Stage, Weather};
+
+/// What a client does. It is boxed, so that the code that starts it is compiled once, not for each story.
+type Work = Box<dyn FnOnce(ClientHandle) -> LocalBoxFuture<'static, ()>>;
 
 /// The clients of one run, each on its own node. Clones are the same clients.
 ///
@@ -46,9 +50,13 @@ impl Clients {
     where
         T: Future<Output = ()> + 'static,
     {
+        self.start_next(Box::new(|client| Box::pin(work(client))));
+    }
+
+    fn start_next(&self, work: Work) {
         let number = self.next.replace(self.next.get() + 1);
         if self.stage.step_enabled("clients") {
-            self.start_named(&format!("c{number}"), work);
+            self.start_boxed(&format!("c{number}"), work);
         }
     }
 
@@ -57,6 +65,10 @@ impl Clients {
     where
         T: Future<Output = ()> + 'static,
     {
+        self.start_boxed(name, Box::new(|client| Box::pin(work(client))))
+    }
+
+    fn start_boxed(&self, name: &str, work: Work) -> NodeId {
         let client = ClientHandle {
             name: name.into(),
             stage: self.stage.clone(),
@@ -129,11 +141,15 @@ impl ClientHandle {
         description: impl Into<String>,
         operation: impl Future<Output = T>,
     ) -> T {
-        let started = (self.world().now(), description.into());
-        self.operations.borrow_mut().insert(self.name.to_string(), started);
+        self.begin(description.into());
         let result = operation.await;
         self.operations.borrow_mut().remove(&*self.name);
         result
+    }
+
+    fn begin(&self, description: String) {
+        let started = (self.world().now(), description);
+        self.operations.borrow_mut().insert(self.name.to_string(), started);
     }
 
     /// Returns 1, 2, 3, …: with the client's name it makes a value that no other put writes.

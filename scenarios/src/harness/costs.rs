@@ -34,14 +34,34 @@ pub(crate) async fn check_costs(
     budget: Budget<'_>,
     mut operation: impl AsyncFnMut(u32),
 ) {
-    let world = stage.world();
-    world.links(LinkConfig::with_latency(Latency::Constant(LATENCY)));
+    stage.world().links(LinkConfig::with_latency(Latency::Constant(LATENCY)));
     // What earlier operations have left to do.
     sleep(LATENCY * 5).await;
-    let (start, before, written) = (world.now(), requests(world), disk_changes(world, servers));
+    let before = Totals::now(stage.world(), servers);
     for n in 0..count {
         operation(n).await;
     }
+    check_since(before, stage, servers, (count, name), &budget);
+}
+
+/// The time, the requests by their type, and the changes of the servers' disks, since the start of a run.
+struct Totals(Duration, BTreeMap<String, u64>, u64);
+
+impl Totals {
+    fn now(world: World, servers: &[NodeId]) -> Totals {
+        Totals(world.now(), requests(world), disk_changes(world, servers))
+    }
+}
+
+/// Checks the costs of `count` operations, which began at these totals.
+fn check_since(
+    Totals(start, before, written): Totals,
+    stage: &Stage,
+    servers: &[NodeId],
+    (count, name): (u32, &str),
+    budget: &Budget<'_>,
+) {
+    let world = stage.world();
     let took = world.now() - start;
     let mut sent = requests(world);
     sent.iter_mut().for_each(|(kind, number)| *number -= before.get(kind).copied().unwrap_or_default());

@@ -42,16 +42,3 @@ pub(crate) fn known_failure(system: &System) -> Option<(&'static str, &PlantedBu
     let (_, failure, bug) = KNOWN_FAILURES.iter().find(|(name, ..)| *name == system.name)?;
     Some((failure, system.bugs.iter().find(|known| known.name == *bug)?))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_system_has_a_known_failure() {
-        for system in super::super::systems() {
-            let (_, bug) = known_failure(&system).unwrap_or_else(|| panic!("{} has none", system.name));
-            assert!(!bug.is_harmless, "{}", bug.name);
-        }
-    }
-}

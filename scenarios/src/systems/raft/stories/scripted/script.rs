@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -110,9 +110,17 @@ pub(super) async fn play(
     adjust: impl FnOnce(&mut server::Config<Tape>),
     scene: impl AsyncFnOnce(&Script),
 ) {
-    if !stage.step_enabled("scenes") {
-        return;
+    if stage.step_enabled("scenes") {
+        let script = start(stage, name, voters, Box::new(adjust));
+        script.run(pin!(scene(&script))).await;
     }
+}
+
+/// Changes the configuration of the server of a scene.
+type Adjust<'a> = Box<dyn FnOnce(&mut server::Config<Tape>) + 'a>;
+
+/// Starts the server of a scene and its peers.
+fn start(stage: &Stage, name: &str, voters: u64, adjust: Adjust<'_>) -> Script {
     let (world, draw) = (stage.world(), stage.world().stream(name));
     world.links(LinkConfig::with_latency(Latency::Constant(LATENCY)));
     let protocol = protocol::Config {
@@ -144,14 +152,18 @@ pub(super) async fn play(
         async move { drop(stopped.replace(running.await.err())) }
     });
     let stage = stage.clone();
-    let script = Script { stage, draw, queue, peers, settings, state, error, node, peers_node, voters };
-    sleep(MOMENT).await;
-    select(pin!(scene(&script)), pin!(script.watch_heartbeats())).await;
-    world.crash(node);
-    world.crash(peers_node);
+    Script { stage, draw, queue, peers, settings, state, error, node, peers_node, voters }
 }
 
 impl Script {
+    /// Plays a scene once the server has started, and then stops the server and its peers.
+    async fn run(&self, scene: Pin<&mut dyn Future<Output = ()>>) {
+        sleep(MOMENT).await;
+        select(scene, pin!(self.watch_heartbeats())).await;
+        self.stage.world().crash(self.node);
+        self.stage.world().crash(self.peers_node);
+    }
+
     /// Checks that no member waits longer than a heartbeat interval for its leader, whatever else is on its way to it.
     async fn watch_heartbeats(&self) {
         let mut led_since = BTreeMap::new();
