@@ -202,7 +202,7 @@ fn impossible_requests_are_refused() {
         .wait()
         .code(1)
         .stdout("refused: group 1 cannot join");
-    store.client("leave 7").wait().code(1).stdout("refused: there is no group 7");
+    store.client("leave 7").wait().code(1).stdout("refused: there is no group 7 that has servers");
     store.client("move 99 1").wait().code(1).stdout("refused: there is no shard 99");
     store.client("get nothing").wait().code(1).stdout("no key");
     store.client("put k v --version 3").wait().code(1).stdout("not installed: the key does not exist");

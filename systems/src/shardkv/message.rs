@@ -266,7 +266,7 @@ pub enum InvalidChange {
     #[error("group {0} cannot join: it is already in the configuration, or its id is 0")]
     Joined(Gid),
     /// The configuration has no such group, or a joining group has no servers.
-    #[error("there is no group {0}")]
+    #[error("there is no group {0} that has servers")]
     NoGroup(Gid),
     /// The configuration has no such shard.
     #[error("there is no shard {0}")]
