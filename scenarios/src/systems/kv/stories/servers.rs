@@ -17,7 +17,7 @@ use super::cluster::Cluster;
 use super::power_loss::small_log;
 use crate::{Stage, Story};
 
-/// More than a server needs to start.
+/// A wait after which a server has recovered its data and listens.
 const START: Duration = Duration::from_secs(1);
 
 pub(super) fn stories() -> Vec<Story> {

@@ -282,8 +282,9 @@ async fn write(stage: &Stage, script: &RefCell<Script>, clerk: &mut Clerk, is_ve
     writes
 }
 
-/// A write is repeated under the same identity. Only a versioned put becomes a new write, and only if the last message
-/// may have been executed. A session is used until it ends, and not afterwards.
+/// Checks the ids (session and number) under which a clerk sent one write. They differ from those of earlier writes, and a
+/// resend keeps its id. The exception is a versioned put, which gets a new id after the reply `Unknown` or the end of its
+/// session. The session changes only after a reply says that it has ended.
 fn check_identities(stage: &Stage, earlier: &[Heard], writes: &[Heard], is_versioned: bool) {
     let is_new = writes.iter().all(|(id, _)| earlier.iter().all(|(used, _)| used != id));
     let is_repeated = writes.is_sorted_by(|(id, reply), (next, _)| {

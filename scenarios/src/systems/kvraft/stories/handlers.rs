@@ -39,7 +39,8 @@ struct PlayedLog(Rc<RefCell<State>>);
 struct State {
     machine: StoreMachine,
     index: u64,
-    /// The proof that the last request asked for; `None` if it went through the log.
+    /// How the last request wanted the leadership to be confirmed, if it was a read beside the log. `None` if it was submitted
+    /// as a command.
     proof: Option<ReadProof>,
     /// The result of the next command, which is then not executed.
     next: Option<Submitted>,
@@ -103,8 +104,8 @@ async fn failures(stage: &Stage, log: &PlayedLog) {
     }
 }
 
-/// A session has been used for very long. Each of its appends arrives twice, and after the next one again. Then
-/// a leader with room for a single session opens another.
+/// Checks that duplicates of a write are recognised for write numbers up to 2⁶³, and that a session ends when a leader with
+/// room for only one opens another.
 async fn old_session(stage: &Stage, log: &PlayedLog) {
     let Ok(Reply::Done(session)) = rpc::call(SERVER, &Open, REPLY).await else {
         return stage.fail("a session is opened", "the request failed");

@@ -83,7 +83,7 @@ async fn change(script: &Script) {
         });
     }
     script.succeeds(change, "a valid change is made").await;
-    afterwards(script, &old, &new).await;
+    check_completed_change(script, &old, &new).await;
 }
 
 /// Other calls arrive while the change is not committed.
@@ -102,8 +102,9 @@ async fn meanwhile(script: &Script, deciding: &Configuration) {
     }
 }
 
-/// Checks who knows of the change, and who is left alone.
-async fn afterwards(script: &Script, old: &Configuration, new: &Configuration) {
+/// Checks a completed change of members: the new configuration is in force, removed servers have learnt that it is committed,
+/// and they get no more messages.
+async fn check_completed_change(script: &Script, old: &Configuration, new: &Configuration) {
     let (status, stays) = (script.status().await, new.voters.contains(&SERVER));
     let is_made = status.configuration == *new && status.leads == stays;
     script.stage.claim(is_made, "a change affects only the servers that it names", || {
