@@ -58,7 +58,8 @@ impl Instructions {
     }
 }
 
-fn row(title: &str, own: f64, others: &[Option<(f64, f64)>]) -> String {
+/// Returns a line of a table: our figure, and that of each other program with its ratio to ours.
+pub(super) fn row(title: &str, own: f64, others: &[Option<(f64, f64)>]) -> String {
     let others: String = others
         .iter()
         .map(|other| match other {

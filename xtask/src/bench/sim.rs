@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::{Peer, example, median, result_line};
+use super::instructions::row;
+use super::{Peer, example, median, result_line, write_between};
+use crate::root;
 
 /// The workloads W1 to W6: calls, heartbeats, timers, yields, faults, whole worlds; p1 and p2 with processes
 #[derive(clap::Args)]
@@ -17,6 +19,9 @@ pub(super) struct Sim {
     /// Another program to run in turn with ours. It takes a workload's name and numbers and prints a RESULT line
     #[arg(long, value_name = "NAME=PATH")]
     beside: Vec<Peer>,
+    /// Writes the table into docs/simulator-speed.md, after this description of the machine
+    #[arg(long, value_name = "MACHINE")]
+    write: Option<String>,
 }
 
 /// A workload: its names for us and for other programs, its size for us, and a smaller size for slower programs.
@@ -56,16 +61,19 @@ const fn workload(
 impl Sim {
     pub(super) fn run(&self) -> Result<(), String> {
         let ours = example("stormglass-sim", "workloads")?;
-        let columns: String =
-            self.beside.iter().map(|peer| format!("{:>14} {:>7}", peer.name, "ratio")).collect();
-        println!("median of {} runs, nanoseconds per operation\n", self.runs);
-        println!("{:<20} {:>12}{columns}", "", "stormglass");
+        let names: String = self.beside.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
+        let rule = "---|---|".repeat(self.beside.len());
+        let mut table = format!("| ns per operation | Stormglass |{names}\n|---|---|{rule}\n");
+        print!("median of {} runs\n\n{table}", self.runs);
         for workload in &WORKLOADS {
             if self.only.is_empty() || self.only.iter().any(|only| only == workload.names[0]) {
-                println!("{}", self.measure(workload, &ours)?);
+                let row = self.measure(workload, &ours)?;
+                print!("{row}");
+                table.push_str(&row);
             }
         }
-        Ok(())
+        let Some(machine) = &self.write else { return Ok(()) };
+        write_between(&root().join("docs/simulator-speed.md"), "bench sim", &format!("{machine}\n\n{table}"))
     }
 
     /// Returns one line of the table.
@@ -88,11 +96,9 @@ impl Sim {
         }
         let median = |place| times.get(&place).cloned().map(median);
         let own = median(0).ok_or_else(|| format!("{} has no result", workload.names[0]))?;
-        let others = (1..=self.beside.len()).map(|place| match median(place) {
-            Some(other) => format!("{other:>14.1} {:>6.1}×", other / own),
-            None => format!("{:>14} {:>7}", "—", ""),
-        });
-        Ok(format!("{:<20} {own:>12.1}{}", workload.title, others.collect::<String>()))
+        let others: Vec<_> =
+            (1..=self.beside.len()).map(|place| median(place).map(|other| (other, other / own))).collect();
+        Ok(row(workload.title, own, &others))
     }
 }
 
