@@ -24,8 +24,9 @@ pub(crate) struct Candidates {
     all: Vec<Event>,
     /// The task or the planned event of each one in `all`.
     sources: Vec<Source>,
-    /// The candidates that the strategy may choose now, unless these are all.
+    /// The candidates that the strategy may choose now, if only some are allowed.
     enabled: Vec<Event>,
+    /// Whether the strategy may choose any of `all`. Then `enabled` is not used.
     are_all_enabled: bool,
     appeared: u64,
     /// For each event that happened, the number of trace events before it, and its id. This determines the

@@ -152,7 +152,7 @@ impl CurrentContext {
         Ok(self.if_used(f).expect("the context is set"))
     }
 
-    /// Calls `f` with the context, unless the thread is ending or has never used it. So it has no world.
+    /// Calls `f` with the context. Returns `None` if the thread is ending or has never used its context; no world runs then.
     #[inline(always)]
     #[expect(unsafe_code, reason = "the context may belong to another thread, which waits")]
     pub(crate) fn if_used<R>(&self, f: impl FnOnce(&ThreadContext) -> R) -> Option<R> {

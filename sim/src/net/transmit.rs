@@ -100,6 +100,7 @@ impl WorldState {
             link.stream = self.chance.open(id, || StreamName::Link { from: &a.name, to: &b.name });
         }
         let stream = link.stream;
+        // Messages of a link whose delay is remembered skip this function, and would be missing in a trace.
         if !self.chance.is_watched(stream) && self.trace.is_none() {
             self.net.remember_delay(from, to);
         }

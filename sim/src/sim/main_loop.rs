@@ -1,19 +1,15 @@
 //! The main loop of a world: pick a ready task and poll it; when none is ready, advance time to the next event.
 
-use std::any::Any;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use super::Limits;
-use crate::engine::executor::{self, Executor, Panicked, Picked, Runnable, Slot, TaskKey, TaskPanic, Wait};
-use crate::engine::lifecycle::{self, NodeAborts, StopKind};
-use crate::engine::property::found;
+use super::broken_steps::{died, panicked};
+use crate::engine::executor::{self, Executor, Picked, Runnable, Slot, TaskKey, Wait};
 use crate::engine::trace::code;
-use crate::engine::{NeverYields, ThreadContext, WorldState, candidates, panics, report};
-use crate::outcome::FindingKind;
+use crate::engine::{ThreadContext, WorldState, candidates, report};
 use crate::timers::clock::NEVER;
 use crate::timers::{Kind, Planned};
 use crate::{NodeId, guard, world};
@@ -48,8 +44,8 @@ fn turn(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, li
     }
 }
 
-/// Does the same as [`turn`] while a scheduling strategy is in control. It does not regain control later. Returns the number of
-/// steps at the current instant if the run continues.
+/// Does the same as [`turn`] until the scheduling strategy, if there is one, has lost its control for good. Returns the
+/// number of steps at the current instant; `None` if the run is over.
 #[inline(never)]
 fn scheduled_turns(
     context: &ThreadContext,
@@ -353,53 +349,4 @@ fn wake_all(context: &ThreadContext) {
     if world.wakers.is_empty() {
         world.wakers = wakers;
     }
-}
-
-/// Cleans up after a step that returned although its node had crashed during it. Either the step itself
-/// crashed the node, or it caught the unwinding of `node::abort`.
-#[cold]
-fn died(context: &ThreadContext, key: TaskKey, node: NodeId, task: Pin<Box<dyn Runnable>>) {
-    // If the task still exists, the step caught the unwinding, and its node has not been stopped yet.
-    let gave_up = context.executor.borrow().info(key).is_some();
-    let (_, joiner) = context.executor.borrow_mut().remove(key);
-    executor::dispose(node, (Some(task), joiner));
-    context.fenced.set(false);
-    if gave_up {
-        lifecycle::stop(node, StopKind::Crash);
-    }
-}
-
-/// Handles a panic in user code: a crash of the node by `node::abort`, or a finding.
-#[cold]
-pub(super) fn panicked(context: &ThreadContext, payload: Box<dyn Any + Send>) {
-    guard::leave();
-    let note = panics::take();
-    if payload.is::<NeverYields>() {
-        report::never_yields();
-    }
-    let (node, key) = (context.node.get(), context.task.get());
-    if payload.is::<NodeAborts>() || payload.is::<NeverYields>() {
-        let removed = context.executor.borrow_mut().remove(key);
-        executor::dispose(node, removed);
-        context.fenced.set(false);
-        if payload.is::<NodeAborts>() {
-            lifecycle::stop(node, StopKind::Crash);
-        }
-        return;
-    }
-    context.fenced.set(false);
-    let message = panics::message(&*payload);
-    let (place, backtrace) =
-        note.map_or((String::new(), None), |note| (format!(" ({})", note.location), Some(note.backtrace)));
-    let message = format!("{message}{place}");
-    if !context.executor.borrow().is_joined(key) {
-        found(FindingKind::Panic, message, backtrace);
-        let removed = context.executor.borrow_mut().remove(key);
-        return executor::dispose(node, removed);
-    }
-    // The code that waits for the task may handle the panic.
-    let panic = TaskPanic::new(node, message, backtrace);
-    context.world.borrow_mut().panics.push(Arc::downgrade(&panic));
-    let removed = context.executor.borrow_mut().finish(key, Box::pin(Panicked(panic)));
-    executor::dispose(node, removed);
 }

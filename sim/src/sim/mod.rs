@@ -1,5 +1,6 @@
 //! Worlds: their creation, runs and end.
 
+mod broken_steps;
 mod main_loop;
 
 use std::future::Future;
@@ -18,7 +19,8 @@ use crate::outcome::Outcome;
 use crate::strategy::Strategy;
 use crate::world::{self, World};
 use crate::{NodeId, Seed, guard};
-use main_loop::{drive, panicked};
+use broken_steps::panicked;
+use main_loop::drive;
 
 /// A simulated world on this thread. A thread can have one at a time. Dropping it ends the world and runs all
 /// destructors.

@@ -1,6 +1,5 @@
 //! Creating, stopping and restarting nodes.
 
-use std::collections::hash_map::Entry;
 use std::fmt::Display;
 use std::future::Future;
 use std::net::IpAddr;
@@ -65,10 +64,6 @@ pub(crate) fn add_node(name: &str, ip: Option<IpAddr>, factory: Option<lifecycle
     let starts = factory.is_some();
     let id = CONTEXT.with(|context| {
         let world = &mut *context.world.borrow_mut();
-        let name: Rc<str> = name.into();
-        let Entry::Vacant(entry) = world.names.entry(name.clone()) else {
-            panic!("a node named '{name}' exists already")
-        };
         let id = NodeId::at(world.nodes.len());
         let address = ip.unwrap_or_else(|| standard_ip(id));
         let taken = world.nodes.iter().find(|node| node.ip == address);
@@ -77,8 +72,10 @@ pub(crate) fn add_node(name: &str, ip: Option<IpAddr>, factory: Option<lifecycle
             "the address {address} belongs to node '{}' already",
             taken.map_or("", |node| &node.name)
         );
+        let name: Rc<str> = name.into();
+        let named = *world.names.entry(name.clone()).or_insert(id);
+        assert!(named == id, "a node named '{name}' exists already");
         world.nodes.push(Node::new(name, address, factory, site));
-        entry.insert(id);
         world.net.add_node(world.nodes.len());
         if ip.is_some() {
             world.net.addresses.insert(address, id);
