@@ -1,6 +1,6 @@
 //! The beginning of a ChaCha8 stream, from which the key of a random stream is taken.
 //!
-//! The crate `rand_chacha` computes four blocks at a time, of which a key needs a sixteenth.
+//! The crate `chacha20` computes four blocks at a time, of which a key needs a sixteenth.
 
 use std::array::from_fn;
 
@@ -43,7 +43,7 @@ fn turn(row: Row, by: usize) -> Row {
 
 #[cfg(test)]
 mod tests {
-    use rand_chacha::ChaCha8Rng;
+    use chacha20::ChaCha8Rng;
     use rand_core::{Rng, SeedableRng};
 
     #[test]
