@@ -72,7 +72,10 @@ impl Demo {
              digest, {digest:#018x}. So does the command above.\n\n{EXPLAINED}\n",
             failure.seed, failure.events
         ))?;
-        let next = [("all stories and their claims", "list"), ("all bugs of this system", "bugs kv")];
+        let next = [
+            ("the stories of this build, with their claims", "list"),
+            ("all bugs of this system", "bugs kv"),
+        ];
         let next: Vec<String> =
             next.map(|(what, arguments)| format!("  {what}:  {}", report::command(arguments))).into();
         print_line(&format!("\n{}", next.join("\n")))?;

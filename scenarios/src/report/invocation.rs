@@ -15,16 +15,19 @@ fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
         program.file_stem().map_or_else(|| "stormglass".into(), |name| name.to_string_lossy().into_owned());
     let folder =
         |up: usize| program.ancestors().nth(up).and_then(Path::file_name).map(|name| name.to_string_lossy());
-    if !by_cargo {
-        // `./mine` is not on the path.
-        let is_relative =
-            program.is_relative() && program.parent().is_some_and(|folder| folder != Path::new(""));
-        let shown = if is_relative { program.display().to_string() } else { name };
-        return format!("{shown} {arguments}");
-    }
     let example = folder(1).as_deref() == Some("examples");
-    let profile =
-        if folder(if example { 2 } else { 1 }).as_deref() == Some("release") { "--release " } else { "" };
+    let profile = folder(if example { 2 } else { 1 });
+    // `./mine` is not on the path.
+    let is_relative = program.is_relative() && program.parent().is_some_and(|folder| folder != Path::new(""));
+    // With another profile, as in `cargo demo`, a plain `cargo run` would build everything again.
+    let has_own_profile = !matches!(profile.as_deref(), Some("debug" | "release"));
+    if is_relative && (!by_cargo || has_own_profile) {
+        return format!("{} {arguments}", program.display());
+    }
+    if !by_cargo {
+        return format!("{name} {arguments}");
+    }
+    let profile = if profile.as_deref() == Some("release") { "--release " } else { "" };
     let target = if example { format!("--example {name} ") } else { String::new() };
     format!("cargo run {profile}{target}-- {arguments}")
 }
@@ -41,6 +44,7 @@ mod tests {
         assert_eq!(spelled("mine", false), "mine replay x:1");
         assert_eq!(spelled("target/release/stormglass", true), "cargo run --release -- replay x:1");
         assert_eq!(spelled("target/debug/stormglass", true), "cargo run -- replay x:1");
+        assert_eq!(spelled("target/demo/stormglass", true), "target/demo/stormglass replay x:1");
         assert_eq!(spelled("target/debug/examples/mine", true), "cargo run --example mine -- replay x:1");
         assert_eq!(
             spelled("target/release/examples/mine", true),
