@@ -134,6 +134,12 @@ impl Raft {
 
     /// Processes one input. `now` is the server's monotonic clock.
     pub fn step(&mut self, now: Duration, input: Input) -> Effects {
+        std::mem::take(self.step_in_place(now, input))
+    }
+
+    /// Does the same as [`step`](Raft::step), but the lists of the effects keep their memory. The caller must take
+    /// every effect out of them before the next step.
+    pub(in crate::raft) fn step_in_place(&mut self, now: Duration, input: Input) -> &mut Effects {
         self.now = self.now.max(now);
         match input {
             Input::Tick => self.on_tick(),
@@ -148,7 +154,8 @@ impl Raft {
             Input::Snapshotted { meta, length } => self.on_own_snapshot(meta, length),
             Input::Applied(index) => self.applied = self.applied.max(index.min(self.handed_out)),
         }
-        self.take_effects()
+        self.complete_effects();
+        &mut self.out
     }
 
     /// Returns the time at which [`Input::Tick`] is due. An earlier tick has no effect.
@@ -256,14 +263,13 @@ impl Raft {
         }
     }
 
-    fn take_effects(&mut self) -> Effects {
+    fn complete_effects(&mut self) {
         self.hand_out_committed();
         if self.hard_state != self.saved_hard_state {
             self.saved_hard_state = self.hard_state;
             // First: neither an entry of the new term nor a vote in it may reach the disk earlier.
             self.out.persist.insert(0, Persist::HardState(self.hard_state));
         }
-        std::mem::take(&mut self.out)
     }
 
     /// Returns a random number below `n`.

@@ -4,9 +4,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use stormglass_sim::sync::mpsc;
 use stormglass_sim::time::sleep;
 
+use super::mailbox::{Receiver, Sender};
 use super::proposal_queue::{Event, ReplyTo};
 use super::shared::Shared;
 use super::{Config, Error, StateMachine, SubmitError};
@@ -84,8 +84,8 @@ pub(super) struct Applier<S> {
     config: Rc<Config<S>>,
     shared: Rc<Shared>,
     replica: Rc<Replica<S>>,
-    work: mpsc::UnboundedReceiver<Work>,
-    events: mpsc::Sender<Event>,
+    work: Receiver<Work>,
+    events: Sender<Event>,
     waiting: BTreeMap<Index, (Term, Waiter)>,
     reads: Vec<(Index, PendingRead)>,
     /// The last entry that the latest snapshot replaces.
@@ -99,8 +99,8 @@ impl<S: StateMachine> Applier<S> {
         config: Rc<Config<S>>,
         shared: Rc<Shared>,
         replica: Rc<Replica<S>>,
-        work: mpsc::UnboundedReceiver<Work>,
-        events: mpsc::Sender<Event>,
+        work: Receiver<Work>,
+        events: Sender<Event>,
     ) -> Self {
         let snapshot_end = replica.applied.get();
         let (waiting, reads) = (BTreeMap::new(), Vec::new());
@@ -109,10 +109,10 @@ impl<S: StateMachine> Applier<S> {
 
     /// Runs until the server stops or an error stops it.
     pub(super) async fn run(mut self) {
-        while let Some(work) = self.work.recv().await {
+        loop {
+            let work = self.work.receive().await;
             if let Err(error) = self.execute(work).await {
-                _ = self.events.send(Event::Failed(error)).await;
-                return;
+                return self.events.send(Event::Failed(error));
             }
         }
     }
@@ -203,8 +203,7 @@ impl<S: StateMachine> Applier<S> {
 
     /// Reports the last applied entry to the protocol, and makes a snapshot if the policy asks for one.
     async fn after_progress(&mut self) -> Result<(), Error> {
-        // The event loop may have ended.
-        _ = self.events.send(Event::Input(Input::Applied(self.applied()))).await;
+        self.events.send(Event::Input(Input::Applied(self.applied())));
         let policy = self.config.snapshots;
         let entries = self.applied().saturating_sub(self.snapshot_end);
         let is_due = policy.entries.is_some_and(|limit| entries >= limit.max(1))
@@ -230,7 +229,7 @@ impl<S: StateMachine> Applier<S> {
         // mutants(await moved): only this task reads them, and an error ends it
         (self.snapshot_end, self.bytes) = (index, 0);
         let (meta, length) = (snapshot.meta, snapshot.bytes.len() as u64);
-        _ = self.events.send(Event::Input(Input::Snapshotted { meta, length })).await;
+        self.events.send(Event::Input(Input::Snapshotted { meta, length }));
         Ok(())
     }
 

@@ -1,21 +1,23 @@
 //! The event loop: passes events to the protocol and carries out its effects, one group of events at a time.
 
+use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use stormglass_sim::sync::{mpsc, oneshot};
+use stormglass_sim::sync::oneshot;
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::{Instant, timeout_at};
 use stormglass_sim::{reachable, sometimes, state};
 
 use super::applier::{PendingRead, Replica, Waiter, Work, predict_result};
+use super::mailbox::{Receiver, Sender};
 use super::proposal_queue::{Call, Caller, Callers, Event};
 use super::shared::Shared;
 use super::transport::Transport;
 use super::{Config, Error, StateMachine, SubmitError};
 use crate::raft::bugs::{Bug, Bugs};
-use crate::raft::message::{Index, InstallSnapshot, Reply, Request, Term};
+use crate::raft::message::{Entry, Index, InstallSnapshot, Reply, Request, ServerId, Term};
 use crate::raft::protocol::{Answer, Effects, Input, Persist, Refusal, Role, SendChunk};
 use crate::raft::spec::Observation;
 use crate::raft::storage::{self, Storage};
@@ -26,20 +28,40 @@ const MAX_COMMAND: usize = 16 << 20;
 /// The longest wait for events if the protocol has no deadline.
 const MAX_WAIT: Duration = Duration::from_secs(3600);
 
-/// The effects of one step that require its changes to be on disk, and the server that waits for the reply.
-struct Deferred {
-    effects: Effects,
-    reply_to: Option<oneshot::Sender<Reply>>,
+/// An effect that must wait until the changes of its step are on disk.
+enum Deferred {
+    Send(ServerId, Request),
+    /// The reply to another server's request, if the protocol has made one.
+    Reply(Option<Reply>, oneshot::Sender<Reply>),
+    /// Restores the snapshot up to this entry.
+    Restore(Index),
+    Apply(Vec<Entry>),
+    Answer(Answer),
+    SendChunk(SendChunk),
 }
 
-/// Returns whether there is an effect that [`EventLoop::carry_out`] carries out.
-fn has_deferred(effects: &Effects) -> bool {
-    let Effects { send, reply, restore, apply, answers, send_chunk, .. } = effects;
-    !(send.is_empty() && apply.is_empty() && answers.is_empty() && send_chunk.is_empty())
-        // mutants(negated condition): a guard; so far only requests lead to a reply, and they are always deferred
-        || reply.is_some()
-        // mutants(negated condition): the same holds for a snapshot that must be restored
-        || restore.is_some()
+/// Moves the effects that wait for the disk to `deferred`, in the order in which they are carried out.
+fn defer(effects: &mut Effects, reply_to: Option<oneshot::Sender<Reply>>, deferred: &mut Vec<Deferred>) {
+    take_each(&mut effects.send, |(to, request)| deferred.push(Deferred::Send(to, request)));
+    if let (reply, Some(to)) = (effects.reply.take(), reply_to) {
+        deferred.push(Deferred::Reply(reply, to));
+    }
+    if let Some(restore) = effects.restore.take() {
+        deferred.push(Deferred::Restore(restore.0.last_index));
+    }
+    if !effects.apply.is_empty() {
+        deferred.push(Deferred::Apply(std::mem::take(&mut effects.apply)));
+    }
+    take_each(&mut effects.answers, |answer| deferred.push(Deferred::Answer(answer)));
+    take_each(&mut effects.send_chunk, |chunk| deferred.push(Deferred::SendChunk(chunk)));
+}
+
+/// Moves each effect of a list into `act`. Most lists are empty, and `drain` is slow for those.
+#[inline]
+fn take_each<T>(effects: &mut Vec<T>, act: impl FnMut(T)) {
+    if !effects.is_empty() {
+        effects.drain(..).for_each(act);
+    }
 }
 
 pub(super) struct EventLoop<S> {
@@ -48,7 +70,7 @@ pub(super) struct EventLoop<S> {
     replica: Rc<Replica<S>>,
     storage: Storage,
     transport: Rc<Transport>,
-    work: mpsc::UnboundedSender<Work>,
+    work: Sender<Work>,
     started: Instant,
     callers: Callers,
     last_ticket: u64,
@@ -72,7 +94,7 @@ impl<S: StateMachine> EventLoop<S> {
         replica: Rc<Replica<S>>,
         storage: Storage,
         transport: Rc<Transport>,
-        work: mpsc::UnboundedSender<Work>,
+        work: Sender<Work>,
         started: Instant,
     ) -> Self {
         EventLoop {
@@ -95,22 +117,22 @@ impl<S: StateMachine> EventLoop<S> {
     }
 
     /// Runs until an error stops the server.
-    pub(super) async fn run(mut self, mut events: mpsc::Receiver<Event>) -> Error {
-        let (mut group, max_events) = (Vec::new(), self.config.group.max(1));
+    pub(super) async fn run(mut self, mut events: Receiver<Event>) -> Error {
+        let (mut group, max_events) = (VecDeque::new(), self.config.group.max(1));
         self.shared.log_bytes.set(self.storage.log_bytes());
         loop {
             let deadline = self.shared.raft.borrow().deadline().min(self.now() + MAX_WAIT);
             // A timeout means that a tick is due.
-            _ = timeout_at(self.started + deadline, events.recv_many(&mut group, max_events)).await;
+            _ = timeout_at(self.started + deadline, events.receive_many(&mut group, max_events)).await;
             if let Err(error) = self.process(&mut group).await {
                 return error;
             }
         }
     }
 
-    async fn process(&mut self, group: &mut Vec<Event>) -> Result<(), Error> {
+    async fn process(&mut self, group: &mut VecDeque<Event>) -> Result<(), Error> {
         sometimes!(group.len() > 1, "raft: several events share a turn");
-        for event in group.drain(..) {
+        while let Some(event) = group.pop_front() {
             match event {
                 Event::Request { from, request, reply } => {
                     self.step(Input::Request(from, request), Some(reply));
@@ -155,20 +177,15 @@ impl<S: StateMachine> EventLoop<S> {
 
     /// Passes an input to the protocol, carries out what need not wait for the disk, and defers the rest.
     fn step(&mut self, input: Input, reply_to: Option<oneshot::Sender<Reply>>) {
-        let mut effects = self.shared.raft.borrow_mut().step(self.now(), input);
-        for seen in effects.seen.drain(..) {
-            self.config.probe.observe(|| seen);
+        let raft = &mut *self.shared.raft.borrow_mut();
+        let effects = raft.step_in_place(self.now(), input);
+        take_each(&mut effects.seen, |seen| self.config.probe.observe(|| seen));
+        if let Some(broken) = effects.broken.take() {
+            self.broken.get_or_insert(broken);
         }
-        self.broken = self.broken.take().or(effects.broken.take());
-        for (to, request) in effects.send_early.drain(..) {
-            self.transport.send(to, request);
-        }
-        self.persist.append(&mut effects.persist);
-        // mutants(negated condition): a request has a reply among its effects, and to defer nothing does no harm
-        if reply_to.is_some() || has_deferred(&effects) {
-            self.deferred.push(Deferred { effects, reply_to });
-        }
-        let raft = self.shared.raft.borrow();
+        take_each(&mut effects.send_early, |(to, request)| self.transport.send(to, request));
+        take_each(&mut effects.persist, |change| self.persist.push(change));
+        defer(effects, reply_to, &mut self.deferred);
         let leads = (raft.role() == Role::Leader).then(|| raft.term());
         state!("role", "{} of term {}", raft.role(), raft.term());
         self.is_deposed |= self.leads.is_some() && self.leads != leads;
@@ -197,52 +214,39 @@ impl<S: StateMachine> EventLoop<S> {
     /// Carries out deferred effects in the order of the steps.
     async fn carry_out(&mut self, mut deferred: Vec<Deferred>) -> Result<(), Error> {
         // Of several snapshots in a group, the last replaces the files of the others and all entries before it.
-        let restores = |deferred: &Deferred| deferred.effects.restore.is_some();
+        let restores = |effect: &Deferred| matches!(effect, Deferred::Restore(_));
         let replaced =
             deferred.iter().position(restores).unwrap_or(0)..deferred.iter().rposition(restores).unwrap_or(0);
-        for (position, Deferred { mut effects, reply_to }) in deferred.drain(..).enumerate() {
-            if replaced.contains(&position) {
-                (effects.restore, effects.apply) = (None, Vec::new());
-            }
-            for (to, request) in effects.send {
-                self.transport.send(to, request);
-            }
-            if let (Some(reply), Some(reply_to)) = (effects.reply, reply_to) {
+        for (position, effect) in deferred.drain(..).enumerate() {
+            match effect {
+                Deferred::Send(to, request) => self.transport.send(to, request),
                 // The sender may have stopped waiting; so may the callers below.
-                _ = reply_to.send(reply);
-            }
-            if let Some(restore) = effects.restore {
-                let index = restore.0.last_index;
-                let snapshot = storage::read_snapshot(&self.config.storage, index).await?;
-                self.schedule(Work::Restore(snapshot));
-            }
-            if !effects.apply.is_empty() {
-                self.schedule(Work::Apply(effects.apply));
-                if self.bugs().has(Bug::WaitsForTheMachine) {
-                    let (waiter, finished) = oneshot::channel();
-                    self.schedule(Work::Await { index: 0, term: 0, waiter: Waiter::Index(waiter) });
-                    _ = finished.await;
+                Deferred::Reply(Some(reply), to) => _ = to.send(reply),
+                Deferred::Reply(None, _) => {}
+                Deferred::Restore(_) | Deferred::Apply(_) if replaced.contains(&position) => {}
+                Deferred::Restore(index) => {
+                    let snapshot = storage::read_snapshot(&self.config.storage, index).await?;
+                    self.work.send(Work::Restore(snapshot));
                 }
-            }
-            for answer in effects.answers {
-                self.handle_answer(answer);
-            }
-            for chunk in effects.send_chunk {
-                self.send_chunk(chunk);
+                Deferred::Apply(entries) => {
+                    self.work.send(Work::Apply(entries));
+                    if self.bugs().has(Bug::WaitsForTheMachine) {
+                        let (waiter, finished) = oneshot::channel();
+                        self.work.send(Work::Await { index: 0, term: 0, waiter: Waiter::Index(waiter) });
+                        _ = finished.await;
+                    }
+                }
+                Deferred::Answer(answer) => self.handle_answer(answer),
+                Deferred::SendChunk(chunk) => self.send_chunk(chunk),
             }
         }
         // mutants(assignment left out): saves an allocation
         self.spare = deferred;
         // Last, so that it also fails callers whose commands were proposed in the same group.
         if std::mem::take(&mut self.is_deposed) {
-            self.schedule(Work::Deposed);
+            self.work.send(Work::Deposed);
         }
         Ok(())
-    }
-
-    fn schedule(&self, work: Work) {
-        // If the applier has failed, its error is in the event queue.
-        _ = self.work.send(work);
     }
 
     fn handle_call(&mut self, call: Call) {
@@ -271,7 +275,7 @@ impl<S: StateMachine> EventLoop<S> {
                 let ticket = self.register(Caller::Transfer(reply));
                 self.step(Input::Transfer { ticket, to }, None);
             }
-            Call::Snapshot { reply } => self.schedule(Work::Snapshot(reply)),
+            Call::Snapshot { reply } => self.work.send(Work::Snapshot(reply)),
         }
     }
 
@@ -311,7 +315,7 @@ impl<S: StateMachine> EventLoop<S> {
                     self.replica.serve(&self.config, read);
                 } else {
                     reachable!("raft: a read waits until the state machine is there");
-                    self.schedule(Work::Read { index, read });
+                    self.work.send(Work::Read { index, read });
                 }
             }
             Answer::Transferred { ticket } => {
@@ -346,7 +350,7 @@ impl<S: StateMachine> EventLoop<S> {
             Caller::Change(reply) => Waiter::Index(reply),
             Caller::Read(..) | Caller::Transfer(_) => return,
         };
-        self.schedule(Work::Await { index, term, waiter });
+        self.work.send(Work::Await { index, term, waiter });
     }
 
     /// Reads a chunk of a snapshot and sends it, in a task of its own.

@@ -14,11 +14,13 @@
 //! Events that arrive during a write wait and share the next one, so that a slow disk costs latency rather
 //! than throughput. The `Applier` is a task of its own: a slow state machine delays no heartbeat. A message
 //! that finds the queue full is dropped without effect. Callers in the same process are refused as busy once
-//! half the queue is full, so that clients cannot crowd out servers.
+//! half the queue is full, so that clients cannot crowd out servers. Replies and the server's own reports
+//! always enter it: each belongs to something that the server has begun.
 
 mod applier;
 mod config;
 mod event_loop;
+mod mailbox;
 mod proposal_queue;
 mod shared;
 mod state_machine;
@@ -33,7 +35,6 @@ use std::time::Duration;
 
 use stormglass_sim::net::rpc;
 use stormglass_sim::rand;
-use stormglass_sim::sync::mpsc;
 use stormglass_sim::task::JoinSet;
 use stormglass_sim::time::Instant;
 
@@ -44,6 +45,7 @@ use super::storage::{Found, Storage, StorageError};
 use applier::{Applier, Replica};
 pub use config::{Config, MakeMachine, Serve, SnapshotPolicy};
 use event_loop::EventLoop;
+use mailbox::mailbox;
 use proposal_queue::Event;
 pub use proposal_queue::{ProposalQueue, Status, SubmitError};
 use shared::Shared;
@@ -119,12 +121,13 @@ pub async fn run<S: StateMachine>(mut config: Config<S>) -> Result<(), Error> {
         applier::restore(&config, &replica, snapshot)?;
     }
 
-    let (events, waiting) = mpsc::channel(config.queue.max(1));
-    transport::serve(&mut server, (config.cluster, id), &events);
+    let (events, waiting) = mailbox();
+    let capacity = config.queue.max(1);
+    transport::serve(&mut server, (config.cluster, id), &events, capacity);
     (config.serve)(&mut server, &config.door);
     let transport =
         Rc::new(Transport::new((config.cluster, id), &config.peers, config.patience, events.clone()));
-    let (work, orders) = mpsc::unbounded_channel();
+    let (work, orders) = mailbox();
     let mut tasks = JoinSet::new();
     let applier = Applier::new(config.clone(), shared.clone(), replica.clone(), orders, events.clone());
     tasks.spawn(applier.run());
@@ -132,12 +135,11 @@ pub async fn run<S: StateMachine>(mut config: Config<S>) -> Result<(), Error> {
     tasks.spawn(async move {
         let closed = server.serve().await.err();
         let error = port_error(closed.unwrap_or_else(|| io::Error::other("the port was closed")));
-        // The event loop may have ended.
-        _ = errors.send(Event::Failed(error)).await;
+        errors.send(Event::Failed(error));
     });
     let event_loop =
         EventLoop::new(config.clone(), shared.clone(), replica, storage, transport, work, started);
-    let _open = config.door.open(events, shared);
+    let _open = config.door.open(events, capacity, shared);
     Err(event_loop.run(waiting).await)
 }
 

@@ -7,9 +7,10 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use stormglass_sim::sync::{mpsc, oneshot};
+use stormglass_sim::sync::oneshot;
 
 use super::Error;
+use super::mailbox::Sender;
 use crate::raft::message::{Configuration, Index, Reply, Request, ServerId, Term};
 use crate::raft::protocol::{Change, Input, ReadProof, Refusal};
 
@@ -76,7 +77,9 @@ pub(super) trait ReportStatus {
 }
 
 struct RunningServer {
-    events: mpsc::Sender<Event>,
+    events: Sender<Event>,
+    /// See [`Config::queue`](super::Config::queue).
+    capacity: usize,
     status: Rc<dyn ReportStatus>,
 }
 
@@ -155,23 +158,24 @@ impl ProposalQueue {
         let (reply, answer) = oneshot::channel();
         {
             let server = self.0.borrow();
-            let events = &server.as_ref().ok_or(SubmitError::Down)?.events;
+            let RunningServer { events, capacity, .. } = server.as_ref().ok_or(SubmitError::Down)?;
             // The other half of the queue is reserved for messages of other servers.
-            if events.capacity() * 2 < events.max_capacity() {
+            if events.len() * 2 > *capacity {
                 return Err(Refusal::Busy.into());
             }
-            match events.try_send(Event::Call(make(reply))) {
-                Ok(()) => {}
-                Err(mpsc::error::TrySendError::Full(_)) => return Err(Refusal::Busy.into()),
-                Err(mpsc::error::TrySendError::Closed(_)) => return Err(SubmitError::Down),
-            }
+            events.send(Event::Call(make(reply)));
         }
         answer.await.unwrap_or(Err(SubmitError::Unknown))
     }
 
     /// Connects the queue to a server until the returned value is dropped.
-    pub(super) fn open(&self, events: mpsc::Sender<Event>, status: Rc<dyn ReportStatus>) -> Connection {
-        *self.0.borrow_mut() = Some(RunningServer { events, status });
+    pub(super) fn open(
+        &self,
+        events: Sender<Event>,
+        capacity: usize,
+        status: Rc<dyn ReportStatus>,
+    ) -> Connection {
+        *self.0.borrow_mut() = Some(RunningServer { events, capacity, status });
         Connection(self.clone())
     }
 }

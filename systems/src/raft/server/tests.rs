@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use stormglass_sim::net::{Bandwidth, LinkConfig};
-use stormglass_sim::sync::{mpsc, oneshot};
+use stormglass_sim::sync::oneshot;
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::{Instant, sleep};
 use stormglass_sim::{NodeId, Seed, Sim, rand};
 
 use super::applier::{Replica, Waiter, Work};
 use super::event_loop::EventLoop;
+use super::mailbox::{Receiver, Sender, mailbox};
 use super::proposal_queue::{Call, Event};
 use super::shared::Shared;
 use super::transport::Transport;
@@ -49,9 +50,9 @@ impl StateMachine for Idle {
 /// The event loop of server 1 of 3, and the other ends of its channels.
 struct Fixture {
     event_loop: EventLoop<Idle>,
-    events: mpsc::Sender<Event>,
-    arriving: mpsc::Receiver<Event>,
-    work: mpsc::UnboundedReceiver<Work>,
+    events: Sender<Event>,
+    arriving: Receiver<Event>,
+    work: Receiver<Work>,
 }
 
 impl Fixture {
@@ -66,9 +67,9 @@ impl Fixture {
         let (storage, _) = Storage::open(config.storage.clone(), config.protocol.bugs).await.unwrap();
         let shared = Rc::new(Shared::new(1, raft, config.storage.clone()));
         let replica = Rc::new(Replica { machine: RefCell::new(Idle), applied: Cell::new(snapshot) });
-        let (events, arriving) = mpsc::channel(64);
+        let (events, arriving) = mailbox();
         let transport = Rc::new(Transport::new((0, 1), &config.peers, config.patience, events.clone()));
-        let (orders, work) = mpsc::unbounded_channel();
+        let (orders, work) = mailbox();
         let event_loop = EventLoop::new(config, shared, replica, storage, transport, orders, Instant::now());
         Fixture { event_loop, events, arriving, work }
     }
@@ -91,7 +92,7 @@ fn leader_deposed_within_a_group_answers_its_callers() {
         let Fixture { event_loop, events, arriving, mut work } = Fixture::new(0).await;
         let shared = event_loop.shared.clone();
         drop(spawn(event_loop.run(arriving)));
-        let send = |event| events.try_send(event).unwrap();
+        let send = |event| events.send(event);
         let promise = Vote { term: 1, granted: true };
         while shared.raft.borrow().term() == 0 {
             sleep(Duration::from_millis(10)).await;
@@ -108,7 +109,7 @@ fn leader_deposed_within_a_group_answers_its_callers() {
         assert_eq!(shared.raft.borrow().term(), 9);
         assert!(answer.try_recv().is_err(), "the applier answers");
         let mut scheduled = Vec::new();
-        while let Ok(work) = work.try_recv() {
+        while let Some(work) = work.try_receive() {
             scheduled.push(match work {
                 Work::Await { index, term, .. } => format!("await {index} of term {term}"),
                 Work::Deposed => "deposed".into(),
@@ -127,9 +128,9 @@ fn leader_with_an_unreadable_snapshot_stops() {
         let chunk = |last_index| SendChunk { to: 2, term: 1, meta: meta(last_index), offset: 0, round: 1 };
         // A snapshot that was replaced by a later one may have been deleted.
         event_loop.send_chunk(chunk(3));
-        assert!(matches!(arriving.recv().await, Some(Event::Input(Input::Silence(2)))));
+        assert!(matches!(arriving.receive().await, Event::Input(Input::Silence(2))));
         event_loop.send_chunk(chunk(5));
-        assert!(matches!(arriving.recv().await, Some(Event::Failed(Error::Storage(_)))));
+        assert!(matches!(arriving.receive().await, Event::Failed(Error::Storage(_))));
     });
 }
 
@@ -145,12 +146,12 @@ fn follower_restores_the_last_of_two_snapshots_in_a_group() {
             let request = InstallSnapshot { term: 1, meta, total: 5, offset: 0, chunk, round: 1 };
             let (reply, _answer) = oneshot::channel();
             let request = Request::InstallSnapshot(request);
-            events.try_send(Event::Request { from: 2, request, reply }).unwrap();
+            events.send(Event::Request { from: 2, request, reply });
         }
         sleep(Duration::from_millis(100)).await;
         assert!(!ended.is_finished(), "the server has stopped");
         let mut restored = Vec::new();
-        while let Ok(work) = work.try_recv() {
+        while let Some(work) = work.try_receive() {
             if let Work::Restore(snapshot) = work {
                 restored.push(snapshot.meta.last_index);
             }
@@ -175,7 +176,7 @@ fn follower_asked_to_remove_committed_entries_stops() {
             let (prev_index, prev_term, entries) = (0, 0, entries(term));
             let request = AppendEntries { term, prev_index, prev_term, entries, commit, round: 1 };
             let request = Request::AppendEntries(request);
-            events.try_send(Event::Request { from, request, reply }).unwrap();
+            events.send(Event::Request { from, request, reply });
             sleep(Duration::from_millis(10)).await;
         }
         let error = ended.await.unwrap();

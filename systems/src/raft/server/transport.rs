@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::net::{Target, rpc};
-use stormglass_sim::sync::{mpsc, oneshot};
+use stormglass_sim::sync::oneshot;
 use stormglass_sim::task::spawn;
 
 use super::Error;
+use super::mailbox::Sender;
 use super::proposal_queue::Event;
 use crate::raft::message::{
     AppendEntries, Appended, InstallSnapshot, Installed, PreVote, Reply, Request, RequestVote, ServerId,
@@ -88,21 +90,22 @@ impl Message for TimeoutNow {
     }
 }
 
-/// Passes requests of other servers to the event loop. A request that finds the queue full is dropped without
-/// effect; so is one of another cluster, with a single warning.
-pub(super) fn serve(server: &mut rpc::Server, own: (u64, ServerId), events: &mpsc::Sender<Event>) {
+/// Passes requests of other servers to the event loop. A request that finds `capacity` events waiting is dropped
+/// without effect; so is one of another cluster, with a single warning.
+pub(super) fn serve(server: &mut rpc::Server, own: (u64, ServerId), events: &Sender<Event>, capacity: usize) {
     let has_warned = Rc::new(Cell::new(false));
-    serve_message::<PreVote>(server, own, events, &has_warned);
-    serve_message::<RequestVote>(server, own, events, &has_warned);
-    serve_message::<AppendEntries>(server, own, events, &has_warned);
-    serve_message::<InstallSnapshot>(server, own, events, &has_warned);
-    serve_message::<TimeoutNow>(server, own, events, &has_warned);
+    serve_message::<PreVote>(server, own, events, capacity, &has_warned);
+    serve_message::<RequestVote>(server, own, events, capacity, &has_warned);
+    serve_message::<AppendEntries>(server, own, events, capacity, &has_warned);
+    serve_message::<InstallSnapshot>(server, own, events, capacity, &has_warned);
+    serve_message::<TimeoutNow>(server, own, events, capacity, &has_warned);
 }
 
 fn serve_message<M: Message>(
     server: &mut rpc::Server,
     own: (u64, ServerId),
-    events: &mpsc::Sender<Event>,
+    events: &Sender<Event>,
+    capacity: usize,
     has_warned: &Rc<Cell<bool>>,
 ) {
     let (events, has_warned) = (events.clone(), has_warned.clone());
@@ -118,9 +121,11 @@ fn serve_message<M: Message>(
                 own.0
             );
         }
-        let event = Event::Request { from, request: message.into_request(), reply };
-        let is_accepted = (cluster, to) == own && events.try_send(event).is_ok();
-        async move { if is_accepted { M::unwrap_reply(answer.await.ok()?) } else { None } }
+        // Otherwise `reply` is dropped, and the sender gets no answer.
+        if (cluster, to) == own && events.len() < capacity {
+            events.send(Event::Request { from, request: message.into_request(), reply });
+        }
+        answer.map(|reply| M::unwrap_reply(reply.ok()?))
     });
 }
 
@@ -130,7 +135,7 @@ pub(super) struct Transport {
     id: ServerId,
     peers: BTreeMap<ServerId, Target>,
     reply_timeout: Duration,
-    events: mpsc::Sender<Event>,
+    events: Sender<Event>,
 }
 
 impl Transport {
@@ -138,7 +143,7 @@ impl Transport {
         (cluster, id): (u64, ServerId),
         peers: &BTreeMap<ServerId, String>,
         reply_timeout: Duration,
-        events: mpsc::Sender<Event>,
+        events: Sender<Event>,
     ) -> Self {
         let peers = peers.iter().map(|(id, address)| (*id, Target::from(address))).collect();
         Transport { cluster, id, peers, reply_timeout, events }
@@ -171,23 +176,20 @@ impl Transport {
                 Some(None) => return,
                 None => Input::Silence(to),
             };
-            // The event loop may have ended.
-            _ = events.send(Event::Input(input)).await;
+            events.send(Event::Input(input));
         };
         drop(spawn(exchange));
     }
 
     /// Reports to the protocol that a request to this server had no reply, because it could not be sent.
     pub(super) fn report_silence(&self, to: ServerId) {
-        let events = self.events.clone();
         // mutants(call left out): the next round begins to send the later snapshot in any case
-        drop(spawn(async move { _ = events.send(Event::Input(Input::Silence(to))).await }));
+        self.events.send(Event::Input(Input::Silence(to)));
     }
 
     /// Stops the server, because something to be sent cannot be read from disk.
     pub(super) fn fail(&self, error: Error) {
-        let events = self.events.clone();
-        drop(spawn(async move { _ = events.send(Event::Failed(error)).await }));
+        self.events.send(Event::Failed(error));
     }
 }
 

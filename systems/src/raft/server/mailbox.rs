@@ -1,0 +1,142 @@
+//! A queue from any number of tasks to one, all on the same thread.
+//!
+//! Every event of a server passes through one. A channel of tokio would do, but it pays for atomic operations
+//! that one thread does not need, and campaigns are measurably slower with it.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+struct State<T> {
+    items: VecDeque<T>,
+    /// The receiver's waker, while it waits.
+    waker: Option<Waker>,
+    /// Whether the receiver is gone.
+    is_closed: bool,
+}
+
+/// Creates the two ends of a mailbox. It has no limit: a sender that needs one asks for [`Sender::len`].
+pub(super) fn mailbox<T>() -> (Sender<T>, Receiver<T>) {
+    let state = Rc::new(RefCell::new(State { items: VecDeque::new(), waker: None, is_closed: false }));
+    (Sender(state.clone()), Receiver(state))
+}
+
+pub(super) struct Sender<T>(Rc<RefCell<State<T>>>);
+
+impl<T> Sender<T> {
+    /// Appends an item, or drops it if the receiver is gone.
+    pub(super) fn send(&self, item: T) {
+        let mut state = self.0.borrow_mut();
+        if state.is_closed {
+            return;
+        }
+        state.items.push_back(item);
+        let waker = state.waker.take();
+        drop(state);
+        waker.into_iter().for_each(Waker::wake);
+    }
+
+    /// Returns the number of items that wait.
+    pub(super) fn len(&self) -> usize {
+        self.0.borrow().items.len()
+    }
+}
+
+impl<T> Clone for Sender<T> {
+    fn clone(&self) -> Self {
+        Sender(self.0.clone())
+    }
+}
+
+/// Dropping it drops the items that wait.
+pub(super) struct Receiver<T>(Rc<RefCell<State<T>>>);
+
+impl<T> Receiver<T> {
+    /// Takes the oldest item, if there is one.
+    pub(super) fn try_receive(&mut self) -> Option<T> {
+        self.0.borrow_mut().items.pop_front()
+    }
+
+    /// Takes the oldest item. Waits for one, even if no sender is left.
+    pub(super) async fn receive(&mut self) -> T {
+        loop {
+            if let Some(item) = self.try_receive() {
+                return item;
+            }
+            poll_fn(|cx| self.poll_filled(cx)).await;
+        }
+    }
+
+    /// Waits for an item, and moves the oldest ones, at most `limit`, into the empty `group`.
+    pub(super) async fn receive_many(&mut self, group: &mut VecDeque<T>, limit: usize) {
+        poll_fn(|cx| self.poll_filled(cx)).await;
+        let items = &mut self.0.borrow_mut().items;
+        // mutants(boundary): both branches move the same items; the first copies none
+        if items.len() <= limit {
+            std::mem::swap(items, group);
+        } else {
+            group.extend(items.drain(..limit));
+        }
+    }
+
+    fn poll_filled(&self, cx: &mut Context<'_>) -> Poll<()> {
+        let mut state = self.0.borrow_mut();
+        if !state.items.is_empty() {
+            return Poll::Ready(());
+        }
+        state.waker = Some(cx.waker().clone());
+        Poll::Pending
+    }
+}
+
+impl<T> Drop for Receiver<T> {
+    fn drop(&mut self) {
+        self.0.borrow_mut().is_closed = true;
+        while self.try_receive().is_some() {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use stormglass_sim::task::spawn;
+    use stormglass_sim::time::sleep;
+    use stormglass_sim::{Seed, Sim};
+
+    use super::*;
+
+    #[test]
+    fn a_waiting_receiver_gets_the_items_in_order_and_in_groups() {
+        let groups = Sim::new(Seed(1)).run(|_| async {
+            let (sender, mut receiver) = mailbox();
+            let receiving = spawn(async move {
+                let mut groups = vec![vec![receiver.receive().await]];
+                for _ in 0..2 {
+                    let mut group = VecDeque::new();
+                    receiver.receive_many(&mut group, 3).await;
+                    groups.push(group.into());
+                }
+                groups
+            });
+            sleep(Duration::from_millis(1)).await;
+            (1..=6).for_each(|item| sender.send(item));
+            assert_eq!(sender.len(), 6);
+            receiving.await.unwrap()
+        });
+        assert_eq!(groups.unwrap(), [vec![1], vec![2, 3, 4], vec![5, 6]]);
+    }
+
+    /// A caller whose event is dropped learns that the server has stopped.
+    #[test]
+    fn no_item_outlives_the_receiver() {
+        let (item, (sender, receiver)) = (Rc::new(()), mailbox());
+        sender.send(item.clone());
+        drop(receiver);
+        assert_eq!(Rc::strong_count(&item), 1, "an item that waited");
+        sender.send(item.clone());
+        assert_eq!(Rc::strong_count(&item), 1, "an item that came later");
+    }
+}
