@@ -208,9 +208,11 @@ impl Disk {
         self.recorder.take()
     }
 
-    /// Passes the recorded events to `act`.
-    pub(crate) fn drain_events(&mut self, act: impl FnMut(DiskEvent)) {
-        self.recorder.events.drain(..).for_each(act);
+    /// Passes the recorded events to `act`, and forgets them.
+    #[inline]
+    pub(crate) fn drain_events(&mut self, act: impl FnMut(&DiskEvent)) {
+        self.recorder.events.iter().for_each(act);
+        self.recorder.events.clear();
     }
 
     /// Returns the open handles and the paths of their files, in the order of opening.

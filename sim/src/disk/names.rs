@@ -276,16 +276,8 @@ impl Disk {
 
 /// Returns a path in the form used in events and fault rules: absolute, without `.` and `..`.
 pub(crate) fn normalized(path: &Path) -> Rc<str> {
-    match super::tree::parts(path) {
-        Ok(parts) if parts.is_empty() => Rc::from("/"),
-        Ok(parts) => {
-            let mut normalized = String::with_capacity(path.as_os_str().len() + 1);
-            for part in parts {
-                normalized.push('/');
-                normalized.push_str(part);
-            }
-            Rc::from(normalized)
-        }
+    match super::tree::normal_form(path) {
+        Ok(names) => Rc::from(["/", &names].concat()),
         Err(_) => Rc::from(path.to_string_lossy()),
     }
 }

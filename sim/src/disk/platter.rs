@@ -5,7 +5,7 @@
 
 use super::pages::{Block, Pages, copy_padded, cut, to_usize};
 use crate::random::DiskDetail;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 /// An unfinished fsync, with the file as it was when the fsync began. Blocks are shared with the cache until
@@ -18,7 +18,8 @@ pub(super) struct Syncing {
     cut_to: u64,
     /// The least length since the fsync began.
     floor: u64,
-    blocks: BTreeMap<u64, Option<Block>>,
+    /// The blocks to write, in the order of their indices; `None` is a hole.
+    blocks: Vec<(u64, Option<Block>)>,
     /// The blocks that another, failed fsync has marked clean since. This fsync must still write them.
     owed: BTreeSet<u64>,
 }
@@ -32,7 +33,7 @@ impl Syncing {
     /// `None` if there is nothing to write.
     fn owes(&self, index: u64, size: u64) -> Option<Option<Block>> {
         let left = self.floor.checked_sub(index * size).filter(|left| *left > 0)?;
-        let block = self.blocks.get(&index)?.as_ref();
+        let block = self.blocks[position(&self.blocks, index).ok()?].1.as_ref();
         Some(block.map(|block| match block.get(..to_usize(left)) {
             Some(kept) => Rc::new(kept.to_vec()),
             None => Rc::clone(block),
@@ -40,16 +41,21 @@ impl Syncing {
     }
 }
 
+/// Returns where a block is among the blocks of an fsync, or where it belongs.
+fn position(blocks: &[(u64, Option<Block>)], index: u64) -> Result<usize, usize> {
+    blocks.binary_search_by_key(&index, |(index, _)| *index)
+}
+
 impl Pages {
     /// Begins an fsync. Since it may end before those that are unfinished, it also covers the blocks that
     /// they must write.
     pub(super) fn begin_sync(&mut self, id: u64) {
-        let mut blocks = BTreeMap::new();
-        blocks.extend(self.dirty.iter().map(|index| (*index, self.cache.get(index).cloned())));
+        let mut blocks: Vec<_> =
+            self.dirty.iter().map(|index| (*index, self.cache.get(index).cloned())).collect();
         for sync in self.syncs.iter().rev() {
             for index in &sync.owed {
-                if let (false, Some(block)) = (blocks.contains_key(index), sync.owes(*index, self.size)) {
-                    blocks.insert(*index, block);
+                if let (Err(at), Some(block)) = (position(&blocks, *index), sync.owes(*index, self.size)) {
+                    blocks.insert(at, (*index, block));
                 }
             }
         }
@@ -87,7 +93,7 @@ impl Pages {
         for (index, block) in self.syncs.remove(at).blocks {
             if block.is_some() {
                 self.clean(index, block.as_ref());
-                for other in self.syncs.iter_mut().filter(|sync| sync.blocks.contains_key(&index)) {
+                for other in self.syncs.iter_mut().filter(|sync| position(&sync.blocks, index).is_ok()) {
                     other.owed.insert(index);
                 }
             }

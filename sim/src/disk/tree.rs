@@ -6,6 +6,7 @@
 
 use super::errno::Errno;
 use super::pages::Pages;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
@@ -121,13 +122,14 @@ impl Tree {
 
     /// Returns the node at a path.
     pub(super) fn lookup(&self, path: &Path) -> io::Result<Ino> {
-        self.walk(&parts(path)?)
+        self.walk(&normal_form(path)?)
     }
 
-    fn walk(&self, parts: &[&str]) -> io::Result<Ino> {
+    /// Returns the node at a path in normal form.
+    fn walk(&self, path: &str) -> io::Result<Ino> {
         let mut ino = ROOT;
-        for part in parts {
-            ino = self.child(ino, part)?.ok_or(Errno::NoEntry)?;
+        for name in path.split('/').filter(|name| !name.is_empty()) {
+            ino = self.child(ino, name)?.ok_or(Errno::NoEntry)?;
         }
         Ok(ino)
     }
@@ -135,11 +137,14 @@ impl Tree {
     /// Returns the directory of the last name in a path, and that name, whether or not it exists; `None` for
     /// the root.
     pub(super) fn slot(&self, path: &Path) -> io::Result<Option<(Ino, Rc<str>)>> {
-        let parts = parts(path)?;
-        let Some((name, above)) = parts.split_last() else { return Ok(None) };
+        let path = normal_form(path)?;
+        let (above, name) = path.rsplit_once('/').unwrap_or(("", &path));
+        if name.is_empty() {
+            return Ok(None);
+        }
         let dir = self.walk(above)?;
         self.dir(dir)?;
-        Ok(Some((dir, Rc::from(*name))))
+        Ok(Some((dir, Rc::from(name))))
     }
 
     /// Creates a node without a name.
@@ -171,7 +176,7 @@ impl Tree {
     fn spell(&mut self, ino: Ino) {
         let Some((dir, name)) = self.node(ino).place.clone() else { return };
         let above = self.path(dir);
-        let path = if dir == ROOT { format!("/{name}") } else { format!("{above}/{name}") };
+        let path = [if dir == ROOT { "" } else { above }, "/", &name].concat();
         let node = self.node_mut(ino);
         node.path = Rc::from(path);
         if let Kind::Directory(directory) = &node.kind {
@@ -236,20 +241,25 @@ impl Tree {
     }
 }
 
-/// Splits a path into its names, from the root. `.` and `..` are resolved textually, which is exact without
-/// symbolic links. Relative paths start at the root.
-pub(super) fn parts(path: &Path) -> Result<Vec<&str>, Errno> {
+/// Returns the names of a path from the root, with one `/` between each two and none around them. `.` and `..` are
+/// resolved textually, which is exact without symbolic links. Relative paths start at the root.
+pub(super) fn normal_form(path: &Path) -> Result<Cow<'_, str>, Errno> {
     let path = path.to_str().filter(|path| !path.contains('\0')).ok_or(Errno::Invalid)?;
     if path.is_empty() {
         return Err(Errno::NoEntry);
     }
-    let mut parts = Vec::new();
-    for part in path.split(std::path::is_separator) {
-        match part {
+    let names = path.strip_prefix('/').unwrap_or(path);
+    let is_plain = |name: &[u8]| !matches!(name, b"" | b"." | b"..");
+    if cfg!(unix) && names.as_bytes().split(|byte| *byte == b'/').all(is_plain) {
+        return Ok(Cow::Borrowed(names));
+    }
+    let mut names = Vec::new();
+    for name in path.split(std::path::is_separator) {
+        match name {
             "" | "." => {}
-            ".." => drop(parts.pop()),
-            name => parts.push(name),
+            ".." => drop(names.pop()),
+            name => names.push(name),
         }
     }
-    Ok(parts)
+    Ok(Cow::Owned(names.join("/")))
 }

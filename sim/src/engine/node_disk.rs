@@ -86,7 +86,7 @@ impl WorldState {
     }
 
     pub(crate) fn put_disk(&mut self, node: NodeId, mut disk: Box<Disk>) {
-        disk.drain_events(|event| self.record_disk(node, &event));
+        disk.drain_events(|event| self.record_disk(node, event));
         self.nodes[node.index()].disk = Some(disk);
     }
 

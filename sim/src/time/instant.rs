@@ -36,11 +36,13 @@ impl Instant {
     }
 
     /// Returns the time since this reading, on the same clock; zero if it is in the future.
+    #[inline]
     pub fn elapsed(self) -> Duration {
         Instant::now().saturating_duration_since(self)
     }
 
     /// Returns the time since `earlier`; zero if `earlier` is later.
+    #[inline]
     pub fn saturating_duration_since(self, earlier: Instant) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
