@@ -43,10 +43,14 @@ impl From<(IpAddr, u16)> for Target {
 
 impl From<&str> for Target {
     fn from(text: &str) -> Self {
-        // Most sockets are bound to this, and names are parsed more often than other addresses.
-        if let Some(Ok(port)) = text.strip_prefix("0.0.0.0:").map(str::parse) {
+        // A shortcut for the address to which most sockets are bound. Unlike a number, a port has no sign.
+        if let Some(port) = text.strip_prefix("0.0.0.0:")
+            && !port.starts_with('+')
+            && let Ok(port) = port.parse()
+        {
             return Target::Address((Ipv4Addr::UNSPECIFIED, port).into());
         }
+        // A name fails to parse as an address; its first character tells that sooner.
         if text.starts_with(|c: char| c.is_ascii_digit() || c == '[')
             && let Ok(address) = text.parse()
         {
@@ -206,5 +210,20 @@ impl WorldState {
         }
         let message = format!("{ip} is not an address of node '{}'", self.node_name(node));
         Err(io::Error::new(io::ErrorKind::AddrNotAvailable, message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shortcut_accepts_the_same_addresses_as_std() {
+        for port in ["7", "007", "65535", "65536", "+7", "-7", "7 ", ""] {
+            let text = format!("0.0.0.0:{port}");
+            let address =
+                if let Target::Address(address) = Target::from(&text) { Some(address) } else { None };
+            assert_eq!(address, text.parse().ok(), "{text}");
+        }
     }
 }
