@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::instructions::row;
-use super::{Peer, example, median, result_line, write_between};
+use super::{Peer, example, median, result_line, whole, write_between};
 use crate::root;
 
 /// The workloads W1 to W6: calls, heartbeats, timers, yields, faults, whole worlds; p1 and p2 with processes
@@ -60,6 +60,7 @@ const fn workload(
 
 impl Sim {
     pub(super) fn run(&self) -> Result<(), String> {
+        whole(self.write.is_some(), &self.only)?;
         let ours = example("stormglass-sim", "workloads")?;
         let names: String = self.beside.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
         let rule = "---|---|".repeat(self.beside.len());
