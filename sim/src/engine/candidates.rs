@@ -24,9 +24,9 @@ pub(crate) struct Candidates {
     all: Vec<Event>,
     /// The task or the planned event of each one in `all`.
     sources: Vec<Source>,
-    /// The candidates that the strategy may choose now, if only some are allowed.
+    /// The part of `all` that the strategy may choose from. Valid only while `are_all_enabled` is false.
     enabled: Vec<Event>,
-    /// Whether the strategy may choose any of `all`. Then `enabled` is not used.
+    /// Whether the strategy may choose any of `all`, which saves the copy to `enabled`.
     are_all_enabled: bool,
     appeared: u64,
     /// For each event that happened, the number of trace events before it, and its id. This determines the
@@ -131,7 +131,7 @@ impl Candidates {
 
     /// Returns the id of the candidate during which the trace event with this number happened.
     fn id_of_cause(&self, cause: u64) -> Option<u64> {
-        // Most causes are recent, so the search begins with a short end of the history and widens it.
+        // Most causes are recent. So only the last 4, 32, 256, … entries are searched: the fewest that reach back to it.
         let mut recent = 4;
         while recent < self.history.len() && self.history[self.history.len() - recent].0 >= cause {
             recent *= 8;

@@ -1,6 +1,6 @@
-//! The beginning of a ChaCha8 stream, from which the key of a random stream is taken.
+//! The first 128 bits of a ChaCha8 stream. They are the key of one of a world's random streams.
 //!
-//! The crate `chacha20` computes four blocks at a time, of which a key needs a sixteenth.
+//! The crate `chacha20` returns the same bits, but only after computing 256 bytes, and a world opens many streams.
 
 use std::array::from_fn;
 

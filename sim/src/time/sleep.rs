@@ -30,7 +30,8 @@ pub fn sleep_until(deadline: Instant) -> Sleep {
 #[must_use = "futures do nothing unless awaited"]
 pub struct Sleep {
     deadline: Instant,
-    /// Dropped by [`Sleep::cancel`], so that dropping a sleep which has completed costs one comparison.
+    /// `ManuallyDrop` keeps the code that drops a `State` out of every future that sleeps. [`Sleep::cancel`] drops it
+    /// instead, and `drop` calls that unless the state is `Unarmed`, which owns nothing.
     state: ManuallyDrop<State>,
 }
 

@@ -87,14 +87,15 @@ struct Exchange {
     method: &'static Method,
     /// In nanoseconds.
     patience: u64,
-    /// Dropped by [`Exchange::abandon`], so that dropping a call which has ended costs one comparison.
+    /// `ManuallyDrop` keeps the code that drops a `Stage` out of every future that calls. [`Exchange::abandon`] drops it
+    /// instead, and `drop` calls that unless the stage is `Ended`, which owns nothing.
     stage: ManuallyDrop<Stage>,
 }
 
 enum Stage {
     Unsent,
     Sent(Sent),
-    /// The call travels over TCP. Boxed, so that the future is small in a world.
+    /// The call travels over TCP. Its future is large; the box keeps it out of calls that travel as messages.
     OverStream(Pin<Box<dyn Future<Output = Result<Buffer, Error>>>>),
     Ended,
 }

@@ -108,7 +108,7 @@ impl Queue {
         (self.sequence - self.removed) as usize
     }
 
-    /// Records that this many entries are left, and that none of them is stale.
+    /// Corrects the counters after all stale entries were removed at once, which left `length` entries.
     fn recount(&mut self, length: usize) {
         (self.removed, self.stale) = (self.sequence - length as u64, 0);
     }
@@ -137,7 +137,8 @@ impl Queue {
         self.recount(self.sorted.len());
     }
 
-    /// Adds an entry for any tick, and allocates what it needs. It comes in parts, which are passed in registers.
+    /// The slow path of [`push`](Queue::push): the page must grow, or the entry's tick has none. The fields of the entry
+    /// are separate arguments, so that the fast path need not store an `Entry` on the stack.
     #[inline(never)]
     fn push_anywhere(&mut self, at: u64, sequence: u64, planned: Planned) {
         let (tick, entry) = (at >> SHIFT, Entry { at, sequence, planned });

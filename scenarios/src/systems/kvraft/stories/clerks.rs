@@ -320,7 +320,8 @@ async fn idle(stage: &Stage, script: &RefCell<Script>) {
     check_identities(stage, &[], &script.borrow().writes, false);
 }
 
-/// The session is opened when too little time is left for the reply to a write.
+/// The reply that opens the session comes shortly before the clerk's time limit. A write could not be answered in time
+/// any more, so the clerk must not send it.
 async fn late_session(stage: &Stage) {
     let patience = 20 * LATENCY;
     stage.world().rule(Rule::new(Fate::Delay(patience - 3 * LATENCY)).kind("Open reply").first(1));

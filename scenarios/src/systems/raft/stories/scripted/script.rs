@@ -116,7 +116,7 @@ pub(super) async fn play(
     }
 }
 
-/// Changes the configuration of the server of a scene.
+/// What a scene changes in the configuration of the server under test, before the server starts.
 type Adjust<'a> = Box<dyn FnOnce(&mut server::Config<Tape>) + 'a>;
 
 /// Starts the server of a scene and its peers.
