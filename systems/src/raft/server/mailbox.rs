@@ -9,6 +9,12 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
+use stormglass_sim::task::yield_now;
+
+/// The most items that [`Receiver::receive`] returns before other tasks get a turn, so that a backlog of the applier
+/// delays no heartbeat.
+const IN_A_ROW: usize = 128;
+
 struct State<T> {
     items: VecDeque<T>,
     /// The receiver's waker, while it waits.
@@ -20,7 +26,7 @@ struct State<T> {
 /// Creates the two ends of a mailbox. It has no limit: a sender that needs one asks for [`Sender::len`].
 pub(super) fn mailbox<T>() -> (Sender<T>, Receiver<T>) {
     let state = Rc::new(RefCell::new(State { items: VecDeque::new(), waker: None, is_closed: false }));
-    (Sender(state.clone()), Receiver(state))
+    (Sender(state.clone()), Receiver { state, in_a_row: 0 })
 }
 
 pub(super) struct Sender<T>(Rc<RefCell<State<T>>>);
@@ -51,28 +57,37 @@ impl<T> Clone for Sender<T> {
 }
 
 /// Dropping it drops the items that wait.
-pub(super) struct Receiver<T>(Rc<RefCell<State<T>>>);
+pub(super) struct Receiver<T> {
+    state: Rc<RefCell<State<T>>>,
+    /// The items that [`receive`](Receiver::receive) has returned since it last waited.
+    in_a_row: usize,
+}
 
 impl<T> Receiver<T> {
     /// Takes the oldest item, if there is one.
     pub(super) fn try_receive(&mut self) -> Option<T> {
-        self.0.borrow_mut().items.pop_front()
+        self.state.borrow_mut().items.pop_front()
     }
 
     /// Takes the oldest item. Waits for one, even if no sender is left.
     pub(super) async fn receive(&mut self) -> T {
         loop {
-            if let Some(item) = self.try_receive() {
+            if self.in_a_row == IN_A_ROW {
+                yield_now().await;
+            } else if let Some(item) = self.try_receive() {
+                self.in_a_row += 1;
                 return item;
+            } else {
+                poll_fn(|cx| self.poll_filled(cx)).await;
             }
-            poll_fn(|cx| self.poll_filled(cx)).await;
+            self.in_a_row = 0;
         }
     }
 
     /// Waits for an item, and moves the oldest ones, at most `limit`, into the empty `group`.
     pub(super) async fn receive_many(&mut self, group: &mut VecDeque<T>, limit: usize) {
         poll_fn(|cx| self.poll_filled(cx)).await;
-        let items = &mut self.0.borrow_mut().items;
+        let items = &mut self.state.borrow_mut().items;
         // mutants(boundary): both branches move the same items; the first copies none
         if items.len() <= limit {
             std::mem::swap(items, group);
@@ -82,7 +97,7 @@ impl<T> Receiver<T> {
     }
 
     fn poll_filled(&self, cx: &mut Context<'_>) -> Poll<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         if !state.items.is_empty() {
             return Poll::Ready(());
         }
@@ -93,7 +108,7 @@ impl<T> Receiver<T> {
 
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
-        self.0.borrow_mut().is_closed = true;
+        self.state.borrow_mut().is_closed = true;
         while self.try_receive().is_some() {}
     }
 }
@@ -102,6 +117,7 @@ impl<T> Drop for Receiver<T> {
 mod tests {
     use std::time::Duration;
 
+    use futures::FutureExt;
     use stormglass_sim::task::spawn;
     use stormglass_sim::time::sleep;
     use stormglass_sim::{Seed, Sim};
@@ -127,6 +143,16 @@ mod tests {
             receiving.await.unwrap()
         });
         assert_eq!(groups.unwrap(), [vec![1], vec![2, 3, 4], vec![5, 6]]);
+    }
+
+    #[test]
+    fn a_backlog_is_received_in_turns() {
+        let (sender, mut receiver) = mailbox();
+        (0..=IN_A_ROW).for_each(|item| sender.send(item));
+        let at_once = std::iter::from_fn(|| receiver.receive().now_or_never()).count();
+        assert_eq!((at_once, sender.len()), (IN_A_ROW, 1));
+        let next = Sim::new(Seed(1)).run(|_| async move { receiver.receive().await });
+        assert_eq!(next.unwrap(), IN_A_ROW);
     }
 
     /// A caller whose event is dropped learns that the server has stopped.
