@@ -203,7 +203,7 @@ impl<S: StateMachine> Applier<S> {
 
     /// Reports the last applied entry to the protocol, and makes a snapshot if the policy asks for one.
     async fn after_progress(&mut self) -> Result<(), Error> {
-        self.events.send(Event::Input(Input::Applied(self.applied())));
+        self.report(Input::Applied(self.applied())).await;
         let policy = self.config.snapshots;
         let entries = self.applied().saturating_sub(self.snapshot_end);
         let is_due = policy.entries.is_some_and(|limit| entries >= limit.max(1))
@@ -229,8 +229,13 @@ impl<S: StateMachine> Applier<S> {
         // mutants(await moved): only this task reads them, and an error ends it
         (self.snapshot_end, self.bytes) = (index, 0);
         let (meta, length) = (snapshot.meta, snapshot.bytes.len() as u64);
-        self.events.send(Event::Input(Input::Snapshotted { meta, length }));
+        self.report(Input::Snapshotted { meta, length }).await;
         Ok(())
+    }
+
+    /// Passes an input to the event loop, and waits while its queue is overfull.
+    async fn report(&self, input: Input) {
+        self.events.send_or_wait(Event::Input(input), self.config.queue.max(1)).await;
     }
 
     fn bugs(&self) -> Bugs {

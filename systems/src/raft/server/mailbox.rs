@@ -9,6 +9,7 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
+use stormglass_sim::sync::oneshot;
 use stormglass_sim::task::yield_now;
 
 /// The most items that [`Receiver::receive`] returns before other tasks get a turn, so that a backlog of the applier
@@ -19,13 +20,16 @@ struct State<T> {
     items: VecDeque<T>,
     /// The receiver's waker, while it waits.
     waker: Option<Waker>,
+    /// The senders in [`Sender::send_or_wait`]. Dropping an element lets its sender go on.
+    held_back: Vec<oneshot::Sender<()>>,
     /// Whether the receiver is gone.
     is_closed: bool,
 }
 
-/// Creates the two ends of a mailbox. It has no limit: a sender that needs one asks for [`Sender::len`].
+/// Creates the two ends of a mailbox. It has no limit of its own: each sender decides how many items are too many.
 pub(super) fn mailbox<T>() -> (Sender<T>, Receiver<T>) {
-    let state = Rc::new(RefCell::new(State { items: VecDeque::new(), waker: None, is_closed: false }));
+    let state = State { items: VecDeque::new(), waker: None, held_back: Vec::new(), is_closed: false };
+    let state = Rc::new(RefCell::new(state));
     (Sender(state.clone()), Receiver { state, in_a_row: 0 })
 }
 
@@ -42,6 +46,16 @@ impl<T> Sender<T> {
         let waker = state.waker.take();
         drop(state);
         waker.into_iter().for_each(Waker::wake);
+    }
+
+    /// Appends an item. If there are more than `capacity` then, waits until the receiver has taken some.
+    pub(super) async fn send_or_wait(&self, item: T, capacity: usize) {
+        self.send(item);
+        if self.len() > capacity {
+            let (hold, released) = oneshot::channel();
+            self.0.borrow_mut().held_back.push(hold);
+            _ = released.await;
+        }
     }
 
     /// Returns the number of items that wait.
@@ -66,7 +80,9 @@ pub(super) struct Receiver<T> {
 impl<T> Receiver<T> {
     /// Takes the oldest item, if there is one.
     pub(super) fn try_receive(&mut self) -> Option<T> {
-        self.state.borrow_mut().items.pop_front()
+        let mut state = self.state.borrow_mut();
+        state.held_back.clear();
+        state.items.pop_front()
     }
 
     /// Takes the oldest item. Waits for one, even if no sender is left.
@@ -87,7 +103,8 @@ impl<T> Receiver<T> {
     /// Waits for an item, and moves the oldest ones, at most `limit`, into the empty `group`.
     pub(super) async fn receive_many(&mut self, group: &mut VecDeque<T>, limit: usize) {
         poll_fn(|cx| self.poll_filled(cx)).await;
-        let items = &mut self.state.borrow_mut().items;
+        let State { items, held_back, .. } = &mut *self.state.borrow_mut();
+        held_back.clear();
         // mutants(boundary): both branches move the same items; the first copies none
         if items.len() <= limit {
             std::mem::swap(items, group);
@@ -153,6 +170,16 @@ mod tests {
         assert_eq!((at_once, sender.len()), (IN_A_ROW, 1));
         let next = Sim::new(Seed(1)).run(|_| async move { receiver.receive().await });
         assert_eq!(next.unwrap(), IN_A_ROW);
+    }
+
+    #[test]
+    fn a_sender_beyond_the_capacity_waits_for_the_receiver() {
+        let (sender, mut receiver) = mailbox();
+        assert!(sender.send_or_wait(1, 1).now_or_never().is_some());
+        let mut sending = Box::pin(sender.send_or_wait(2, 1));
+        assert!(sending.as_mut().now_or_never().is_none());
+        assert_eq!(receiver.try_receive(), Some(1));
+        assert!(sending.now_or_never().is_some());
     }
 
     /// A caller whose event is dropped learns that the server has stopped.
