@@ -70,14 +70,16 @@ impl Candidates {
     /// Adds the tasks that have become ready and the planned events that are near enough. Removes candidates
     /// that have become stale.
     fn update(&mut self, exec: &mut Executor, world: &mut WorldState) {
-        for place in (0..self.sources.len()).rev() {
-            match self.sources[place] {
-                Source::Task(key) if exec.is_queued(key) => continue,
-                Source::Planned(planned) if !world.timers.is_stale(planned) => continue,
-                Source::Task(_) => {}
-                Source::Planned(_) => world.queue.skipped(),
+        let is_stale = |source: &Source| match *source {
+            Source::Task(key) => !exec.is_queued(key),
+            Source::Planned(planned) => world.timers.is_stale(planned),
+        };
+        let mut unchecked = self.sources.len();
+        while let Some(place) = self.sources[..unchecked].iter().rposition(is_stale) {
+            if let Source::Planned(_) = self.remove(place) {
+                world.queue.skipped();
             }
-            self.remove(place);
+            unchecked = place;
         }
         let now = world.now;
         while let Some((key, node, cause)) = exec.next_ready() {
@@ -129,9 +131,9 @@ impl Candidates {
         self.sources.insert(place, source);
     }
 
-    /// Returns the id of the candidate during which the trace event with this number happened.
+    /// Returns the id of the candidate that was running when trace event number `cause` was recorded.
     fn id_of_cause(&self, cause: u64) -> Option<u64> {
-        // Most causes are recent. So only the last 4, 32, 256, … entries are searched: the fewest that reach back to it.
+        // Most causes are recent, so the search covers only as much of the end of the history as it must.
         let mut recent = 4;
         while recent < self.history.len() && self.history[self.history.len() - recent].0 >= cause {
             recent *= 8;
