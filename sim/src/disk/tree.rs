@@ -125,7 +125,7 @@ impl Tree {
         self.walk(&normal_form(path)?)
     }
 
-    /// Returns the node at a path in normal form.
+    /// Returns the node at a path that [`normal_form`] has returned.
     fn walk(&self, path: &str) -> io::Result<Ino> {
         let mut ino = ROOT;
         for name in path.split('/').filter(|name| !name.is_empty()) {

@@ -30,8 +30,8 @@ pub fn sleep_until(deadline: Instant) -> Sleep {
 #[must_use = "futures do nothing unless awaited"]
 pub struct Sleep {
     deadline: Instant,
-    /// `ManuallyDrop` keeps the code that drops a `State` out of every future that sleeps. [`Sleep::cancel`] drops it
-    /// instead, and `drop` calls that unless the state is `Unarmed`, which owns nothing.
+    /// Only [`Sleep::cancel`] drops this. Without `ManuallyDrop`, the code for that would be inlined into every future
+    /// that sleeps.
     state: ManuallyDrop<State>,
 }
 

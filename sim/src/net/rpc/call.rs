@@ -87,8 +87,8 @@ struct Exchange {
     method: &'static Method,
     /// In nanoseconds.
     patience: u64,
-    /// `ManuallyDrop` keeps the code that drops a `Stage` out of every future that calls. [`Exchange::abandon`] drops it
-    /// instead, and `drop` calls that unless the stage is `Ended`, which owns nothing.
+    /// Only [`Exchange::abandon`] drops this. Without `ManuallyDrop`, the code for that would be inlined into every
+    /// future that calls.
     stage: ManuallyDrop<Stage>,
 }
 

@@ -108,7 +108,7 @@ impl Queue {
         (self.sequence - self.removed) as usize
     }
 
-    /// Corrects the counters after all stale entries were removed at once, which left `length` entries.
+    /// Sets the counters to `length` entries, of which none is stale.
     fn recount(&mut self, length: usize) {
         (self.removed, self.stale) = (self.sequence - length as u64, 0);
     }
@@ -137,8 +137,8 @@ impl Queue {
         self.recount(self.sorted.len());
     }
 
-    /// The slow path of [`push`](Queue::push): the page must grow, or the entry's tick has none. The fields of the entry
-    /// are separate arguments, so that the fast path need not store an `Entry` on the stack.
+    /// Adds an entry whose page is full or whose tick has no page. It takes the fields and not an `Entry`, because they
+    /// are passed in registers.
     #[inline(never)]
     fn push_anywhere(&mut self, at: u64, sequence: u64, planned: Planned) {
         let (tick, entry) = (at >> SHIFT, Entry { at, sequence, planned });
