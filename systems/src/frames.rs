@@ -55,10 +55,24 @@ pub struct Decoded<'a> {
 /// Appends a frame with `payload` to `out`, for offset `at` of a file of which `synced` bytes are on stable
 /// storage.
 pub fn encode(out: &mut Vec<u8>, at: u64, synced: u64, payload: &[u8]) -> Result<(), Unframable> {
+    check_length(payload)?;
+    append(out, at, synced, payload);
+    Ok(())
+}
+
+/// Like [`encode`], for a payload that is in its place already: `frame` is [`HEADER`] bytes of room and the payload.
+#[cfg(feature = "raft")]
+pub(crate) fn fill_header(frame: &mut [u8], at: u64, synced: u64) -> Result<(), Unframable> {
+    let (room, payload) = frame.split_at_mut(HEADER);
+    check_length(payload)?;
+    room.copy_from_slice(&header(at, synced, payload));
+    Ok(())
+}
+
+fn check_length(payload: &[u8]) -> Result<(), Unframable> {
     if payload.is_empty() || payload.len() > PAYLOAD_MAX {
         return Err(Unframable(payload.len()));
     }
-    append(out, at, synced, payload);
     Ok(())
 }
 
@@ -78,13 +92,19 @@ pub(crate) fn encode_parts(
 }
 
 fn append(out: &mut Vec<u8>, at: u64, synced: u64, payload: &[u8]) {
-    let length = u32::try_from(payload.len()).expect("PART fits in 32 bits");
     // mutants(call left out): saves reallocations
     out.reserve(HEADER + payload.len());
-    out.extend_from_slice(&length.to_le_bytes());
-    out.extend_from_slice(&checksum(at, synced, payload).to_le_bytes());
-    out.extend_from_slice(&synced.to_le_bytes());
+    out.extend_from_slice(&header(at, synced, payload));
     out.extend_from_slice(payload);
+}
+
+fn header(at: u64, synced: u64, payload: &[u8]) -> [u8; HEADER] {
+    let length = u32::try_from(payload.len()).expect("PART fits in 32 bits");
+    let mut header = [0; HEADER];
+    header[..4].copy_from_slice(&length.to_le_bytes());
+    header[4..8].copy_from_slice(&checksum(at, synced, payload).to_le_bytes());
+    header[8..].copy_from_slice(&synced.to_le_bytes());
+    header
 }
 
 /// Decodes the frames of a file up to the first invalid one. Returns an error if that one is damage to

@@ -42,18 +42,31 @@ enum Deferred {
 
 /// Moves the effects that wait for the disk to `deferred`, in the order in which they are carried out.
 fn defer(effects: &mut Effects, reply_to: Option<oneshot::Sender<Reply>>, deferred: &mut Vec<Deferred>) {
-    take_each(&mut effects.send, |(to, request)| deferred.push(Deferred::Send(to, request)));
-    if let (reply, Some(to)) = (effects.reply.take(), reply_to) {
+    // The caller has taken the first four. Naming them makes a new kind of effect a compile error here.
+    let Effects {
+        seen: _,
+        broken: _,
+        send_early: _,
+        persist: _,
+        send,
+        reply,
+        restore,
+        apply,
+        answers,
+        send_chunk,
+    } = effects;
+    take_each(send, |(to, request)| deferred.push(Deferred::Send(to, request)));
+    if let (reply, Some(to)) = (reply.take(), reply_to) {
         deferred.push(Deferred::Reply(reply, to));
     }
-    if let Some(restore) = effects.restore.take() {
+    if let Some(restore) = restore.take() {
         deferred.push(Deferred::Restore(restore.0.last_index));
     }
-    if !effects.apply.is_empty() {
-        deferred.push(Deferred::Apply(std::mem::take(&mut effects.apply)));
+    if !apply.is_empty() {
+        deferred.push(Deferred::Apply(std::mem::take(apply)));
     }
-    take_each(&mut effects.answers, |answer| deferred.push(Deferred::Answer(answer)));
-    take_each(&mut effects.send_chunk, |chunk| deferred.push(Deferred::SendChunk(chunk)));
+    take_each(answers, |answer| deferred.push(Deferred::Answer(answer)));
+    take_each(send_chunk, |chunk| deferred.push(Deferred::SendChunk(chunk)));
 }
 
 /// Moves each effect of a list into `act`. Most lists are empty, and `drain` is slow for those.
@@ -198,8 +211,7 @@ impl<S: StateMachine> EventLoop<S> {
         if self.persist.is_empty() {
             return Ok(None);
         }
-        let changes = std::mem::take(&mut self.persist);
-        self.storage.persist(changes).await?;
+        self.storage.persist(&mut self.persist).await?;
         self.shared.log_bytes.set(self.storage.log_bytes());
         let raft = self.shared.raft.borrow();
         let (server, term, index) = (raft.id(), raft.term(), raft.last_index());

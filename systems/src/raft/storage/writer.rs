@@ -38,8 +38,8 @@ impl Storage {
         self.segments.bytes()
     }
 
-    /// Makes these changes durable, in order.
-    pub(in crate::raft) async fn persist(&mut self, changes: Vec<Persist>) -> Result<(), StorageError> {
+    /// Removes the changes from their list and makes them durable, in order.
+    pub(in crate::raft) async fn persist(&mut self, changes: &mut Vec<Persist>) -> Result<(), StorageError> {
         let mut records = Vec::new();
         let mut replaced_up_to = None;
         let state = |change: &Persist| if let Persist::HardState(hard) = change { Some(*hard) } else { None };
@@ -50,7 +50,7 @@ impl Storage {
             records.push(Record::Hard(hard));
         }
         self.hard = hard;
-        for change in changes {
+        for change in changes.drain(..) {
             match change {
                 Persist::HardState(_) => {}
                 Persist::Truncate(from) => records.push(Record::Truncate(from)),
@@ -174,7 +174,8 @@ impl Segments {
         records: &[Record<'_>],
         synced: bool,
     ) -> Result<(), StorageError> {
-        let mut bytes = Vec::new();
+        // Most writes fit into the first allocation.
+        let mut bytes = Vec::with_capacity(256);
         // mutants(boundary): any limit is right
         let is_new = self.length >= config.segment;
         if is_new {
@@ -302,11 +303,10 @@ pub(super) fn encode<'a>(
     synced: u64,
 ) -> Result<(), Unframable> {
     for record in records {
-        // Most records fit into the first allocation.
-        let payload =
-            postcard::to_extend(record, Vec::with_capacity(64)).expect("the type always serializes");
-        let at = at + out.len() as u64;
-        frames::encode(out, at, synced, &payload)?;
+        let start = out.len();
+        out.extend_from_slice(&[0; frames::HEADER]);
+        *out = postcard::to_extend(record, std::mem::take(out)).expect("the type always serializes");
+        frames::fill_header(&mut out[start..], at + start as u64, synced)?;
     }
     Ok(())
 }

@@ -189,12 +189,12 @@ async fn server(bugs: Bugs, script: Rc<Vec<Act>>, done: Rc<Cell<usize>>, finds: 
     let HardState { term, .. } = found.recovered.hard;
     if !first {
         let vote = HardState { term: term + 1, voted_for: Some(9) };
-        let voted = storage.persist(vec![Persist::HardState(vote)]).await;
+        let voted = storage.persist(&mut vec![Persist::HardState(vote)]).await;
         return report(voted.map(|()| (found, vote)).map_err(|error| error.to_string()));
     }
     for act in script.iter() {
         let result = match act {
-            Act::Persist(changes) => storage.persist(changes.clone()).await,
+            Act::Persist(changes) => storage.persist(&mut changes.clone()).await,
             Act::Snapshot(snapshot) => write_snapshot(&config, snapshot, bugs).await,
         };
         if result.is_err() {

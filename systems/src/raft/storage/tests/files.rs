@@ -26,7 +26,7 @@ fn lost_data_is_reported_with_its_file() {
             let opened = world.spawn_on(node, async move {
                 let (mut storage, _) = Storage::open(config(), Bugs::NONE).await.unwrap();
                 for index in 1..=3 {
-                    storage.persist(vec![Persist::Append(entries(index, index, 1))]).await.unwrap();
+                    storage.persist(&mut vec![Persist::Append(entries(index, index, 1))]).await.unwrap();
                 }
             });
             opened.await.unwrap();
@@ -63,12 +63,15 @@ fn overtaken_snapshot_is_deleted_with_the_next() {
             let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE).await.unwrap();
             let theirs = meta(30, 4);
             let install = Persist::Install { meta: theirs.clone(), keep_suffix: false };
-            storage.persist(vec![hard(4, None), chunk(&theirs, 3, 0, 1), install]).await.unwrap();
+            storage.persist(&mut vec![hard(4, None), chunk(&theirs, 3, 0, 1), install]).await.unwrap();
             let own = |index| Snapshot { meta: meta(index, 4), bytes: vec![7; 70] };
             write_snapshot(&config, &own(7), Bugs::NONE).await.unwrap();
-            storage.persist(vec![Persist::Overtaken(7), Persist::Append(entries(31, 33, 4))]).await.unwrap();
+            storage
+                .persist(&mut vec![Persist::Overtaken(7), Persist::Append(entries(31, 33, 4))])
+                .await
+                .unwrap();
             write_snapshot(&config, &own(32), Bugs::NONE).await.unwrap();
-            storage.persist(vec![Persist::Compact(32)]).await.unwrap();
+            storage.persist(&mut vec![Persist::Compact(32)]).await.unwrap();
             snapshot_files(&config).await
         });
         left.await.unwrap()
@@ -83,12 +86,12 @@ fn of_several_new_snapshots_only_the_last_is_kept() {
         let left = world.spawn_on(node, async move {
             let config = Config::default();
             let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE).await.unwrap();
-            storage.persist(vec![hard(1, None), Persist::Append(entries(1, 9, 1))]).await.unwrap();
+            storage.persist(&mut vec![hard(1, None), Persist::Append(entries(1, 9, 1))]).await.unwrap();
             for index in 7..=9 {
                 let own = Snapshot { meta: meta(index, 1), bytes: vec![7; 70] };
                 write_snapshot(&config, &own, Bugs::NONE).await.unwrap();
             }
-            storage.persist((7..=9).map(Persist::Compact).collect()).await.unwrap();
+            storage.persist(&mut (7..=9).map(Persist::Compact).collect()).await.unwrap();
             snapshot_files(&config).await
         });
         left.await.unwrap()
@@ -106,8 +109,8 @@ fn group_of_changes_takes_one_write_and_one_sync() {
             let before = world.now();
             let group =
                 [hard(1, None), Persist::Append(entries(1, 5, 1)), Persist::Truncate(4), hard(2, Some(1))];
-            let group = group.into_iter().chain([Persist::Append(entries(4, 6, 2))]).collect();
-            storage.persist(group).await.unwrap();
+            let mut group = group.into_iter().chain([Persist::Append(entries(4, 6, 2))]).collect();
+            storage.persist(&mut group).await.unwrap();
             world.now() - before
         });
         persisted.await.unwrap()
