@@ -181,7 +181,7 @@ impl Node {
     }
 
     fn leads(&self) -> bool {
-        self.raft.status().is_some_and(|status| status.leads)
+        self.raft.leads()
     }
 
     fn describe_load(&self) -> Reply<Load> {

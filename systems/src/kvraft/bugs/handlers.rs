@@ -57,7 +57,7 @@ impl WrongHandler {
 
     /// Reads a key: [`Bug::ReadsLocally`].
     async fn get(&self, Get { key, path }: Get) -> Reply<Option<Versioned>> {
-        if self.bugs.has(Bug::ReadsLocally) && self.raft.status().is_some_and(|status| status.leads) {
+        if self.bugs.has(Bug::ReadsLocally) && self.raft.leads() {
             return Reply::Done(self.store.borrow().get(&key).cloned());
         }
         self.handler.answer(read(&Command::Get(key), self.path(path))).await

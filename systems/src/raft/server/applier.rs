@@ -235,7 +235,7 @@ impl<S: StateMachine> Applier<S> {
 
     /// Passes an input to the event loop, and waits while its queue is overfull.
     async fn report(&self, input: Input) {
-        self.events.send_or_wait(Event::Input(input), self.config.queue.max(1)).await;
+        self.events.send_or_wait(Event::Input(input)).await;
     }
 
     fn bugs(&self) -> Bugs {

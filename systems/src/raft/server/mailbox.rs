@@ -1,7 +1,6 @@
 //! A queue from any number of tasks to one, all on the same thread.
 //!
-//! Every event of a server passes through one. A channel of tokio would do, but it pays for atomic operations
-//! that one thread does not need, and campaigns are measurably slower with it.
+//! Every event of a server passes through such a queue, so it avoids the atomic operations of tokio's channels.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -12,23 +11,26 @@ use std::task::{Context, Poll, Waker};
 use stormglass_sim::sync::oneshot;
 use stormglass_sim::task::yield_now;
 
-/// The most items that [`Receiver::receive`] returns before other tasks get a turn, so that a backlog of the applier
-/// delays no heartbeat.
+/// [`Receiver::receive`] lets other tasks run after this many items in a row. Otherwise a task with a long backlog
+/// would have the thread to itself.
 const IN_A_ROW: usize = 128;
 
 struct State<T> {
     items: VecDeque<T>,
+    capacity: usize,
     /// The receiver's waker, while it waits.
     waker: Option<Waker>,
-    /// The senders in [`Sender::send_or_wait`]. Dropping an element lets its sender go on.
+    /// One channel for each task that waits in [`Sender::send_or_wait`]. The task goes on when its channel is dropped.
     held_back: Vec<oneshot::Sender<()>>,
     /// Whether the receiver is gone.
     is_closed: bool,
 }
 
-/// Creates the two ends of a mailbox. It has no limit of its own: each sender decides how many items are too many.
-pub(super) fn mailbox<T>() -> (Sender<T>, Receiver<T>) {
-    let state = State { items: VecDeque::new(), waker: None, held_back: Vec::new(), is_closed: false };
+/// Creates the two ends of a mailbox. It accepts items beyond its `capacity`: a sender that can drop or refuse its
+/// item asks first whether there is room.
+pub(super) fn mailbox<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
+    let state =
+        State { items: VecDeque::new(), capacity, waker: None, held_back: Vec::new(), is_closed: false };
     let state = Rc::new(RefCell::new(state));
     (Sender(state.clone()), Receiver { state, in_a_row: 0 })
 }
@@ -48,19 +50,25 @@ impl<T> Sender<T> {
         waker.into_iter().for_each(Waker::wake);
     }
 
-    /// Appends an item. If there are more than `capacity` then, waits until the receiver has taken some.
-    pub(super) async fn send_or_wait(&self, item: T, capacity: usize) {
+    /// Appends an item. If that exceeds the capacity, waits until the receiver has taken some items.
+    pub(super) async fn send_or_wait(&self, item: T) {
+        let was_full = self.is_full();
         self.send(item);
-        if self.len() > capacity {
+        if was_full {
             let (hold, released) = oneshot::channel();
             self.0.borrow_mut().held_back.push(hold);
             _ = released.await;
         }
     }
 
-    /// Returns the number of items that wait.
-    pub(super) fn len(&self) -> usize {
-        self.0.borrow().items.len()
+    pub(super) fn is_full(&self) -> bool {
+        let state = self.0.borrow();
+        state.items.len() >= state.capacity
+    }
+
+    pub(super) fn is_over_half_full(&self) -> bool {
+        let state = self.0.borrow();
+        state.items.len() * 2 > state.capacity
     }
 }
 
@@ -70,7 +78,7 @@ impl<T> Clone for Sender<T> {
     }
 }
 
-/// Dropping it drops the items that wait.
+/// The receiving end. When it is dropped, so are the items in the mailbox and all that are sent later.
 pub(super) struct Receiver<T> {
     state: Rc<RefCell<State<T>>>,
     /// The items that [`receive`](Receiver::receive) has returned since it last waited.
@@ -144,7 +152,7 @@ mod tests {
     #[test]
     fn a_waiting_receiver_gets_the_items_in_order_and_in_groups() {
         let groups = Sim::new(Seed(1)).run(|_| async {
-            let (sender, mut receiver) = mailbox();
+            let (sender, mut receiver) = mailbox(6);
             let receiving = spawn(async move {
                 let mut groups = vec![vec![receiver.receive().await]];
                 for _ in 0..2 {
@@ -156,7 +164,6 @@ mod tests {
             });
             sleep(Duration::from_millis(1)).await;
             (1..=6).for_each(|item| sender.send(item));
-            assert_eq!(sender.len(), 6);
             receiving.await.unwrap()
         });
         assert_eq!(groups.unwrap(), [vec![1], vec![2, 3, 4], vec![5, 6]]);
@@ -164,19 +171,29 @@ mod tests {
 
     #[test]
     fn a_backlog_is_received_in_turns() {
-        let (sender, mut receiver) = mailbox();
+        let (sender, mut receiver) = mailbox(1);
         (0..=IN_A_ROW).for_each(|item| sender.send(item));
         let at_once = std::iter::from_fn(|| receiver.receive().now_or_never()).count();
-        assert_eq!((at_once, sender.len()), (IN_A_ROW, 1));
+        assert_eq!(at_once, IN_A_ROW);
         let next = Sim::new(Seed(1)).run(|_| async move { receiver.receive().await });
         assert_eq!(next.unwrap(), IN_A_ROW);
     }
 
     #[test]
+    fn a_sender_sees_how_full_the_mailbox_is() {
+        let (sender, _receiver) = mailbox(4);
+        let send = |item| {
+            sender.send(item);
+            (sender.is_over_half_full(), sender.is_full())
+        };
+        assert_eq!([1, 2, 3, 4].map(send), [(false, false), (false, false), (true, false), (true, true)]);
+    }
+
+    #[test]
     fn a_sender_beyond_the_capacity_waits_for_the_receiver() {
-        let (sender, mut receiver) = mailbox();
-        assert!(sender.send_or_wait(1, 1).now_or_never().is_some());
-        let mut sending = Box::pin(sender.send_or_wait(2, 1));
+        let (sender, mut receiver) = mailbox(1);
+        assert!(sender.send_or_wait(1).now_or_never().is_some());
+        let mut sending = Box::pin(sender.send_or_wait(2));
         assert!(sending.as_mut().now_or_never().is_none());
         assert_eq!(receiver.try_receive(), Some(1));
         assert!(sending.now_or_never().is_some());
@@ -185,7 +202,7 @@ mod tests {
     /// A caller whose event is dropped learns that the server has stopped.
     #[test]
     fn no_item_outlives_the_receiver() {
-        let (item, (sender, receiver)) = (Rc::new(()), mailbox());
+        let (item, (sender, receiver)) = (Rc::new(()), mailbox(1));
         sender.send(item.clone());
         drop(receiver);
         assert_eq!(Rc::strong_count(&item), 1, "an item that waited");

@@ -121,13 +121,12 @@ pub async fn run<S: StateMachine>(mut config: Config<S>) -> Result<(), Error> {
         applier::restore(&config, &replica, snapshot)?;
     }
 
-    let (events, waiting) = mailbox();
-    let capacity = config.queue.max(1);
-    transport::serve(&mut server, (config.cluster, id), &events, capacity);
+    let (events, waiting) = mailbox(config.queue.max(1));
+    transport::serve(&mut server, (config.cluster, id), &events);
     (config.serve)(&mut server, &config.door);
     let transport =
         Rc::new(Transport::new((config.cluster, id), &config.peers, config.patience, events.clone()));
-    let (work, orders) = mailbox();
+    let (work, orders) = mailbox(usize::MAX);
     let mut tasks = JoinSet::new();
     let applier = Applier::new(config.clone(), shared.clone(), replica.clone(), orders, events.clone());
     tasks.spawn(applier.run());
@@ -139,7 +138,7 @@ pub async fn run<S: StateMachine>(mut config: Config<S>) -> Result<(), Error> {
     });
     let event_loop =
         EventLoop::new(config.clone(), shared.clone(), replica, storage, transport, work, started);
-    let _open = config.door.open(events, capacity, shared);
+    let _open = config.door.open(events, shared);
     Err(event_loop.run(waiting).await)
 }
 

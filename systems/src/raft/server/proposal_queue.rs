@@ -74,12 +74,11 @@ pub struct Status {
 /// The part of a running server that reports its status.
 pub(super) trait ReportStatus {
     fn status(&self) -> Status;
+    fn leads(&self) -> bool;
 }
 
 struct RunningServer {
     events: Sender<Event>,
-    /// See [`Config::queue`](super::Config::queue).
-    capacity: usize,
     status: Rc<dyn ReportStatus>,
 }
 
@@ -99,6 +98,11 @@ impl ProposalQueue {
     /// Returns the server's status; `None` while it is not running.
     pub fn status(&self) -> Option<Status> {
         self.0.borrow().as_ref().map(|server| server.status.status())
+    }
+
+    /// Returns whether the server runs and believes that it leads. This is cheaper than [`status`](Self::status).
+    pub fn leads(&self) -> bool {
+        self.0.borrow().as_ref().is_some_and(|server| server.status.leads())
     }
 
     /// Appends a command to the log, if this server leads (`Start` in the course labs). Returns once the
@@ -158,9 +162,9 @@ impl ProposalQueue {
         let (reply, answer) = oneshot::channel();
         {
             let server = self.0.borrow();
-            let RunningServer { events, capacity, .. } = server.as_ref().ok_or(SubmitError::Down)?;
+            let events = &server.as_ref().ok_or(SubmitError::Down)?.events;
             // The other half of the queue is reserved for messages of other servers.
-            if events.len() * 2 > *capacity {
+            if events.is_over_half_full() {
                 return Err(Refusal::Busy.into());
             }
             events.send(Event::Call(make(reply)));
@@ -169,13 +173,8 @@ impl ProposalQueue {
     }
 
     /// Connects the queue to a server until the returned value is dropped.
-    pub(super) fn open(
-        &self,
-        events: Sender<Event>,
-        capacity: usize,
-        status: Rc<dyn ReportStatus>,
-    ) -> Connection {
-        *self.0.borrow_mut() = Some(RunningServer { events, capacity, status });
+    pub(super) fn open(&self, events: Sender<Event>, status: Rc<dyn ReportStatus>) -> Connection {
+        *self.0.borrow_mut() = Some(RunningServer { events, status });
         Connection(self.clone())
     }
 }

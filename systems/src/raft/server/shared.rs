@@ -52,7 +52,7 @@ impl ReportStatus for Shared {
         Status {
             id: self.id,
             term: status.term,
-            leads: status.role == Role::Leader,
+            leads: self.leads(),
             leader: status.leader,
             commit: status.commit,
             applied: status.applied,
@@ -62,5 +62,9 @@ impl ReportStatus for Shared {
             log_bytes: self.log_bytes.get(),
             configuration: raft.configuration().clone(),
         }
+    }
+
+    fn leads(&self) -> bool {
+        self.raft.borrow().role() == Role::Leader
     }
 }

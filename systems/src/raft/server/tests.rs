@@ -233,7 +233,7 @@ fn large_entry_is_sent_once() {
             (node, queue)
         };
         let servers: Vec<(NodeId, ProposalQueue)> = (1..=3).map(server).collect();
-        let leads = |(_, queue): &&(NodeId, ProposalQueue)| queue.status().is_some_and(|status| status.leads);
+        let leads = |(_, queue): &&(NodeId, ProposalQueue)| queue.leads();
         while !servers.iter().any(|server| leads(&server)) {
             sleep(Duration::from_millis(10)).await;
         }

@@ -90,22 +90,21 @@ impl Message for TimeoutNow {
     }
 }
 
-/// Passes requests of other servers to the event loop. A request that finds `capacity` events waiting is dropped
-/// without effect; so is one of another cluster, with a single warning.
-pub(super) fn serve(server: &mut rpc::Server, own: (u64, ServerId), events: &Sender<Event>, capacity: usize) {
+/// Passes requests of other servers to the event loop. A request is dropped if the queue is full or if it is meant
+/// for another server. The first request of another cluster is logged.
+pub(super) fn serve(server: &mut rpc::Server, own: (u64, ServerId), events: &Sender<Event>) {
     let has_warned = Rc::new(Cell::new(false));
-    serve_message::<PreVote>(server, own, events, capacity, &has_warned);
-    serve_message::<RequestVote>(server, own, events, capacity, &has_warned);
-    serve_message::<AppendEntries>(server, own, events, capacity, &has_warned);
-    serve_message::<InstallSnapshot>(server, own, events, capacity, &has_warned);
-    serve_message::<TimeoutNow>(server, own, events, capacity, &has_warned);
+    serve_message::<PreVote>(server, own, events, &has_warned);
+    serve_message::<RequestVote>(server, own, events, &has_warned);
+    serve_message::<AppendEntries>(server, own, events, &has_warned);
+    serve_message::<InstallSnapshot>(server, own, events, &has_warned);
+    serve_message::<TimeoutNow>(server, own, events, &has_warned);
 }
 
 fn serve_message<M: Message>(
     server: &mut rpc::Server,
     own: (u64, ServerId),
     events: &Sender<Event>,
-    capacity: usize,
     has_warned: &Rc<Cell<bool>>,
 ) {
     let (events, has_warned) = (events.clone(), has_warned.clone());
@@ -121,10 +120,10 @@ fn serve_message<M: Message>(
                 own.0
             );
         }
-        // Otherwise `reply` is dropped, and the sender gets no answer.
-        if (cluster, to) == own && events.len() < capacity {
+        if (cluster, to) == own && !events.is_full() {
             events.send(Event::Request { from, request: message.into_request(), reply });
         }
+        // A dropped request drops `reply`, and so gets no answer.
         answer.map(|reply| M::unwrap_reply(reply.ok()?))
     });
 }

@@ -60,7 +60,7 @@ const SILENCE_LIMIT: Duration = Duration::from_secs(2);
 impl Mover {
     /// Does one round of work. Returns whether the next round should follow at once.
     async fn round(self: &Rc<Self>, controller: &mut Client, moves: &mut JoinSet<()>) -> Result<bool, Error> {
-        if !self.raft.status().is_some_and(|status| status.leads) {
+        if !self.raft.leads() {
             // mutants: only the leader gets an answer to the query below
             return Ok(false);
         }
@@ -107,10 +107,10 @@ impl Mover {
 
     /// Logs once that the controller does not answer, and once that it answers again.
     fn log_silence(&self, answers: bool) {
-        let (gid, at) = (self.group.gid, self.group.controller.join(","));
+        let (gid, addresses) = (self.group.gid, || self.group.controller.join(","));
         let silent_since = match self.silent_since.get() {
             Some((_, true)) if answers => {
-                tracing::warn!("the controller at {at} answers again");
+                tracing::warn!("the controller at {} answers again", addresses());
                 None
             }
             _ if answers => None,
@@ -118,7 +118,8 @@ impl Mover {
             // mutants(boundary): the limit is an estimate
             Some((since, false)) if since.elapsed() >= SILENCE_LIMIT => {
                 tracing::warn!(
-                    "no controller answers at {at} (--controller): group {gid} cannot follow changes of the configuration"
+                    "no controller answers at {} (--controller): group {gid} cannot follow changes of the configuration",
+                    addresses()
                 );
                 Some((since, true))
             }

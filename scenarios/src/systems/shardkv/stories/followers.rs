@@ -109,7 +109,7 @@ async fn resume_without_controller(admin: &mut Admin) {
     cluster.controllers.iter().for_each(|member| world.crash(member.node));
 
     let mut followers = cluster.group(old);
-    followers.retain(|member| !member.queue.status().is_some_and(|status| status.leads));
+    followers.retain(|member| !member.queue.leads());
     // A server without peers leads until it crashes.
     if followers.is_empty() {
         cluster.shut(old);

@@ -80,7 +80,7 @@ async fn give_up(stage: Stage) {
 /// single server crashes instead.
 async fn deafen(cluster: &Cluster, gid: u64, lasts: Duration) {
     let members = cluster.group(gid);
-    let leads = |member: &&Member| member.queue.status().is_some_and(|status| status.leads);
+    let leads = |member: &&Member| member.queue.leads();
     let Some(leader) = members.iter().find(leads).map(|member| member.node) else { return };
     let others: Vec<_> = members.iter().map(|member| member.node).filter(|node| *node != leader).collect();
     if others.is_empty() {

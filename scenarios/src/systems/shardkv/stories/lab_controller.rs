@@ -167,8 +167,7 @@ async fn agrees(stage: Stage) {
         admin.join(&[4, 5, 6, 7]).await;
         admin.leave(&[2, 5]).await;
         let before = admin.query().await;
-        let leads =
-            |member: &&super::cluster::Member| member.queue.status().is_some_and(|status| status.leads);
+        let leads = |member: &&super::cluster::Member| member.queue.leads();
         if let Some(leader) = cluster.controllers.iter().find(leads) {
             cluster.world.crash(leader.node);
         }

@@ -124,7 +124,7 @@ async fn configurations(stage: Stage) {
 }
 
 fn leads(member: &Member) -> bool {
-    member.queue.status().is_some_and(|status| status.leads)
+    member.queue.leads()
 }
 
 async fn static_one_group(stage: Stage) {

@@ -75,7 +75,7 @@ async fn silent(stage: Stage) {
         let config = admin.query().await;
         sleep(millis(200)).await;
         cluster.restart(GROUPS[1]);
-        let leads = || cluster.group(GROUPS[1]).iter().any(|it| it.queue.status().is_some_and(|it| it.leads));
+        let leads = || cluster.group(GROUPS[1]).iter().any(|it| it.queue.leads());
         while !leads() {
             sleep(millis(10)).await;
         }

@@ -175,7 +175,7 @@ async fn proofs(stage: Stage) {
         );
 
         let cut_off = |members: &[Member]| {
-            let leads = |it: &&Member| it.queue.status().is_some_and(|status| status.leads);
+            let leads = |it: &&Member| it.queue.leads();
             let (leaders, others): (Vec<_>, Vec<_>) = members.iter().partition(leads);
             world.partition(&[leaders[0].node], &others.iter().map(|it| it.node).collect::<Vec<_>>());
             format!("{}:7000", world.name(leaders[0].node))
