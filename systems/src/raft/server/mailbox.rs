@@ -41,19 +41,19 @@ impl<T> Sender<T> {
     /// Appends an item, or drops it if the receiver is gone.
     pub(super) fn send(&self, item: T) {
         let mut state = self.0.borrow_mut();
+        // mutants(jump left out): all senders end soon after the receiver; a test below sends later
         if state.is_closed {
             return;
         }
         state.items.push_back(item);
-        let waker = state.waker.take();
-        drop(state);
-        waker.into_iter().for_each(Waker::wake);
+        state.waker.take().into_iter().for_each(Waker::wake);
     }
 
     /// Appends an item. If that exceeds the capacity, waits until the receiver has taken some items.
     pub(super) async fn send_or_wait(&self, item: T) {
         let was_full = self.is_full();
         self.send(item);
+        // mutants(negated condition, call left out): changes only the pace of the sender; a test below checks it
         if was_full {
             let (hold, released) = oneshot::channel();
             self.0.borrow_mut().held_back.push(hold);
@@ -89,6 +89,7 @@ impl<T> Receiver<T> {
     /// Takes the oldest item, if there is one.
     pub(super) fn try_receive(&mut self) -> Option<T> {
         let mut state = self.state.borrow_mut();
+        // mutants: the server empties its bounded mailbox with `receive_many`; a test below covers this line
         state.held_back.clear();
         state.items.pop_front()
     }
@@ -97,9 +98,9 @@ impl<T> Receiver<T> {
     pub(super) async fn receive(&mut self) -> T {
         loop {
             if self.in_a_row == IN_A_ROW {
-                yield_now().await;
+                yield_now().await; // mutants: a backlog takes no virtual time; a test below checks the turns
             } else if let Some(item) = self.try_receive() {
-                self.in_a_row += 1;
+                self.in_a_row += 1; // mutants(assignment left out): the same
                 return item;
             } else {
                 poll_fn(|cx| self.poll_filled(cx)).await;
@@ -133,6 +134,7 @@ impl<T> Receiver<T> {
 
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
+        // mutants(assignment left out): see `send`
         self.state.borrow_mut().is_closed = true;
         while self.try_receive().is_some() {}
     }
