@@ -67,9 +67,9 @@ impl Fixture {
         let (storage, _) = Storage::open(config.storage.clone(), config.protocol.bugs).await.unwrap();
         let shared = Rc::new(Shared::new(1, raft, config.storage.clone()));
         let replica = Rc::new(Replica { machine: RefCell::new(Idle), applied: Cell::new(snapshot) });
-        let (events, arriving) = mailbox();
+        let (events, arriving) = mailbox(usize::MAX);
         let transport = Rc::new(Transport::new((0, 1), &config.peers, config.patience, events.clone()));
-        let (orders, work) = mailbox();
+        let (orders, work) = mailbox(usize::MAX);
         let event_loop = EventLoop::new(config, shared, replica, storage, transport, orders, Instant::now());
         Fixture { event_loop, events, arriving, work }
     }
