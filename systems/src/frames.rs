@@ -60,7 +60,8 @@ pub fn encode(out: &mut Vec<u8>, at: u64, synced: u64, payload: &[u8]) -> Result
     Ok(())
 }
 
-/// Like [`encode`], for a payload that is in its place already: `frame` is [`HEADER`] bytes of room and the payload.
+/// Writes the header into the first [`HEADER`] bytes of `frame`; the rest is the payload. Unlike [`encode`], this does
+/// not copy the payload.
 #[cfg(feature = "raft")]
 pub(crate) fn fill_header(frame: &mut [u8], at: u64, synced: u64) -> Result<(), Unframable> {
     let (room, payload) = frame.split_at_mut(HEADER);

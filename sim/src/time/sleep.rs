@@ -30,8 +30,8 @@ pub fn sleep_until(deadline: Instant) -> Sleep {
 #[must_use = "futures do nothing unless awaited"]
 pub struct Sleep {
     deadline: Instant,
-    /// Only [`Sleep::cancel`] drops this. Without `ManuallyDrop`, the code for that would be inlined into every future
-    /// that sleeps.
+    /// Dropped by [`Sleep::cancel`], which `drop` calls if needed. `ManuallyDrop` stops the compiler from inlining the
+    /// destructor of `State` into every future that holds a `Sleep`.
     state: ManuallyDrop<State>,
 }
 

@@ -87,8 +87,8 @@ struct Exchange {
     method: &'static Method,
     /// In nanoseconds.
     patience: u64,
-    /// Only [`Exchange::abandon`] drops this. Without `ManuallyDrop`, the code for that would be inlined into every
-    /// future that calls.
+    /// Dropped by [`Exchange::abandon`], which `drop` calls if needed. `ManuallyDrop` stops the compiler from inlining
+    /// the destructor of `Stage` into every future that makes a call.
     stage: ManuallyDrop<Stage>,
 }
 

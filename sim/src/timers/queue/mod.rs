@@ -137,8 +137,8 @@ impl Queue {
         self.recount(self.sorted.len());
     }
 
-    /// Adds an entry whose page is full or whose tick has no page. It takes the fields and not an `Entry`, because they
-    /// are passed in registers.
+    /// Adds an entry whose page is full or whose tick has no page. Separate arguments are passed in registers, while an
+    /// `Entry` would go through the stack.
     #[inline(never)]
     fn push_anywhere(&mut self, at: u64, sequence: u64, planned: Planned) {
         let (tick, entry) = (at >> SHIFT, Entry { at, sequence, planned });

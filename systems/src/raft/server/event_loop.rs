@@ -42,7 +42,7 @@ enum Deferred {
 
 /// Moves the effects that wait for the disk to `deferred`, in the order in which they are carried out.
 fn defer(effects: &mut Effects, reply_to: Option<oneshot::Sender<Reply>>, deferred: &mut Vec<Deferred>) {
-    // The caller has taken the first four. Naming them makes a new kind of effect a compile error here.
+    // `step` has handled the ignored fields. There is no `..`, so that a new field fails to compile until it is handled.
     let Effects {
         seen: _,
         broken: _,

@@ -1,6 +1,7 @@
 //! A queue from any number of tasks to one, all on the same thread.
 //!
-//! Every event of a server passes through such a queue, so it avoids the atomic operations of tokio's channels.
+//! It is faster than tokio's channels because it needs no atomic operations. That matters, since every event of a
+//! server passes through it.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -26,8 +27,8 @@ struct State<T> {
     is_closed: bool,
 }
 
-/// Creates the two ends of a mailbox. It accepts items beyond its `capacity`: a sender that can drop or refuse its
-/// item asks first whether there is room.
+/// Creates the two ends of a mailbox. [`Sender::send`] ignores `capacity`. To respect it, check [`Sender::is_full`]
+/// first or use [`Sender::send_or_wait`].
 pub(super) fn mailbox<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
     let state =
         State { items: VecDeque::new(), capacity, waker: None, held_back: Vec::new(), is_closed: false };
@@ -41,7 +42,7 @@ impl<T> Sender<T> {
     /// Appends an item, or drops it if the receiver is gone.
     pub(super) fn send(&self, item: T) {
         let mut state = self.0.borrow_mut();
-        // mutants(jump left out): all senders end soon after the receiver; a test below sends later
+        // mutants(jump left out): in a server, senders end with the receiver; a unit test checks this line
         if state.is_closed {
             return;
         }
@@ -53,7 +54,7 @@ impl<T> Sender<T> {
     pub(super) async fn send_or_wait(&self, item: T) {
         let was_full = self.is_full();
         self.send(item);
-        // mutants(negated condition, call left out): changes only the pace of the sender; a test below checks it
+        // mutants(negated condition, call left out): only changes when the sender waits; a unit test checks it
         if was_full {
             let (hold, released) = oneshot::channel();
             self.0.borrow_mut().held_back.push(hold);
@@ -89,7 +90,7 @@ impl<T> Receiver<T> {
     /// Takes the oldest item, if there is one.
     pub(super) fn try_receive(&mut self) -> Option<T> {
         let mut state = self.state.borrow_mut();
-        // mutants: the server empties its bounded mailbox with `receive_many`; a test below covers this line
+        // mutants: in a server, no sender waits for this method; a unit test checks this line
         state.held_back.clear();
         state.items.pop_front()
     }
@@ -98,9 +99,11 @@ impl<T> Receiver<T> {
     pub(super) async fn receive(&mut self) -> T {
         loop {
             if self.in_a_row == IN_A_ROW {
-                yield_now().await; // mutants: a backlog takes no virtual time; a test below checks the turns
+                // mutants: a missing yield costs no virtual time, so no story sees it; a unit test does
+                yield_now().await;
             } else if let Some(item) = self.try_receive() {
-                self.in_a_row += 1; // mutants(assignment left out): the same
+                // mutants(assignment left out): only loses the yield above; a unit test checks it
+                self.in_a_row += 1;
                 return item;
             } else {
                 poll_fn(|cx| self.poll_filled(cx)).await;
@@ -134,7 +137,7 @@ impl<T> Receiver<T> {
 
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
-        // mutants(assignment left out): see `send`
+        // mutants(assignment left out): in a server, senders end with the receiver; a unit test checks this line
         self.state.borrow_mut().is_closed = true;
         while self.try_receive().is_some() {}
     }

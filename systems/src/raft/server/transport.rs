@@ -91,7 +91,7 @@ impl Message for TimeoutNow {
 }
 
 /// Passes requests of other servers to the event loop. A request is dropped if the queue is full or if it is meant
-/// for another server. The first request of another cluster is logged.
+/// for another server. Requests from another cluster cause one warning in all.
 pub(super) fn serve(server: &mut rpc::Server, own: (u64, ServerId), events: &Sender<Event>) {
     let has_warned = Rc::new(Cell::new(false));
     serve_message::<PreVote>(server, own, events, &has_warned);
@@ -123,7 +123,7 @@ fn serve_message<M: Message>(
         if (cluster, to) == own && !events.is_full() {
             events.send(Event::Request { from, request: message.into_request(), reply });
         }
-        // A dropped request drops `reply`, and so gets no answer.
+        // If the request was not queued, `reply` is dropped and the caller gets no answer.
         answer.map(|reply| M::unwrap_reply(reply.ok()?))
     });
 }

@@ -38,7 +38,7 @@ impl Storage {
         self.segments.bytes()
     }
 
-    /// Removes the changes from their list and makes them durable, in order.
+    /// Makes the changes durable, in order. Drains `changes`, so that the caller can reuse its memory.
     pub(in crate::raft) async fn persist(&mut self, changes: &mut Vec<Persist>) -> Result<(), StorageError> {
         let mut records = Vec::new();
         let mut replaced_up_to = None;
