@@ -48,51 +48,23 @@
 // Systems share parts that only some of them use.
 #![cfg_attr(all(feature = "kv", not(feature = "systems")), allow(dead_code, unused_imports))]
 
-mod campaign;
-mod check;
+#[cfg(feature = "kv")]
 mod cli;
-mod error;
-mod explain;
-mod fork;
 #[cfg(feature = "kv")]
 mod harness;
-mod history;
-pub mod lies;
-mod mutants;
-mod outcome;
-mod output;
-mod page;
-mod report;
-mod run;
-mod seeds;
-mod shrink;
-mod stage;
-mod story;
-mod streams;
 #[cfg(feature = "kv")]
 mod systems;
-mod terminal;
-mod units;
-mod wall;
-pub mod weather;
 
 pub use stormglass_checker as checker;
+#[expect(deprecated, reason = "former names stay")]
+pub use stormglass_harness::Fall;
+pub use stormglass_harness::{
+    Call, Finding, History, Outcome, Seeds, Stage, Story, Verdict, Violation, Weather, check, cli, lies,
+    linearizable, weather,
+};
 pub use stormglass_sim as sim;
 
-pub use campaign::Finding;
-pub use check::check;
-pub use cli::cli;
 #[cfg(feature = "kv")]
 pub use cli::command;
-pub use history::{Call, History, linearizable};
-pub use outcome::{Outcome, Verdict, Violation};
-pub use seeds::Seeds;
-pub use stage::Stage;
-pub use story::Story;
 #[cfg(feature = "kv")]
 pub use systems::stories;
-pub use weather::Weather;
-
-/// See [`Violation`].
-#[deprecated(since = "0.2.0", note = "renamed to `Violation`")]
-pub type Fall = Violation;

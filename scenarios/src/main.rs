@@ -3,5 +3,8 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    stormglass::command()
+    #[cfg(feature = "kv")]
+    return stormglass::command();
+    #[cfg(not(feature = "kv"))]
+    stormglass::cli(Vec::new())
 }

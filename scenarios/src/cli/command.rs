@@ -3,27 +3,19 @@
 
 use std::process::ExitCode;
 
-use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
 
 use super::cluster::Cluster;
+use super::demo;
 use super::systems::Systems;
-use super::{ABOUT, CommandResult, EXIT_CODES, Harness, demo, exit_code, parse};
-use crate::error::CommandError;
 use crate::systems::{Program, System, systems};
-
-#[derive(Parser)]
-#[command(version, about = ABOUT, after_help = EXIT_CODES)]
-struct Cli {
-    #[command(subcommand)]
-    command: Command,
-}
+use stormglass_harness::internal::{CommandError, CommandResult, Harness, exit_code, parse};
 
 #[derive(Subcommand)]
 enum Command {
     /// Show in half a minute how a planted bug is found and replayed
+    #[command(display_order = 0)]
     Demo(demo::Demo),
-    #[command(flatten)]
-    Harness(Box<Harness>),
     /// List the built-in systems and the commands that run them for real
     Systems(Systems),
     /// Run all servers of a system on this machine, kill some under load, and check the clients' history
@@ -33,7 +25,7 @@ enum Command {
 /// Runs the command `stormglass` over [`stories`](crate::stories). It is the body of its `main`.
 pub fn command() -> ExitCode {
     let systems = systems();
-    let line = Cli::command()
+    let line = Command::augment_subcommands(Harness::command())
         .subcommand(serve(&systems))
         .subcommand(client(&systems))
         .subcommands(systems.iter().filter_map(|system| system.command.as_ref()).map(command_of));
@@ -91,9 +83,11 @@ fn execute(systems: &[System], matches: &ArgMatches) -> CommandResult {
         return program.execute(matches);
     }
     let stories = crate::stories();
-    match Cli::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))?.command {
+    if !matches.subcommand_name().is_some_and(Command::has_subcommand) {
+        return Harness::execute(matches, &stories);
+    }
+    match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
         Command::Demo(demo) => demo.execute(&stories),
-        Command::Harness(harness) => harness.execute(&stories),
         Command::Systems(list) => list.execute(systems),
         Command::Cluster(cluster) => cluster.execute(systems),
     }

@@ -3,18 +3,11 @@
 use clap::Args;
 use owo_colors::OwoColorize;
 
-use super::progress::Progress;
-use super::run::run_one;
-use super::{CommandResult, select};
-use crate::campaign::Limits;
-use crate::campaign::Unit;
-use crate::error::CommandError;
-use crate::outcome::{Outcome, Verdict};
-use crate::report;
-use crate::story::Story;
-use crate::terminal::print_line;
-use crate::units::span;
-use crate::wall::Stopwatch;
+use stormglass_harness::Story;
+use stormglass_harness::internal::{
+    CommandError, CommandResult, Search, Stopwatch, command_line, failure_text, print_line, repeat, search,
+    span,
+};
 
 const STORY: &str = "kv/two_lock_holders";
 const BUG: &str = "maybe-takes-lock";
@@ -40,26 +33,27 @@ pub(crate) struct Demo {
 
 impl Demo {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
-        let story = select::story(stories, STORY)?;
+        let story = stories.iter().find(|story| story.name() == STORY);
+        let story = story.ok_or_else(|| CommandError::Internal(format!("{STORY} is missing")))?;
         print_line(&format!("{}\n{}.\n\n{SCENE}", story.name().bold(), story.claim()))?;
         let clock = Stopwatch::start();
-        let (runs, events, failure) = self.search(None)?;
+        let Search { runs, events, failure } = search(STORY, None, self.seeds)?;
         if let Some(failure) = failure {
-            print_line(&report::failure(&failure, &failure.reference()))?;
+            print_line(&failure_text(&failure, &failure.reference()))?;
             return Ok(failure.verdict.exit_code());
         }
         let (took, holds) = (span(clock.elapsed()), "holds".green());
         print_line(&format!("\n{runs} seeds, {events} events, {took}: the claim {holds}.\n\n{PLANTED}"))?;
 
         let clock = Stopwatch::start();
-        let (runs, _, failure) = self.search(Some(BUG))?;
+        let Search { runs, failure, .. } = search(STORY, Some(BUG), self.seeds)?;
         let took = span(clock.elapsed());
         let Some(failure) = failure else {
             let text = format!("no failure in {runs} seeds with the planted bug; try more with --seeds");
             return Err(CommandError::usage(text));
         };
-        print_line(&format!("\n{}", report::failure(&failure, &failure.reference())))?;
-        let again = run_one(Unit::new(STORY, failure.seed, Some(BUG)), Limits::default())?;
+        print_line(&format!("\n{}", failure_text(&failure, &failure.reference())))?;
+        let again = repeat(STORY, Some(BUG), failure.seed)?;
         if again != failure {
             return Err(CommandError::Internal(format!(
                 "{} had another outcome when it was repeated",
@@ -77,32 +71,8 @@ impl Demo {
             ("all bugs of this system", "bugs kv"),
         ];
         let next: Vec<String> =
-            next.map(|(what, arguments)| format!("  {what}:  {}", report::command(arguments))).into();
+            next.map(|(what, arguments)| format!("  {what}:  {}", command_line(arguments))).into();
         print_line(&format!("\n{}", next.join("\n")))?;
         Ok(0)
-    }
-
-    /// Runs seeds from 0 upwards until one fails. Returns the number of runs and of events, and the failure.
-    fn search(&self, bug: Option<&str>) -> Result<(u64, u64, Option<Outcome>), CommandError> {
-        let progress = Progress::new(Some(self.seeds));
-        let failure = std::cell::RefCell::<Option<Outcome>>::default();
-        let (mut given, mut runs, mut events) = (0, 0, 0);
-        let mut next = || {
-            let more = given < self.seeds && failure.borrow().is_none();
-            given += u64::from(more);
-            more.then(|| Unit::new(STORY, given - 1, bug))
-        };
-        let mut done = |_: &Unit, outcome: Outcome| {
-            progress.step();
-            runs += 1;
-            events += outcome.events;
-            let mut failure = failure.borrow_mut();
-            let first = failure.as_ref().is_none_or(|failure| outcome.seed < failure.seed);
-            if outcome.verdict > Verdict::Excused && first {
-                *failure = Some(outcome);
-            }
-        };
-        Limits::default().pool(crate::campaign::cores()).drive(&mut next, &mut done)?;
-        Ok((runs, events, failure.into_inner()))
     }
 }

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::CommandResult;
 use crate::systems::{Program, System, known_failure};
-use crate::terminal::{print_json, print_line};
+use stormglass_harness::internal::{print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct Systems {

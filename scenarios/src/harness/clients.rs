@@ -9,8 +9,8 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{NodeId, World};
 
-use crate::units::span;
 use crate::{Stage, Weather};
+use stormglass_harness::internal::span;
 
 /// What a client does. It is boxed, so that the code that starts it is compiled once, not for each story.
 type Work = Box<dyn FnOnce(ClientHandle) -> LocalBoxFuture<'static, ()>>;

@@ -36,7 +36,7 @@ pub(crate) fn check_history<G: Ghost>(
     stage.check_at_end(move || {
         let verdict = check(&probe, Budget::default());
         checked.keep_counterexample(&verdict);
-        crate::history::violation(verdict)
+        stormglass_harness::internal::violation(verdict)
     });
 }
 

@@ -6,9 +6,9 @@ use clap::Args;
 use stormglass_sim::net::lookup_host;
 
 use super::addresses::address;
-use crate::error::{CommandError, CommandResult};
-use crate::terminal::print_line;
-use crate::units::{duration, span};
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{duration, span};
 
 /// Exit code for a negative answer.
 pub(crate) const NO: u8 = 1;

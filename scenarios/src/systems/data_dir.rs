@@ -5,7 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::path::Path;
 
-use crate::error::CommandError;
+use stormglass_harness::internal::CommandError;
 
 /// The format of the files that servers and coordinators store. Increase it whenever a stored type changes, and
 /// let the new version migrate older files or read them, too: `tests/real/released` has samples.

@@ -10,7 +10,7 @@ use stormglass_systems::kv::server::Error;
 
 use super::addresses::address;
 use super::data_dir::{Owner, own};
-use crate::error::{CommandError, CommandResult};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 /// Where a server listens and keeps its log.
 #[derive(Args)]

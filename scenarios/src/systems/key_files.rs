@@ -6,8 +6,8 @@ use std::path::Path;
 
 use stormglass_systems::signature::{PublicKey, SecretKey};
 
-use crate::error::{CommandError, CommandResult};
-use crate::terminal::print_line;
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 /// Creates this many keys. Returns the files `keys`, `secret-0`, `secret-1`, … with their contents.
 pub(crate) fn new_keys(count: usize) -> Vec<(String, Vec<u8>)> {

@@ -8,7 +8,7 @@ use stormglass_checker::models::kv::Kv;
 use stormglass_checker::models::versioned_kv::VersionedKv;
 
 use super::load::{Keys, Load, LoadCommand, PlainClerk, PlainWorker, VersionedClerk, VersionedWorker};
-use crate::error::CommandError;
+use stormglass_harness::internal::CommandError;
 
 /// An operation on one key of a store without versions, or a load.
 #[derive(Subcommand)]

@@ -17,12 +17,12 @@ use stormglass_sim::task::JoinSet;
 use stormglass_sim::time::sleep;
 use stormglass_systems::probe::{Ghost, Probe};
 
-use crate::error::CommandError;
-use crate::output::{is_stdout, output_file, write_output};
-use crate::report::command;
-use crate::terminal::print_line;
-use crate::units::{duration, span};
-use crate::wall::Stopwatch;
+use stormglass_harness::internal::CommandError;
+use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::command_line;
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::{duration, span};
+use stormglass_harness::internal::{is_stdout, output_file, write_output};
 
 /// The options of every load.
 #[derive(Args)]
@@ -161,7 +161,7 @@ impl Load {
         lines(&mut written)?;
         write_output(path, &written).map_err(|error| unwritable(path, &error))?;
         let path = path.display();
-        print_line(&format!("  check it:  {}", command(&format!("check {path} --model {model}"))))?;
+        print_line(&format!("  check it:  {}", command_line(&format!("check {path} --model {model}"))))?;
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-use crate::terminal::print_note;
+use stormglass_harness::internal::print_note;
 
 /// Prints every `tracing` event of level WARN or ERROR from here on.
 pub(crate) fn print_warnings() {

@@ -11,7 +11,7 @@ use stormglass_systems::probe::Ghost;
 use stormglass_systems::server_config::ServerConfig;
 
 use super::addresses::address;
-use crate::error::{CommandError, CommandResult};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 /// The arguments of the command.
 #[derive(Args)]

@@ -10,7 +10,7 @@ use stormglass_systems::server_config::ServerConfig;
 
 use super::{Deployment, memory_server};
 use crate::Story;
-use crate::error::{CommandError, CommandResult};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 /// The entry of one system. A new system is a function `system()` in its folder's `mod.rs` that returns one:
 ///

@@ -14,8 +14,8 @@ use stormglass_systems::twopc::spec::checkable;
 
 use super::client::{NO, UNKNOWN, print_result};
 use super::load::{LoadCommand, Worker};
-use crate::error::CommandResult;
 use crate::harness::ClientHandle;
+use stormglass_harness::internal::CommandResult;
 
 /// A client that executes all steps of a transaction, or none.
 pub(crate) trait Transact: 'static {

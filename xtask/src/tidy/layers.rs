@@ -5,11 +5,12 @@ use super::source::{code, line_of, words};
 use super::tree::{File, Tree};
 
 /// Each member with the members that it may depend on.
-const LAYERS: [(&str, &[&str]); 10] = [
+const LAYERS: [(&str, &[&str]); 11] = [
     ("sim", &[]),
     ("checker", &[]),
     ("systems", &["stormglass-sim", "stormglass-checker"]),
-    ("scenarios", &["stormglass-sim", "stormglass-checker", "stormglass-systems"]),
+    ("scenarios/harness", &["stormglass-sim", "stormglass-checker"]),
+    ("scenarios", &["stormglass-sim", "stormglass-checker", "stormglass-harness", "stormglass-systems"]),
     ("tests", &["stormglass-sim", "stormglass-checker"]),
     // It reads source; the code that it writes finds the simulator by its symbols.
     ("mutants", &[]),

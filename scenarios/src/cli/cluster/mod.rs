@@ -13,11 +13,11 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{real, signal};
 
 use super::CommandResult;
-use crate::error::CommandError;
 use crate::systems::{Deployment, JobCheck, System};
-use crate::terminal::print_line;
-use crate::units::{duration, span};
-use crate::wall::Stopwatch;
+use stormglass_harness::internal::CommandError;
+use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::{duration, span};
 
 /// Time between two checks whether a process has ended.
 const POLL: Duration = Duration::from_millis(20);

@@ -10,10 +10,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use stormglass_sim::time::{sleep, timeout};
 
 use super::POLL;
-use crate::error::CommandError;
 use crate::systems::Server;
-use crate::terminal::print_line;
-use crate::units::span;
+use stormglass_harness::internal::CommandError;
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::span;
 
 /// Time for the servers to start and elect leaders.
 const STARTUP: Duration = Duration::from_secs(60);

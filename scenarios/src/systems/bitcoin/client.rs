@@ -12,9 +12,9 @@ use stormglass_systems::signature::{PublicKey, SecretKey};
 
 use super::payments::{self, Payments};
 use super::serve::{public_key, read_keys};
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{NO, Replicas, UNKNOWN, print_result};
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use stormglass_systems::bitcoin::wallet::Wallet;
 use stormglass_systems::signature::{Digest, SecretKey};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::client::{UNKNOWN, print_result};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 /// One line of the file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,11 +9,11 @@ use stormglass_systems::bitcoin::node;
 use stormglass_systems::bitcoin::protocol::Rules;
 use stormglass_systems::signature::{PublicKey, SecretKey};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::print_result;
 use crate::systems::durable_server::Place;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Node {

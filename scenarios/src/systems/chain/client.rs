@@ -9,11 +9,11 @@ use stormglass_systems::chain::spec::{self, Op, Probe};
 use stormglass_systems::probe::Ghost;
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{NO, Replicas, UNKNOWN, print_result};
 use crate::systems::keys::PlainCommand;
 use crate::systems::load::{LoadCommand, PlainClerk, PlainWorker};
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -10,12 +10,12 @@ use stormglass_systems::retry::{Retry, Unanswered};
 use stormglass_systems::twopc::message::{Ending, Op};
 
 use super::Services;
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, print_result};
 use crate::systems::transactions::{Command, Options, Transact, committed};
-use crate::units::{duration, span};
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -11,13 +11,13 @@ use stormglass_systems::paxos;
 use stormglass_systems::paxos::message::ServerId;
 
 use super::Services;
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::data_dir::Owner;
 use crate::systems::durable_server::run_in;
 use crate::systems::raft::serve::{addresses, peer};
-use crate::units::duration;
+use stormglass_harness::internal::duration;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Epochs {

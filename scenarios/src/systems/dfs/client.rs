@@ -9,10 +9,10 @@ use stormglass_systems::dfs::message::Action;
 use stormglass_systems::dfs::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{NO, OneServer, print_result};
 use crate::systems::load::{LoadCommand, PlainClerk, PlainWorker};
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Client {

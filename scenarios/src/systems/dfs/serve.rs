@@ -3,9 +3,9 @@
 use clap::Args;
 use stormglass_systems::dfs::server;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::durable_server::Place;
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Server {

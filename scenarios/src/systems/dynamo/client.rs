@@ -14,12 +14,12 @@ use stormglass_systems::dynamo::message::{Description, Version};
 use stormglass_systems::dynamo::spec::{self, Op, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, Replicas, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, Worker};
-use crate::terminal::print_line;
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::print_line;
 
 /// The time between two looks at all nodes.
 const POLL: Duration = Duration::from_millis(200);

@@ -3,10 +3,10 @@
 use clap::Args;
 use stormglass_systems::dynamo::node;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server::Place;
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Node {

@@ -13,12 +13,12 @@ use stormglass_systems::dynamodb::message::{Change, ItemWrite, Outcome};
 use stormglass_systems::dynamodb::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, Worker};
-use crate::units::{duration, span};
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

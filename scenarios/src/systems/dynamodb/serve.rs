@@ -10,11 +10,11 @@ use stormglass_systems::dynamodb::protocol::{Rate, initial};
 use stormglass_systems::dynamodb::{admission_control, auto_admin, metadata, router, storage};
 use stormglass_systems::raft::server::{Config, run};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server::ensure_free;
 use crate::systems::raft::serve::Member;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Storage {

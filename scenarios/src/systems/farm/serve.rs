@@ -8,12 +8,12 @@ use stormglass_systems::farm::{config_service, machine};
 use stormglass_systems::paxos;
 use stormglass_systems::paxos::message::ServerId;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::data_dir::Owner;
 use crate::systems::durable_server::{Place, run_in};
 use crate::systems::raft::serve::{addresses, peer};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Machine {

@@ -12,11 +12,11 @@ use stormglass_systems::gfs::message::Opened;
 use stormglass_systems::gfs::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::client::{NO, OneServer, print_result};
 use crate::systems::load::{Load, Worker, unique_name};
-use crate::wall::Stopwatch;
+use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -6,11 +6,11 @@ use clap::Args;
 use stormglass_systems::gfs::protocol::Settings;
 use stormglass_systems::gfs::{chunkserver, master};
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server::Place;
-use crate::units::duration;
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::duration;
 
 #[derive(Args)]
 pub(crate) struct Master {

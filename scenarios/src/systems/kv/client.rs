@@ -15,12 +15,12 @@ use stormglass_systems::kv::protocol::PutError;
 use stormglass_systems::kv::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::client::{NO, OneServer, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, VersionedClerk, VersionedWorker};
-use crate::terminal::print_line;
-use crate::units::span;
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::span;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Client {
@@ -52,7 +52,7 @@ enum Command {
         /// Name of the lock
         name: String,
         /// Time to hold the lock; Ctrl-C releases it at once
-        #[arg(long, value_name = "TIME", default_value = "1s", value_parser = crate::units::duration)]
+        #[arg(long, value_name = "TIME", default_value = "1s", value_parser = stormglass_harness::internal::duration)]
         hold: Duration,
     },
     /// Run many clients at once, and record a history that `stormglass check` can check

@@ -9,11 +9,11 @@ use stormglass_systems::kv::log;
 use stormglass_systems::kv::protocol::wal;
 use stormglass_systems::kv::server::{self, Storage};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::data_dir::{Owner, own};
 use crate::systems::durable_server;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Serve {

@@ -13,11 +13,11 @@ use stormglass_systems::kvonce::client::{self, Clerk};
 use stormglass_systems::kvonce::spec::{self, Probe};
 
 use super::MODEL;
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{OneServer, print_result};
 use crate::systems::keys::PlainCommand;
 use crate::systems::load::{LoadCommand, Worker};
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -8,13 +8,13 @@ use stormglass_systems::kvraft::protocol::PutError;
 use stormglass_systems::kvraft::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{NO, Replicas, UNKNOWN, print_result};
 use crate::systems::keys::{KeyCommand, KeyLoad, cas_refusal};
 use crate::systems::load::{PlainClerk, VersionedClerk};
-use crate::terminal::print_line;
-use crate::wall::Stopwatch;
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::print_line;
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -4,9 +4,9 @@ use clap::Args;
 use stormglass_systems::kvraft::server;
 use stormglass_systems::raft;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::raft::serve::Member;
+use stormglass_harness::internal::CommandResult;
 
 /// Identifies the service, so that servers of another one are not taken for members of the cluster.
 const CLUSTER: u64 = u64::MAX - 1;

@@ -16,13 +16,13 @@ use stormglass_systems::lambda::protocol::image::Layer;
 use stormglass_systems::lambda::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, PlainClerk, PlainWorker};
-use crate::terminal::print_line;
-use crate::units::{duration, span};
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

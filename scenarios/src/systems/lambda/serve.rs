@@ -5,11 +5,11 @@ use std::time::Duration;
 use clap::Args;
 use stormglass_systems::lambda::{cache, origin, worker};
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server::{self, Place};
-use crate::units::duration;
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::duration;
 
 #[derive(Args)]
 pub(crate) struct Origin {

@@ -16,9 +16,9 @@ use stormglass_systems::mapreduce::protocol::{Job, Policy, splits};
 
 use super::coordinator::Work;
 use super::worker::Worker;
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
-use crate::units::duration;
+use stormglass_harness::internal::duration;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 const AFTER: &str = "The output is DIR/mr-out-0 to DIR/mr-out-(R-1), one file per reduce task, each sorted by key. To resume an \
                      interrupted job, repeat the command.\n\n\
@@ -134,7 +134,8 @@ impl JobArgs {
             skip_after: self.skip_bad_records.then_some(2),
             ..Policy::default()
         };
-        let workers = self.workers.unwrap_or_else(|| u32::try_from(crate::campaign::cores()).unwrap_or(1));
+        let workers =
+            self.workers.unwrap_or_else(|| u32::try_from(stormglass_harness::internal::cores()).unwrap_or(1));
         let work = Work {
             job,
             policy,

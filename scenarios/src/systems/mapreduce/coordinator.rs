@@ -19,10 +19,10 @@ use stormglass_systems::mapreduce::store;
 
 use super::local_workers::LocalWorkers;
 use super::progress::{Bar, result};
-use crate::error::{CommandError, CommandResult};
 use crate::systems::addresses::free_port;
 use crate::systems::data_dir::{FORMAT, check_format};
-use crate::terminal::{print_json, print_line, print_note};
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{print_json, print_line, print_note};
 
 /// Directory below the output directory for checkpoint, address and workers' files, until the job is done.
 const UNFINISHED: &str = ".mapreduce";

@@ -13,7 +13,7 @@ use stormglass_sim::time::{Instant, sleep};
 use stormglass_systems::mapreduce::message::Gone;
 
 use super::worker::{LOCK, address_in, holder, is_free, lock_of};
-use crate::terminal::print_note;
+use stormglass_harness::internal::print_note;
 
 /// Time after which the end of a worker no longer counts as a failed start.
 const STARTED: Duration = Duration::from_secs(10);

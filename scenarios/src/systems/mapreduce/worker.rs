@@ -15,10 +15,10 @@ use stormglass_systems::mapreduce::message::{Gone, JobInfo};
 use stormglass_systems::mapreduce::worker::{self, Error, OnJoin};
 
 use super::command::size;
-use crate::error::{CommandError, CommandResult};
 use crate::systems::addresses::{address, free_port};
-use crate::terminal::print_note;
-use crate::units::duration;
+use stormglass_harness::internal::duration;
+use stormglass_harness::internal::print_note;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 /// Suffix of the names of lock files.
 pub(crate) const LOCK: &str = ".stormglass-lock";

@@ -9,12 +9,12 @@ use stormglass_systems::memcache::spec::{self, Probe};
 use stormglass_systems::memcache::web_server::{Config, WebServer};
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, PlainClerk, PlainWorker};
-use crate::units::{duration, span};
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -5,10 +5,10 @@ use stormglass_systems::memcache::protocol::cache::Limits;
 use stormglass_systems::memcache::protocol::mcsqueal::Region;
 use stormglass_systems::memcache::{database, memcached};
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server::{self, Place};
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Memcached {

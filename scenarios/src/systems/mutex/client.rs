@@ -10,13 +10,13 @@ use stormglass_systems::mutex::message::Change;
 use stormglass_systems::mutex::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, UNKNOWN, print_result};
 use crate::systems::keys::PlainCommand;
 use crate::systems::load::{LoadCommand, PlainClerk, PlainWorker};
-use crate::units::{duration, span};
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -6,11 +6,11 @@ use clap::{Args, ValueEnum};
 use stormglass_systems::mutex::protocol::Algorithm;
 use stormglass_systems::mutex::{member, resource};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server::{self, Place};
-use crate::units::duration;
+use stormglass_harness::internal::duration;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Member {

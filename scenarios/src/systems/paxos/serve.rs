@@ -8,11 +8,11 @@ use stormglass_systems::paxos::message::ServerId;
 use stormglass_systems::paxos::server::Config;
 use stormglass_systems::paxos::store::run;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::addresses::address;
 use crate::systems::data_dir::Owner;
 use crate::systems::raft::serve::{addresses, peer};
 use crate::systems::{Execute, durable_server};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Serve {

@@ -13,11 +13,11 @@ use stormglass_systems::retry::Retry;
 use stormglass_systems::signature::SecretKey;
 
 use super::serve::read_settings;
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{NO, Replicas, UNKNOWN, print_result};
 use crate::systems::keys::PlainCommand;
 use crate::systems::load::{PlainClerk, PlainWorker};
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Client {

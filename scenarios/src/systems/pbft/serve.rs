@@ -6,12 +6,12 @@ use clap::Args;
 use stormglass_systems::pbft::protocol::Settings;
 use stormglass_systems::pbft::server;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::data_dir::Owner;
 use crate::systems::durable_server::run_in;
 use crate::systems::key_files::{read_keys, read_secret, write_new_keys};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Replica {

@@ -9,11 +9,11 @@ use stormglass_systems::quorum::configurations::Configurations;
 use stormglass_systems::quorum::spec::{self, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, OneServer, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, PlainClerk, PlainWorker};
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Client {

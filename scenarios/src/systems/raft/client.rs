@@ -16,12 +16,12 @@ use stormglass_systems::raft::server::Status;
 use stormglass_systems::raft::spec::{self, Op, Outcome, Probe};
 use stormglass_systems::retry::Retry;
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{NO, Replicas, UNKNOWN, print_result};
 use crate::systems::load::{self, Load, Worker};
-use crate::terminal::print_line;
-use crate::wall::Stopwatch;
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::print_line;
 
 #[derive(Args)]
 pub(crate) struct Client {

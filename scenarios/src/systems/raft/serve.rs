@@ -15,11 +15,11 @@ use stormglass_systems::raft::server::{self, Error, ProposalQueue, SnapshotPolic
 use stormglass_systems::raft::storage::{self, StorageError};
 use stormglass_systems::raft::{admin, protocol};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::data_dir::{Owner, own};
 use crate::systems::log_output;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Serve {
@@ -61,7 +61,7 @@ pub(crate) struct Member {
     join: bool,
     /// Minimum election timeout; the maximum is twice as long, and heartbeats are sent every fifth of it. It
     /// must be the same for all servers, since the leader's lease depends on it
-    #[arg(long, value_name = "TIME", default_value = "300ms", value_parser = crate::units::duration)]
+    #[arg(long, value_name = "TIME", default_value = "300ms", value_parser = stormglass_harness::internal::duration)]
     election: Duration,
     /// Number of bytes of commands after which a snapshot is made
     #[arg(long, value_name = "BYTES", default_value_t = 4 << 20, value_parser = clap::value_parser!(u64).range(1..))]

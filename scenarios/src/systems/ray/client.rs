@@ -11,12 +11,12 @@ use stormglass_systems::ray::driver::Driver;
 use stormglass_systems::ray::programs::{self, Program};
 use stormglass_systems::ray::worker;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{UNKNOWN, print_result};
 use crate::systems::durable_server::ensure_free;
-use crate::units::{duration, span};
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{duration, span};
 
 /// Computes a tree of hashes, in which each node is a task that creates those of its children
 #[derive(Args)]

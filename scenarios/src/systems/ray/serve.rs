@@ -3,10 +3,10 @@
 use clap::Args;
 use stormglass_systems::ray::{control_store, programs, worker};
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server;
+use stormglass_harness::internal::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct Control {

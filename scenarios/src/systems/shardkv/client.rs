@@ -14,14 +14,14 @@ use stormglass_systems::shardkv::protocol::PutError;
 use stormglass_systems::shardkv::spec::{self, Probe};
 
 use super::diagnosis;
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, UNKNOWN, print_result};
 use crate::systems::keys::{KeyCommand, KeyLoad, cas_refusal};
 use crate::systems::load::{PlainClerk, VersionedClerk};
-use crate::units::{duration, span};
-use crate::wall::Stopwatch;
+use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -9,10 +9,10 @@ use stormglass_systems::raft::server::Config;
 use stormglass_systems::shardkv::message::Gid;
 use stormglass_systems::shardkv::server::{self, ControllerConfig, Error, GroupConfig};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::raft::serve::Member;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Controller {
@@ -38,7 +38,7 @@ pub(crate) struct Group {
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=4096))]
     shards: u16,
     /// Time between two requests for a new configuration
-    #[arg(long, value_name = "TIME", default_value = "100ms", value_parser = crate::units::duration)]
+    #[arg(long, value_name = "TIME", default_value = "100ms", value_parser = stormglass_harness::internal::duration)]
     poll: Duration,
 }
 

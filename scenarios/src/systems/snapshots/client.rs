@@ -12,14 +12,14 @@ use stormglass_systems::snapshots::client::{self, TOTAL, total};
 use stormglass_systems::snapshots::message::WriteId;
 use stormglass_systems::snapshots::spec::{self, Op, Probe};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::client::{NO, UNKNOWN, print_result};
 use crate::systems::load::{Load, Worker};
-use crate::terminal::print_line;
-use crate::units::{duration, span};
-use crate::wall::Stopwatch;
+use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::print_line;
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

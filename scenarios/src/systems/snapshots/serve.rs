@@ -3,10 +3,10 @@
 use clap::Args;
 use stormglass_systems::snapshots::branch;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server;
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Branch {

@@ -10,11 +10,11 @@ use stormglass_systems::spanner::message::{Ending, Op};
 use stormglass_systems::spanner::spec::{Ghost, Probe};
 
 use super::Universe;
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::print_result;
 use crate::systems::transactions::{self, Options, Transact};
-use crate::units::{duration, span};
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

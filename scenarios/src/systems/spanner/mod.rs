@@ -12,7 +12,7 @@ use stormglass_systems::spanner::bugs::Bug;
 
 use super::addresses::address;
 use super::{Deployment, System};
-use crate::units::duration;
+use stormglass_harness::internal::duration;
 
 pub(super) fn system() -> System {
     System::new("spanner", "Transactions over replicated groups, in the order of real time", stories::stories)

@@ -7,10 +7,10 @@ use stormglass_systems::paxos::message::ServerId;
 use stormglass_systems::spanner::server::{Config, run};
 
 use super::Universe;
-use crate::error::{CommandError, CommandResult};
 use crate::systems::addresses::address;
 use crate::systems::data_dir::Owner;
 use crate::systems::{Execute, durable_server};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Serve {

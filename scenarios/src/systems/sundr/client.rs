@@ -15,12 +15,12 @@ use stormglass_systems::sundr::protocol::Settings;
 use stormglass_systems::sundr::spec;
 
 use super::serve::read_settings;
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::client::{NO, OneServer, UNKNOWN, print_result};
 use crate::systems::data_dir::{Owner, own};
 use crate::systems::key_files::read_secret;
 use crate::systems::load::{LoadCommand, PlainClerk, PlainWorker};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -8,10 +8,10 @@ use stormglass_systems::sundr::bugs::Bugs;
 use stormglass_systems::sundr::protocol::Settings;
 use stormglass_systems::sundr::server;
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::durable_server::Place;
 use crate::systems::key_files::{read_keys, write_new_keys};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Server {

@@ -10,10 +10,10 @@ use stormglass_systems::swim::client;
 use stormglass_systems::swim::message::Update;
 
 use super::views::Views;
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{Replicas, UNKNOWN, print_result};
-use crate::terminal::print_line;
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::print_line;
 
 /// The time between two questions to all members.
 const POLL: Duration = Duration::from_millis(200);

@@ -13,10 +13,10 @@ use stormglass_systems::transport::connection::Config;
 use stormglass_systems::transport::message::{Request, Semantics};
 use stormglass_systems::transport::spec::{self, Probe};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::client::{OneServer, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, Worker};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Client {

@@ -9,11 +9,11 @@ use stormglass_systems::twopc::client;
 use stormglass_systems::twopc::message::{Ending, Op};
 use stormglass_systems::twopc::spec::{Ghost, Probe};
 
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::transactions::{Command, Options, Transact};
-use crate::units::{duration, span};
+use stormglass_harness::internal::CommandResult;
+use stormglass_harness::internal::{duration, span};
 
 #[derive(Args)]
 pub(crate) struct Client {

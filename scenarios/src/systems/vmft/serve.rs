@@ -3,10 +3,10 @@
 use clap::Args;
 use stormglass_systems::vmft::{disk, host};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::Execute;
 use crate::systems::addresses::address;
 use crate::systems::durable_server::{self, Place};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Host {

@@ -11,10 +11,10 @@ use stormglass_systems::zookeeper::message::{Change, Failure, Op, Outcome, Part}
 use stormglass_systems::zookeeper::spec::Probe;
 
 use super::history;
-use crate::error::CommandResult;
 use crate::systems::Execute;
 use crate::systems::client::{NO, Replicas, UNKNOWN, print_result};
 use crate::systems::load::{LoadCommand, VersionedClerk, VersionedWorker};
+use stormglass_harness::internal::CommandResult;
 
 /// The timeout of the sessions.
 const SESSION: Duration = Duration::from_secs(6);

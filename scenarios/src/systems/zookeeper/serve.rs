@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use clap::Args;
 use stormglass_systems::zookeeper::server::{self, Config};
 
-use crate::error::{CommandError, CommandResult};
 use crate::systems::addresses::address;
 use crate::systems::data_dir::Owner;
 use crate::systems::{Execute, durable_server};
+use stormglass_harness::internal::{CommandError, CommandResult};
 
 #[derive(Args)]
 pub(crate) struct Serve {

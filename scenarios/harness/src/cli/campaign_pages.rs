@@ -31,7 +31,11 @@ pub(super) fn write_pages(
     for failure in result.stories.iter().flat_map(StoryTally::failure_reports).take(MAX_PAGES) {
         match write_failure(folder, failure.outcome, &failure.replay, stories, workers) {
             Ok(name) => _ = pages.insert(failure.replay, name),
-            Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
+            Err(
+                CommandError::Usage(why)
+                | CommandError::NoStory { text: why, .. }
+                | CommandError::Internal(why),
+            ) => {
                 print_note(format!("{} has no page: {why}", failure.replay));
             }
             Err(error) => return Err(error),

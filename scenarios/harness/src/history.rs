@@ -152,7 +152,7 @@ pub fn linearizable<M: Model>(
 }
 
 /// Converts the checker's verdict on a history.
-pub(crate) fn violation(verdict: HistoryVerdict) -> Option<(Verdict, Violation)> {
+pub fn violation(verdict: HistoryVerdict) -> Option<(Verdict, Violation)> {
     match verdict {
         HistoryVerdict::Linearizable { .. } => None,
         HistoryVerdict::NotLinearizable(counterexample) => {

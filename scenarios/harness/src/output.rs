@@ -10,7 +10,7 @@ use crate::terminal::reserve_stdout;
 
 /// Returns the parser of an argument that names an output file. After `-`, whatever else the command prints
 /// goes to stderr.
-pub(crate) fn output_file() -> impl TypedValueParser<Value = PathBuf> {
+pub fn output_file() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| {
         if is_stdout(&path) && !reserve_stdout() {
             return Err("only one file can be stdout");
@@ -20,12 +20,12 @@ pub(crate) fn output_file() -> impl TypedValueParser<Value = PathBuf> {
 }
 
 /// Returns whether the path stands for stdout.
-pub(crate) fn is_stdout(path: &Path) -> bool {
+pub fn is_stdout(path: &Path) -> bool {
     path == Path::new("-")
 }
 
 /// Writes an output file: the whole of it, or nothing.
-pub(crate) fn write_output(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub fn write_output(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if !is_stdout(path) {
         return write_atomically(path, bytes);
     }

@@ -142,8 +142,8 @@ impl Stage {
 
     /// Checks an invariant of what probes have observed, after every step in which one observed something. Its first
     /// violation ends the run.
-    #[cfg(feature = "kv")]
-    pub(crate) fn watch_probes(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
+    #[doc(hidden)]
+    pub fn watch_probes(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
         self.world.watch_notified("story", self.recorded(check));
     }
 
@@ -173,7 +173,8 @@ impl Stage {
     }
 
     /// Keeps the counterexample of a history, if there is one, for the trace.
-    pub(crate) fn keep_counterexample(&self, verdict: &stormglass_checker::Verdict) {
+    #[doc(hidden)]
+    pub fn keep_counterexample(&self, verdict: &stormglass_checker::Verdict) {
         self.record.borrow_mut().counterexample = verdict.counterexample().cloned();
     }
 

@@ -62,8 +62,7 @@ use corpus::Corpus;
 pub(crate) use corpus::unused_streams;
 pub use finding::Finding;
 pub(crate) use job_array::shard_of_environment;
-#[cfg(feature = "kv")]
-pub(crate) use limits::cores;
+pub use limits::cores;
 pub(crate) use limits::{Limits, Workers};
 use lock::Lock;
 pub(crate) use merge::{Part, merge};

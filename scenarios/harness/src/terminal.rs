@@ -16,7 +16,7 @@ pub(crate) fn reserve_stdout() -> bool {
 }
 
 /// Prints one or more lines of a result.
-pub(crate) fn print_line(text: &str) -> io::Result<()> {
+pub fn print_line(text: &str) -> io::Result<()> {
     let text = text.trim_end_matches('\n');
     if STDOUT_IS_RESERVED.load(Ordering::Relaxed) {
         return writeln!(anstream::stderr().lock(), "{text}");
@@ -27,14 +27,14 @@ pub(crate) fn print_line(text: &str) -> io::Result<()> {
 }
 
 /// Prints a result as one JSON document. What is printed later goes to stderr, so that stdout remains JSON.
-pub(crate) fn print_json(value: &impl Serialize) -> io::Result<()> {
+pub fn print_json(value: &impl Serialize) -> io::Result<()> {
     print_line(&serde_json::to_string_pretty(value)?)?;
     reserve_stdout();
     Ok(())
 }
 
 /// Prints a message to stderr. A stderr that is closed or full is no error: the message is not a result.
-pub(crate) fn print_note(text: impl Display) {
+pub fn print_note(text: impl Display) {
     _ = writeln!(anstream::stderr().lock(), "stormglass: {text}");
 }
 

@@ -8,8 +8,9 @@ mod summary;
 mod text;
 
 pub(crate) use event::{event, event_at};
-pub(crate) use invocation::command;
+pub use invocation::command;
 pub(crate) use junit::junit;
 pub(crate) use publish::{annotations, markdown};
 pub(crate) use summary::{open_parts, standing, summary};
-pub(crate) use text::{failure, headline, verdict_line, weather};
+pub use text::failure;
+pub(crate) use text::{headline, verdict_line, weather};

@@ -12,7 +12,7 @@ use crate::units::span;
 const HEADLINE: usize = 64;
 
 /// Returns the text of a failure.
-pub(crate) fn failure(outcome: &Outcome, replay: &str) -> String {
+pub fn failure(outcome: &Outcome, replay: &str) -> String {
     let Some(violation) = &outcome.fall else { return verdict_line(outcome) };
     let mut title = format!("{}  seed {}", outcome.story.bold(), outcome.seed.bold());
     let mut width = outcome.story.len() + 7 + outcome.seed.to_string().len();

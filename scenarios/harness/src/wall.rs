@@ -15,14 +15,16 @@ pub(crate) fn cpu_time() -> Duration {
 
 /// A stopwatch on the machine's monotonic clock.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stopwatch(Instant);
+pub struct Stopwatch(Instant);
 
 impl Stopwatch {
-    pub(crate) fn start() -> Stopwatch {
+    /// Starts a stopwatch.
+    pub fn start() -> Stopwatch {
         Stopwatch(Instant::now())
     }
 
-    pub(crate) fn elapsed(self) -> Duration {
+    /// Returns the time since the start.
+    pub fn elapsed(self) -> Duration {
         self.0.elapsed()
     }
 }

@@ -9,7 +9,7 @@ use super::Pool;
 use crate::units::{bytes, duration};
 
 /// Returns the number of cores.
-pub(crate) fn cores() -> usize {
+pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 

@@ -4,6 +4,8 @@
 //! [`shell::AS_COMMAND`] it is `stormglass::cli` with the test stories; so the tests call it, and so it
 //! starts itself as a worker.
 
+extern crate stormglass_harness as stormglass;
+
 mod campaigns;
 mod check_answers;
 mod check_damaged;
@@ -24,11 +26,11 @@ mod schedules;
 mod shell;
 mod shrinking;
 
-#[path = "../../examples/exhaustive/lock.rs"]
+#[path = "../../../examples/exhaustive/lock.rs"]
 mod lock;
-#[path = "../../examples/exhaustive/races.rs"]
+#[path = "../../../examples/exhaustive/races.rs"]
 mod races;
-#[path = "../../examples/exhaustive/vote.rs"]
+#[path = "../../../examples/exhaustive/vote.rs"]
 mod vote;
 
 use std::num::NonZero;

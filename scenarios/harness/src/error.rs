@@ -3,13 +3,20 @@
 use std::io;
 
 /// The exit code of a command, or why it could not be carried out.
-pub(crate) type CommandResult = Result<u8, CommandError>;
+pub type CommandResult = Result<u8, CommandError>;
 
 /// Why a command could not be carried out.
 #[derive(Debug)]
-pub(crate) enum CommandError {
+pub enum CommandError {
     /// Invalid arguments or input. The text says what is wrong and what to do.
     Usage(String),
+    /// The program has no such story, or none at all.
+    NoStory {
+        /// The name or pattern that was asked for, if any.
+        name: Option<String>,
+        /// What is wrong and what to do.
+        text: String,
+    },
     /// An error of Stormglass itself, or of the machine.
     Internal(String),
     /// Stdout is closed, so that no result can be printed.
@@ -17,7 +24,8 @@ pub(crate) enum CommandError {
 }
 
 impl CommandError {
-    pub(crate) fn usage(text: impl Into<String>) -> CommandError {
+    /// An error in the arguments or the input.
+    pub fn usage(text: impl Into<String>) -> CommandError {
         CommandError::Usage(text.into())
     }
 }

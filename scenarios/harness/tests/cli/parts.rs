@@ -104,7 +104,7 @@ fn exit_zero() {
 /// A result of version 0.1.0, with a third of the seeds of one story.
 fn released() {
     let folder = tempfile::tempdir().unwrap();
-    let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
+    let files = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released");
     call(folder.path(), &format!("merge {files}/campaign.json --json again.json")).code(0).stdout("600 runs");
     let again = result(folder.path(), "again.json");
     assert_eq!((&again["format"], &again["stormglass"]), (&json!(1), &json!("0.1.0")));

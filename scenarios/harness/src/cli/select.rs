@@ -11,7 +11,8 @@ use crate::story::Story;
 /// A pattern is a whole name, a system (`raft`), or a prefix; `-` may stand for `_`.
 pub(crate) fn stories<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Story>, CommandError> {
     if stories.is_empty() {
-        return Err(CommandError::usage("there are no stories to run"));
+        let text = "there are no stories to run".to_owned();
+        return Err(CommandError::NoStory { name: patterns.first().cloned(), text });
     }
     if patterns.is_empty() {
         return Ok(stories.iter().collect());
@@ -30,7 +31,8 @@ pub(crate) fn stories<'a>(stories: &'a [Story], patterns: &[String]) -> Result<V
         ];
         let Some(found) = found.into_iter().find(|found| !found.is_empty()) else {
             let names = stories.iter().flat_map(|story| [story.name(), story.system()]);
-            return Err(unknown("story", pattern, names, "`list` shows them all"));
+            let text = unknown("story", pattern, names, "`list` shows them all");
+            return Err(CommandError::NoStory { name: Some(pattern.clone()), text });
         };
         found.into_iter().for_each(|at| chosen[at] = true);
     }
@@ -81,14 +83,14 @@ pub(crate) fn with_bug<'a>(
         )));
     }
     let known = systems.iter().flat_map(|system| bugs_of(all, system));
-    Err(unknown("bug", bug, known, "`list` shows them with their stories"))
+    Err(CommandError::usage(unknown("bug", bug, known, "`list` shows them with their stories")))
 }
 
-/// Returns the error for a name that does not exist, with the closest one that does.
-fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>, advice: &str) -> CommandError {
+/// Returns the message for a name that does not exist, with the closest one that does.
+fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>, advice: &str) -> String {
     let closest = known.min_by_key(|known| strsim::levenshtein(known, name));
     let hint = closest.map_or_else(|| ";".to_owned(), |closest| format!(", did you mean `{closest}`?"));
-    CommandError::usage(format!("no {what} is called `{name}`{hint} {advice}"))
+    format!("no {what} is called `{name}`{hint} {advice}")
 }
 
 #[cfg(test)]
@@ -111,7 +113,7 @@ mod tests {
 
     fn usage_text<T>(result: Result<T, CommandError>) -> String {
         match result {
-            Err(CommandError::Usage(text)) => text,
+            Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => text,
             _ => panic!("a usage error was expected"),
         }
     }

@@ -20,6 +20,7 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// Runs `test` once for each seed, each time in a new world on a new thread.
 ///
 /// ```
+/// # use stormglass_harness as stormglass;
 /// use stormglass::{Seeds, check};
 ///
 /// check(Seeds::range(0..20), |world| async move {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 /// Returns a command line of this program with these arguments: through `cargo run` if cargo started it,
 /// since the binary is then not on the path.
-pub(crate) fn command(arguments: &str) -> String {
+pub fn command(arguments: &str) -> String {
     let program = std::env::args_os().next().unwrap_or_else(|| "stormglass".into());
     let by_cargo = std::env::var_os("CARGO").is_some();
     spell(Path::new(&program), by_cargo, arguments)

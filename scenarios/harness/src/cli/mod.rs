@@ -1,0 +1,146 @@
+//! The command line: one file per subcommand.
+
+mod args;
+mod bugs;
+mod campaign_pages;
+mod check;
+mod determinism;
+mod explain;
+mod explore;
+mod fuzz;
+mod html;
+mod list;
+mod merge;
+mod mutants;
+mod progress;
+mod publish;
+mod replay;
+mod run;
+pub(crate) mod search;
+mod select;
+mod shrink;
+mod trace_diff;
+
+use std::process::ExitCode;
+
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+
+use crate::campaign::{Limits, serve};
+use crate::error::{CommandError, CommandResult};
+use crate::story::Story;
+use crate::terminal::print_note;
+
+/// Exit code for invalid arguments or input.
+const USAGE: u8 = 64;
+
+/// Exit code for an error of Stormglass itself.
+const INTERNAL: u8 = 70;
+
+/// The end of `--help`.
+pub const EXIT_CODES: &str = "Exit codes: 0 holds, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid arguments \
+                          or input, 70 an error of Stormglass itself.";
+
+/// The first line of `--help`.
+pub const ABOUT: &str =
+    "Runs distributed systems in a simulator, with faults chosen from a seed, and checks their behaviour";
+
+/// A command line with one of the subcommands that work with any crate's stories.
+#[derive(Parser)]
+#[command(version, about = ABOUT, long_about = None, after_help = EXIT_CODES)]
+pub struct Harness {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// List the stories with their claims and known bugs
+    List(list::List),
+    /// Run a story once
+    Run(run::Run),
+    /// Run many seeds on all cores; each failure is saved as a file that replays
+    Fuzz(fuzz::Fuzz),
+    /// Merge the results of a campaign that ran in parts
+    Merge(merge::Merge),
+    /// Repeat a run exactly, and write its trace
+    Replay(replay::Replay),
+    /// Reduce a failed run to the smallest one that fails in the same way
+    Shrink(shrink::Shrink),
+    /// Find the decision after which a failure was likely
+    Explain(explain::Explain),
+    /// Explore all event orders of a small story (DPOR)
+    Explore(explore::Explore),
+    /// Plant each known bug and count the seeds until its story catches it
+    Bugs(bugs::Bugs),
+    /// Make small mistakes in the code under test, one at a time, and show those that no story notices
+    Mutants(mutants::Mutants),
+    /// Run each seed twice, in two processes, and show the first event that differs
+    Determinism(determinism::Determinism),
+    /// Check recorded histories, for linearizability or other consistency levels
+    Check(check::Check),
+    /// Run seeds for a parent process
+    #[command(hide = true)]
+    Worker(Limits),
+}
+
+impl Harness {
+    /// Runs the subcommand that clap has parsed.
+    pub fn execute(matches: &ArgMatches, stories: &[Story]) -> CommandResult {
+        match Harness::from_arg_matches(matches)
+            .map_err(|error| CommandError::usage(error.to_string()))?
+            .command
+        {
+            Command::List(list) => list.execute(stories),
+            Command::Run(run) => run.execute(stories),
+            Command::Fuzz(fuzz) => fuzz.execute(stories),
+            Command::Merge(merge) => merge.execute(stories),
+            Command::Replay(replay) => replay.execute(stories),
+            Command::Shrink(shrink) => shrink.execute(stories),
+            Command::Explain(explain) => explain.execute(stories),
+            Command::Explore(explore) => explore.execute(stories),
+            Command::Bugs(bugs) => bugs.execute(stories),
+            Command::Mutants(mutants) => mutants.execute(stories),
+            Command::Determinism(determinism) => determinism.execute(stories),
+            Command::Check(check) => check.execute(),
+            Command::Worker(limits) => serve(stories, limits),
+        }
+    }
+}
+
+/// Runs the command line over a crate's own stories. It is the body of a `main`:
+///
+/// ```no_run
+/// # use stormglass_harness as stormglass;
+/// use stormglass::{Stage, Story};
+///
+/// fn main() -> std::process::ExitCode {
+///     let story = Story::new("mine/nothing_breaks", "nothing breaks", |_stage: Stage| async {});
+///     stormglass::cli(vec![story])
+/// }
+/// ```
+pub fn cli(stories: Vec<Story>) -> ExitCode {
+    parse(Harness::command())
+        .map_or_else(ExitCode::from, |matches| exit_code(Harness::execute(&matches, &stories)))
+}
+
+/// Parses the command line. If clap has printed a message instead, returns the exit code.
+pub fn parse(command: clap::Command) -> Result<ArgMatches, u8> {
+    command.try_get_matches().map_err(|error| {
+        // A closed stream cannot take the message.
+        _ = error.print();
+        if error.use_stderr() { USAGE } else { 0 }
+    })
+}
+
+/// Returns the exit code of the process, and prints the error if there is one.
+pub fn exit_code(result: CommandResult) -> ExitCode {
+    let (code, text) = match result {
+        Ok(code) => return ExitCode::from(code),
+        // The code that a shell shows for a process ended by SIGPIPE.
+        Err(CommandError::StdoutClosed) => return ExitCode::from(141),
+        Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => (USAGE, text),
+        Err(CommandError::Internal(text)) => (INTERNAL, text),
+    };
+    print_note(text);
+    ExitCode::from(code)
+}

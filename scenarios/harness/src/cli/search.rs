@@ -1,0 +1,49 @@
+//! Searches for the first seed at which a story fails, without a campaign's files.
+
+use std::cell::RefCell;
+
+use super::progress::Progress;
+use super::run::run_one;
+use crate::campaign::{Limits, Unit, cores};
+use crate::error::CommandError;
+use crate::outcome::{Outcome, Verdict};
+
+/// The result of [`search`].
+#[derive(Debug)]
+pub struct Search {
+    /// The number of runs.
+    pub runs: u64,
+    /// The number of events in all runs.
+    pub events: u64,
+    /// The failure with the lowest seed.
+    pub failure: Option<Outcome>,
+}
+
+/// Runs at most `seeds` seeds on all cores, from 0 upwards, until one fails.
+pub fn search(story: &str, bug: Option<&str>, seeds: u64) -> Result<Search, CommandError> {
+    let progress = Progress::new(Some(seeds));
+    let failure = RefCell::<Option<Outcome>>::default();
+    let (mut given, mut runs, mut events) = (0, 0, 0);
+    let mut next = || {
+        let more = given < seeds && failure.borrow().is_none();
+        given += u64::from(more);
+        more.then(|| Unit::new(story, given - 1, bug))
+    };
+    let mut done = |_: &Unit, outcome: Outcome| {
+        progress.step();
+        runs += 1;
+        events += outcome.events;
+        let mut failure = failure.borrow_mut();
+        let first = failure.as_ref().is_none_or(|failure| outcome.seed < failure.seed);
+        if outcome.verdict > Verdict::Excused && first {
+            *failure = Some(outcome);
+        }
+    };
+    Limits::default().pool(cores()).drive(&mut next, &mut done)?;
+    Ok(Search { runs, events, failure: failure.into_inner() })
+}
+
+/// Runs one seed in another process.
+pub fn repeat(story: &str, bug: Option<&str>, seed: u64) -> Result<Outcome, CommandError> {
+    run_one(Unit::new(story, seed, bug), Limits::default())
+}
