@@ -111,9 +111,10 @@ fn every_system_has_a_known_failure() {
 
 #[test]
 fn the_page_has_all_systems() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/systems.md")).unwrap();
+    let page =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/systems/README.md")).unwrap();
     let written = stormglass("systems --markdown");
-    assert_eq!(page, written, "`cargo run -- systems --markdown > docs/systems.md` writes the page");
+    assert_eq!(page, written, "`cargo run -- systems --markdown > docs/systems/README.md` writes the page");
 }
 
 #[test]

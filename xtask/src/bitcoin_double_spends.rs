@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/bitcoin-double-spends.md`: how often a double spend succeeds, beside the formulas, and what selfish miners get
+/// Write `docs/systems/bitcoin.md`: how often a double spend succeeds, beside the formulas, and what selfish miners get
 #[derive(clap::Args)]
 pub(crate) struct BitcoinDoubleSpends {
     /// Benchmark executable to run; built if omitted
@@ -21,8 +21,8 @@ impl BitcoinDoubleSpends {
         if !(output.contains("DOUBLE ") && output.contains("SELFISH ")) {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/bitcoin-double-spends.md"), &page(&output))?;
-        println!("docs/bitcoin-double-spends.md");
+        program::write(&root().join("docs/systems/bitcoin.md"), &page(&output))?;
+        println!("docs/systems/bitcoin.md");
         Ok(())
     }
 }

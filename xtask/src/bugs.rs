@@ -1,4 +1,4 @@
-//! `cargo xtask bugs`: how many seeds it takes to catch each planted bug, as tables in `docs/bugs`.
+//! `cargo xtask bugs`: how many seeds it takes to catch each planted bug, as tables in `docs/systems/bugs`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::{program, root};
 
-/// Write `docs/bugs/SYSTEM.md`: the planted bugs that are hard to catch, with story, check and number of seeds
+/// Write `docs/systems/bugs/SYSTEM.md`: the planted bugs that are hard to catch, with story, check and number of seeds
 #[derive(clap::Args)]
 pub(crate) struct Bugs {
     /// Only these systems; all by default
@@ -52,8 +52,11 @@ impl Bugs {
         let systems = if self.system.is_empty() { systems(&program)? } else { self.system.clone() };
         for system in &systems {
             let rows = self.campaigns(&program, system)?;
-            program::write(&root().join(format!("docs/bugs/{system}.md")), &self.page(system, &rows))?;
-            println!("docs/bugs/{system}.md");
+            program::write(
+                &root().join(format!("docs/systems/bugs/{system}.md")),
+                &self.page(system, &rows),
+            )?;
+            println!("docs/systems/bugs/{system}.md");
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/chain-reads.md`: queries per second of chain replication and CRAQ, by the number of servers
+/// Write `docs/systems/chain.md`: queries per second of chain replication and CRAQ, by the number of servers
 #[derive(clap::Args)]
 pub(crate) struct ChainReads {
     /// Benchmark executable to run; built if omitted
@@ -28,8 +28,8 @@ impl ChainReads {
         if rows.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/chain-reads.md"), &page(&rows))?;
-        println!("docs/chain-reads.md");
+        program::write(&root().join("docs/systems/chain.md"), &page(&rows))?;
+        println!("docs/systems/chain.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/chardonnay-locks.md`: transactions on a popular key against the latency of storage
+/// Write `docs/systems/chardonnay.md`: transactions on a popular key against the latency of storage
 #[derive(clap::Args)]
 pub(crate) struct ChardonnayLocks {
     /// Benchmark executable to run; built if omitted
@@ -19,8 +19,8 @@ impl ChardonnayLocks {
         if storage.is_empty() || epochs.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/chardonnay-locks.md"), &page(&storage, &epochs))?;
-        println!("docs/chardonnay-locks.md");
+        program::write(&root().join("docs/systems/chardonnay.md"), &page(&storage, &epochs))?;
+        println!("docs/systems/chardonnay.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/dfs-staleness.md`: stale reads of files, and requests for each read, by caching scheme
+/// Write `docs/systems/dfs.md`: stale reads of files, and requests for each read, by caching scheme
 #[derive(clap::Args)]
 pub(crate) struct DfsStaleness {
     /// Benchmark executable to run; built if omitted
@@ -25,8 +25,8 @@ impl DfsStaleness {
         let rows: Option<String> = output.lines().map(row).collect();
         let rows = rows.filter(|rows| !rows.is_empty());
         let page = HEAD.to_owned() + &rows.ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/dfs-staleness.md"), &page)?;
-        println!("docs/dfs-staleness.md");
+        program::write(&root().join("docs/systems/dfs.md"), &page)?;
+        println!("docs/systems/dfs.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/dynamo-versions.md`: share of reads that return one version or several, beside the paper's figures
+/// Write `docs/systems/dynamo.md`: share of reads that return one version or several, beside the paper's figures
 #[derive(clap::Args)]
 pub(crate) struct DynamoVersions {
     /// Benchmark executable to run; built if omitted
@@ -28,8 +28,8 @@ impl DynamoVersions {
         let rows: Option<String> = output.lines().map(row).collect();
         let rows = rows.filter(|rows| !rows.is_empty());
         let rows = rows.ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/dynamo-versions.md"), &format!("{HEAD}{rows}{PAPER}"))?;
-        println!("docs/dynamo-versions.md");
+        program::write(&root().join("docs/systems/dynamo.md"), &format!("{HEAD}{rows}{PAPER}"))?;
+        println!("docs/systems/dynamo.md");
         Ok(())
     }
 }

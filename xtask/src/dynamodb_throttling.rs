@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/dynamodb-throttling.md`: refused requests by the skew of the load, with and without global admission control
+/// Write `docs/systems/dynamodb.md`: refused requests by the skew of the load, with and without global admission control
 #[derive(clap::Args)]
 pub(crate) struct DynamodbThrottling {
     /// Benchmark executable to run; built if omitted
@@ -43,8 +43,8 @@ impl DynamodbThrottling {
             return Err("the experiment has printed no result".to_owned());
         }
         let page = HEAD.to_owned() + &rows.iter().map(Row::show).collect::<String>() + TAIL;
-        program::write(&root().join("docs/dynamodb-throttling.md"), &page)?;
-        println!("docs/dynamodb-throttling.md");
+        program::write(&root().join("docs/systems/dynamodb.md"), &page)?;
+        println!("docs/systems/dynamodb.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{median, program, root};
 
-/// Write `docs/farm-recovery.md`: the time of recovery after a failure, and aborts against contention
+/// Write `docs/systems/farm.md`: the time of recovery after a failure, and aborts against contention
 #[derive(clap::Args)]
 pub(crate) struct FarmRecovery {
     /// Benchmark executable to run; built if omitted
@@ -41,8 +41,8 @@ impl FarmRecovery {
         if rows.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/farm-recovery.md"), &page(&rows))?;
-        println!("docs/farm-recovery.md");
+        program::write(&root().join("docs/systems/farm.md"), &page(&rows))?;
+        println!("docs/systems/farm.md");
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use crate::root;
 
-/// Write `docs/raft-elections.svg` and `.md`: time without a leader after a crash, by election timeout
+/// Write `docs/systems/raft-elections.svg` and `.md`: time without a leader after a crash, by election timeout
 #[derive(clap::Args)]
 pub(crate) struct Figure16 {
     /// Trials per curve
@@ -49,8 +49,10 @@ impl Figure16 {
         if slow.len() <= RANDOMNESS || quick.is_empty() || curves.any(|curve| curve.downtimes.len() < 10) {
             return Err(format!("{}: unexpected curves, {}", program.display(), output.status));
         }
-        for (name, text) in [("svg", drawing(&slow)), ("md", page(&slow, &quick, self.trials))] {
-            let path = root().join("docs/raft-elections").with_extension(name);
+        for (name, text) in
+            [("raft-elections.svg", drawing(&slow)), ("raft.md", page(&slow, &quick, self.trials))]
+        {
+            let path = root().join("docs/systems").join(name);
             fs::write(&path, text).map_err(|error| format!("{}: {error}", path.display()))?;
             println!("{}", path.display());
         }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/gfs-appends.md`: record appends by the number of clients, to one file and to a file each
+/// Write `docs/systems/gfs.md`: record appends by the number of clients, to one file and to a file each
 #[derive(clap::Args)]
 pub(crate) struct GfsAppends {
     /// Benchmark executable to run; built if omitted
@@ -27,8 +27,8 @@ impl GfsAppends {
         if rows.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/gfs-appends.md"), &page(&rows))?;
-        println!("docs/gfs-appends.md");
+        program::write(&root().join("docs/systems/gfs.md"), &page(&rows))?;
+        println!("docs/systems/gfs.md");
         Ok(())
     }
 }

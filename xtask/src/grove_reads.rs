@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/grove-reads.md`: requests per second of the leased replicated store, by the number of servers
+/// Write `docs/systems/grove.md`: requests per second of the leased replicated store, by the number of servers
 #[derive(clap::Args)]
 pub(crate) struct GroveReads {
     /// Benchmark executable to run; built if omitted
@@ -34,8 +34,8 @@ impl GroveReads {
             return Err("the experiment has printed no result".to_owned());
         }
         let page = HEAD.to_owned() + &rows.iter().map(Row::show).collect::<String>();
-        program::write(&root().join("docs/grove-reads.md"), &page)?;
-        println!("docs/grove-reads.md");
+        program::write(&root().join("docs/systems/grove.md"), &page)?;
+        println!("docs/systems/grove.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/lambda-caches.md`: hit rates of Lambda's caches by tier, and the time of slow reads, beside the paper
+/// Write `docs/systems/lambda.md`: hit rates of Lambda's caches by tier, and the time of slow reads, beside the paper
 #[derive(clap::Args)]
 pub(crate) struct LambdaCaches {
     /// Benchmark executable to run; built if omitted
@@ -27,8 +27,8 @@ impl LambdaCaches {
     pub(crate) fn run(&self) -> Result<(), String> {
         let output = program::experiment(self.program.as_deref(), "lambda")?;
         let page = page(&output).ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/lambda-caches.md"), &page)?;
-        println!("docs/lambda-caches.md");
+        program::write(&root().join("docs/systems/lambda.md"), &page)?;
+        println!("docs/systems/lambda.md");
         Ok(())
     }
 }

@@ -22,7 +22,7 @@ const USUAL: u32 = 30;
 /// The paper's maps, reduces and workers.
 const CLUSTER: [u32; 3] = [15_000, 4_000, 1_746];
 const KILLED: u32 = 200;
-const PICTURE: &str = "docs/mapreduce-figure-3.svg";
+const PICTURE: &str = "docs/systems/mapreduce-figure-3.svg";
 
 /// The result of a run.
 #[derive(Clone)]

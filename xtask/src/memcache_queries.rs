@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/memcache-queries.md`: database queries for a popular key, with and without leases
+/// Write `docs/systems/memcache.md`: database queries for a popular key, with and without leases
 #[derive(clap::Args)]
 pub(crate) struct MemcacheQueries {
     /// Benchmark executable to run; built if omitted
@@ -30,8 +30,8 @@ impl MemcacheQueries {
         let rows: Option<String> = output.lines().map(row).collect();
         let rows = rows.filter(|rows| !rows.is_empty());
         let rows = rows.ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/memcache-queries.md"), &format!("{HEAD}{rows}{TAIL}"))?;
-        println!("docs/memcache-queries.md");
+        program::write(&root().join("docs/systems/memcache.md"), &format!("{HEAD}{rows}{TAIL}"))?;
+        println!("docs/systems/memcache.md");
         Ok(())
     }
 }

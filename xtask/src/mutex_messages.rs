@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/mutex-messages.md`: messages of an entry into a critical section, measured and by the papers
+/// Write `docs/systems/mutex.md`: messages of an entry into a critical section, measured and by the papers
 #[derive(clap::Args)]
 pub(crate) struct MutexMessages {
     /// Benchmark executable to run; built if omitted
@@ -29,8 +29,8 @@ impl MutexMessages {
         if !output.contains("ENTRY ") {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/mutex-messages.md"), &page(&output))?;
-        println!("docs/mutex-messages.md");
+        program::write(&root().join("docs/systems/mutex.md"), &page(&output))?;
+        println!("docs/systems/mutex.md");
         Ok(())
     }
 }

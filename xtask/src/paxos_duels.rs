@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/paxos-duels.md`: time to decide with competing leaders, and messages of a command
+/// Write `docs/systems/paxos.md`: time to decide with competing leaders, and messages of a command
 #[derive(clap::Args)]
 pub(crate) struct PaxosDuels {
     /// Benchmark executable to run; built if omitted
@@ -31,8 +31,8 @@ impl PaxosDuels {
     pub(crate) fn run(&self) -> Result<(), String> {
         let output = program::experiment(self.program.as_deref(), "paxos")?;
         let page = page(&output).ok_or("the experiment has not printed all results")?;
-        program::write(&root().join("docs/paxos-duels.md"), &page)?;
-        println!("docs/paxos-duels.md");
+        program::write(&root().join("docs/systems/paxos.md"), &page)?;
+        println!("docs/systems/paxos.md");
         Ok(())
     }
 }

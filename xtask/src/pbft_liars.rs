@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/pbft-liars.md`: how many lying replicas a group tolerates, and the messages of a request
+/// Write `docs/systems/pbft.md`: how many lying replicas a group tolerates, and the messages of a request
 #[derive(clap::Args)]
 pub(crate) struct PbftLiars {
     /// Benchmark executable to run; built if omitted
@@ -16,8 +16,8 @@ impl PbftLiars {
     pub(crate) fn run(&self) -> Result<(), String> {
         let output = program::experiment(self.program.as_deref(), "pbft")?;
         let page = page(&output).ok_or("the experiment has printed no result")?;
-        program::write(&root().join("docs/pbft-liars.md"), &page)?;
-        println!("docs/pbft-liars.md");
+        program::write(&root().join("docs/systems/pbft.md"), &page)?;
+        println!("docs/systems/pbft.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/quorum-staleness.md`: age of the values that quorums of different sizes return, beside the closed form
+/// Write `docs/systems/quorum.md`: age of the values that quorums of different sizes return, beside the closed form
 #[derive(clap::Args)]
 pub(crate) struct QuorumStaleness {
     /// Benchmark executable to run; built if omitted
@@ -28,8 +28,8 @@ impl QuorumStaleness {
         let rows: Option<String> = output.lines().map(row).collect();
         let rows = rows.filter(|rows| !rows.is_empty());
         let page = HEAD.to_owned() + &rows.ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/quorum-staleness.md"), &page)?;
-        println!("docs/quorum-staleness.md");
+        program::write(&root().join("docs/systems/quorum.md"), &page)?;
+        println!("docs/systems/quorum.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/ray-tasks.md`: tasks per second by the number of workers, with one owner of all tasks and with one at each worker
+/// Write `docs/systems/ray.md`: tasks per second by the number of workers, with one owner of all tasks and with one at each worker
 #[derive(clap::Args)]
 pub(crate) struct RayTasks {
     /// Benchmark executable to run; built if omitted
@@ -24,8 +24,8 @@ impl RayTasks {
         let rows: Option<String> = output.lines().map(row).collect();
         let rows = rows.filter(|rows| !rows.is_empty());
         let page = HEAD.to_owned() + &rows.ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/ray-tasks.md"), &page)?;
-        println!("docs/ray-tasks.md");
+        program::write(&root().join("docs/systems/ray.md"), &page)?;
+        println!("docs/systems/ray.md");
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use crate::root;
 
-/// Write `docs/shardkv-moves.svg` and `.md`: operations on shards that stay, and downtime of shards that move
+/// Write `docs/systems/shardkv-moves.svg` and `.md`: operations on shards that stay, and downtime of shards that move
 #[derive(clap::Args)]
 pub(crate) struct ShardkvMoves {
     /// Trials per design
@@ -50,7 +50,7 @@ impl ShardkvMoves {
             return Err(format!("{}: unexpected designs, {}", program.display(), output.status));
         }
         for (name, text) in [("svg", drawing(&designs)), ("md", page(&designs, self.trials))] {
-            let path = root().join("docs/shardkv-moves").with_extension(name);
+            let path = root().join("docs/systems/shardkv-moves").with_extension(name);
             fs::write(&path, text).map_err(|error| format!("{}: {error}", path.display()))?;
             println!("{}", path.display());
         }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/snapshot-cuts.md`: snapshots that no instant saw, and what is missing without them
+/// Write `docs/systems/snapshots.md`: snapshots that no instant saw, and what is missing without them
 #[derive(clap::Args)]
 pub(crate) struct SnapshotCuts {
     /// Benchmark executable to run; built if omitted
@@ -18,8 +18,8 @@ impl SnapshotCuts {
         if !output.contains("CUTS ") {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/snapshot-cuts.md"), &page(&output))?;
-        println!("docs/snapshot-cuts.md");
+        program::write(&root().join("docs/systems/snapshots.md"), &page(&output))?;
+        println!("docs/systems/snapshots.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/spanner-waits.md`: the latency of transactions against the uncertainty of the clocks
+/// Write `docs/systems/spanner.md`: the latency of transactions against the uncertainty of the clocks
 #[derive(clap::Args)]
 pub(crate) struct SpannerWaits {
     /// Benchmark executable to run; built if omitted
@@ -19,8 +19,8 @@ impl SpannerWaits {
         if waits.is_empty() || groups.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/spanner-waits.md"), &page(&waits, &groups))?;
-        println!("docs/spanner-waits.md");
+        program::write(&root().join("docs/systems/spanner.md"), &page(&waits, &groups))?;
+        println!("docs/systems/spanner.md");
         Ok(())
     }
 }

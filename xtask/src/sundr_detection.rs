@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/sundr-detection.md`: time until users notice that a server keeps them apart, by how often they talk
+/// Write `docs/systems/sundr.md`: time until users notice that a server keeps them apart, by how often they talk
 #[derive(clap::Args)]
 pub(crate) struct SundrDetection {
     /// Benchmark executable to run; built if omitted
@@ -24,8 +24,8 @@ impl SundrDetection {
     pub(crate) fn run(&self) -> Result<(), String> {
         let output = program::experiment(self.program.as_deref(), "sundr")?;
         let rows = rows(&output).ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/sundr-detection.md"), &(HEAD.to_owned() + &rows))?;
-        println!("docs/sundr-detection.md");
+        program::write(&root().join("docs/systems/sundr.md"), &(HEAD.to_owned() + &rows))?;
+        println!("docs/systems/sundr.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/swim-detection.md`: detection times and mistakes of SWIM and of heartbeats, beside the papers' formulas
+/// Write `docs/systems/swim.md`: detection times and mistakes of SWIM and of heartbeats, beside the papers' formulas
 #[derive(clap::Args)]
 pub(crate) struct SwimDetection {
     /// Benchmark executable to run; built if omitted
@@ -36,8 +36,8 @@ impl SwimDetection {
     pub(crate) fn run(&self) -> Result<(), String> {
         let output = program::experiment(self.program.as_deref(), "swim")?;
         let page = page(&output).ok_or("the experiment has printed something else than results")?;
-        program::write(&root().join("docs/swim-detection.md"), &page)?;
-        println!("docs/swim-detection.md");
+        program::write(&root().join("docs/systems/swim.md"), &page)?;
+        println!("docs/systems/swim.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/transport-throughput.md`: messages per second of a connection by window and loss
+/// Write `docs/systems/transport.md`: messages per second of a connection by window and loss
 #[derive(clap::Args)]
 pub(crate) struct TransportThroughput {
     /// Benchmark executable to run; built if omitted
@@ -25,8 +25,8 @@ impl TransportThroughput {
         if rows.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/transport-throughput.md"), &page(&rows))?;
-        println!("docs/transport-throughput.md");
+        program::write(&root().join("docs/systems/transport.md"), &page(&rows))?;
+        println!("docs/systems/transport.md");
         Ok(())
     }
 }

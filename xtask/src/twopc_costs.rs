@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/twopc-costs.md`: messages and forced writes of a transaction, measured and by the protocol
+/// Write `docs/systems/twopc.md`: messages and forced writes of a transaction, measured and by the protocol
 #[derive(clap::Args)]
 pub(crate) struct TwopcCosts {
     /// Benchmark executable to run; built if omitted
@@ -36,8 +36,8 @@ impl TwopcCosts {
         if rows.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/twopc-costs.md"), &page(&rows))?;
-        println!("docs/twopc-costs.md");
+        program::write(&root().join("docs/systems/twopc.md"), &page(&rows))?;
+        println!("docs/systems/twopc.md");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/vmft-delays.md`: delay of the output of a replayed virtual machine, by the latency of its log
+/// Write `docs/systems/vmft.md`: delay of the output of a replayed virtual machine, by the latency of its log
 #[derive(clap::Args)]
 pub(crate) struct VmftDelays {
     /// Benchmark executable to run; built if omitted
@@ -37,8 +37,8 @@ impl VmftDelays {
             return Err("the experiment has printed no result".to_owned());
         }
         let page = HEAD.to_owned() + &rows.iter().map(Row::show).collect::<String>();
-        program::write(&root().join("docs/vmft-delays.md"), &page)?;
-        println!("docs/vmft-delays.md");
+        program::write(&root().join("docs/systems/vmft.md"), &page)?;
+        println!("docs/systems/vmft.md");
         Ok(())
     }
 }

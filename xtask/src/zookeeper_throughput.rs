@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{program, root};
 
-/// Write `docs/zookeeper-throughput.md`: reads and writes against the number of servers, beside the paper's Table 1
+/// Write `docs/systems/zookeeper.md`: reads and writes against the number of servers, beside the paper's Table 1
 #[derive(clap::Args)]
 pub(crate) struct ZookeeperThroughput {
     /// Benchmark executable to run; built if omitted
@@ -31,8 +31,8 @@ impl ZookeeperThroughput {
         if rows.is_empty() {
             return Err("the experiment has printed no result".to_owned());
         }
-        program::write(&root().join("docs/zookeeper-throughput.md"), &page(&rows))?;
-        println!("docs/zookeeper-throughput.md");
+        program::write(&root().join("docs/systems/zookeeper.md"), &page(&rows))?;
+        println!("docs/systems/zookeeper.md");
         Ok(())
     }
 }

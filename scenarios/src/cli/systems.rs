@@ -97,7 +97,7 @@ fn table(entries: &[Entry]) -> String {
         let failure = known_failure.as_ref().map_or(String::new(), |KnownFailure { text, command }| {
             format!("{text}<br>`cargo run -- {command}`")
         });
-        page.push_str(&format!("| [`{name}`](../systems/src/{name}/mod.rs) | {summary} | {failure} |\n"));
+        page.push_str(&format!("| [`{name}`](../../systems/src/{name}/mod.rs) | {summary} | {failure} |\n"));
     }
     page
 }

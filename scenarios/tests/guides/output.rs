@@ -93,8 +93,7 @@ fn story_programs_print_what_the_guides_show() {
     let folder = tempfile::tempdir().expect("a folder");
     let seen = story_program(guide("first-test.md"), names[0], &turnstile, folder.path());
     assert_eq!(seen, 2, "commands");
-    let (before, after) =
-        guide("judged-by-a-history.md").split_once("## Fix it").expect("a section with the fix");
+    let (before, after) = guide("models.md").split_once("## Fix it").expect("a section with the fix");
     let seen = story_program(before, names[1], &numbers, folder.path());
     assert_eq!(seen + story_program(after, names[2], &fixed, folder.path()), 4, "commands");
 }

@@ -1,4 +1,4 @@
-//! The code of the guide `docs/existing-services.md`.
+//! The code of the guide `docs/start/existing-service.md`.
 
 mod as_written {
     use services::visits;

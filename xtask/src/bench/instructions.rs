@@ -14,7 +14,7 @@ pub(super) struct Instructions {
     /// Another program to count beside ours, with the same workloads
     #[arg(long, value_name = "NAME=PATH")]
     beside: Vec<Peer>,
-    /// Writes the table into docs/simulator-speed.md, after this description of the machine
+    /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -51,7 +51,7 @@ impl Instructions {
         match &self.write {
             None => Ok(()),
             Some(machine) => {
-                let file = root().join("docs/simulator-speed.md");
+                let file = root().join("docs/reference/performance.md");
                 write_between(&file, "bench instructions", &format!("{machine}\n\n{table}"))
             }
         }

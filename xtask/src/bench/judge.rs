@@ -24,7 +24,7 @@ pub(super) struct Judge {
     /// Prints the rows as JSON
     #[arg(long)]
     json: bool,
-    /// Writes the table into docs/judge-speed.md, after this description of the machine
+    /// Writes the table into docs/reference/checker-speed.md, after this description of the machine
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }
@@ -100,7 +100,7 @@ impl Judge {
         let Some(machine) = &self.write else { return Ok(()) };
         let lines: Vec<String> = rows.iter().map(|row| self.line(row)).collect();
         let table = format!("{machine}\n\n{}{}\n", self.head(), lines.join("\n"));
-        write_between(&root().join("docs/judge-speed.md"), "bench judge", &table)
+        write_between(&root().join("docs/reference/checker-speed.md"), "bench judge", &table)
     }
 
     /// Returns the files of a case; `None` if there are none.

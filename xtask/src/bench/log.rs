@@ -17,7 +17,7 @@ pub(super) struct Log {
     /// The same servers on another simulator. The program takes the virtual seconds and prints a RESULT line
     #[arg(long, value_name = "NAME=PATH")]
     beside: Vec<Peer>,
-    /// Writes the table into docs/simulator-speed.md, after this description of the machine
+    /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -53,7 +53,7 @@ impl Log {
         match &self.write {
             None => Ok(()),
             Some(machine) => {
-                let file = root().join("docs/simulator-speed.md");
+                let file = root().join("docs/reference/performance.md");
                 write_between(&file, "bench log", &format!("{machine}\n\n{table}"))
             }
         }

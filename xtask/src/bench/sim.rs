@@ -19,7 +19,7 @@ pub(super) struct Sim {
     /// Another program to run in turn with ours. It takes a workload's name and numbers and prints a RESULT line
     #[arg(long, value_name = "NAME=PATH")]
     beside: Vec<Peer>,
-    /// Writes the table into docs/simulator-speed.md, after this description of the machine
+    /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -74,7 +74,11 @@ impl Sim {
             }
         }
         let Some(machine) = &self.write else { return Ok(()) };
-        write_between(&root().join("docs/simulator-speed.md"), "bench sim", &format!("{machine}\n\n{table}"))
+        write_between(
+            &root().join("docs/reference/performance.md"),
+            "bench sim",
+            &format!("{machine}\n\n{table}"),
+        )
     }
 
     /// Returns one line of the table.
