@@ -42,18 +42,10 @@
 //! # Where to read on
 //! - To write a story: [`Story`], [`Stage`], and [`weather`] for the random faults.
 //! - To read results: [`Outcome`].
-//! - To read the source: `run` (one run), `campaign` (many runs in worker processes), `cli` (one file per
-//!   subcommand), `systems` (the built-in stories).
+//! - To read the source: the crate `stormglass-harness`, which this one re-exports.
 
-// Systems share parts that only some of them use.
-#![cfg_attr(all(feature = "kv", not(feature = "systems")), allow(dead_code, unused_imports))]
-
-#[cfg(feature = "kv")]
-mod cli;
-#[cfg(feature = "kv")]
-mod harness;
-#[cfg(feature = "kv")]
-mod systems;
+mod command;
+mod registry;
 
 pub use stormglass_checker as checker;
 #[expect(deprecated, reason = "former names stay")]
@@ -64,7 +56,5 @@ pub use stormglass_harness::{
 };
 pub use stormglass_sim as sim;
 
-#[cfg(feature = "kv")]
-pub use cli::command;
-#[cfg(feature = "kv")]
-pub use systems::stories;
+pub use command::command;
+pub use registry::stories;

@@ -3,8 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    #[cfg(feature = "kv")]
-    return stormglass::command();
-    #[cfg(not(feature = "kv"))]
-    stormglass::cli(Vec::new())
+    stormglass::command()
 }

@@ -86,8 +86,7 @@ pub(crate) fn copy(given: Option<&Path>, folder: &Path) -> Result<(PathBuf, Stri
 
 /// Returns the git trees from which the command is built; `None` without git or with uncommitted changes in them.
 fn committed_sources() -> Option<String> {
-    const PATHS: [&str; 6] =
-        ["Cargo.lock", "Cargo.toml", "checker/src", "scenarios/src", "sim/src", "systems/src"];
+    const PATHS: [&str; 6] = ["Cargo.lock", "Cargo.toml", "checker/src", "scenarios", "sim/src", "systems"];
     let git = |arguments: &[&str]| {
         let output = Command::new("git").args(arguments).current_dir(root()).output().ok()?;
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())

@@ -68,15 +68,15 @@ fn every_snippet_of_a_guide_is_compiled() {
         "docs/examples/visits_stories.rs",
         "docs/examples/visits_test.rs",
         "services/tests/worlds/guide.rs",
-        "systems/src/counter/protocol.rs",
-        "systems/src/counter/spec.rs",
-        "systems/src/counter/bugs.rs",
-        "systems/src/counter/server.rs",
-        "systems/src/sequential/check.rs",
-        "systems/src/raft/bugs/mod.rs",
+        "systems/counter/src/protocol.rs",
+        "systems/counter/src/spec.rs",
+        "systems/counter/src/bugs.rs",
+        "systems/counter/src/server.rs",
+        "systems/base/src/sequential/check.rs",
+        "systems/raft/src/bugs/mod.rs",
         "systems/examples/mapreduce_own.rs",
-        "scenarios/src/harness/one_server.rs",
-        "scenarios/src/systems/counter/mod.rs",
+        "scenarios/kit/src/story/one_server.rs",
+        "scenarios/stories/counter/src/lib.rs",
     ]
     .map(|path| bare(&fs::read_to_string(root().join(path)).expect(path)));
     let mut seen = 0;

@@ -1,123 +1,85 @@
-//! Dependencies point down: scenarios → systems → sim, scenarios → checker, a system's spec → checker, xtask → checker.
+//! The layers, as far as cargo does not enforce them by refusing cycles.
 
 use super::Violation;
 use super::source::{code, line_of, words};
 use super::tree::{File, Tree};
 
-/// Each member with the members that it may depend on.
-const LAYERS: [(&str, &[&str]); 11] = [
+/// The folders of the framework, each with the crates of this project that it may depend on.
+const FRAMEWORK: [(&str, &[&str]); 5] = [
     ("sim", &[]),
     ("checker", &[]),
-    ("systems", &["stormglass-sim", "stormglass-checker"]),
-    ("scenarios/harness", &["stormglass-sim", "stormglass-checker"]),
-    ("scenarios", &["stormglass-sim", "stormglass-checker", "stormglass-harness", "stormglass-systems"]),
-    ("tests", &["stormglass-sim", "stormglass-checker"]),
+    ("scenarios/harness", &["sim", "checker"]),
     // It reads source; the code that it writes finds the simulator by its symbols.
     ("mutants", &[]),
-    // It compares the checker with recorded histories and brute force; everything else it runs as commands.
-    ("xtask", &["stormglass-checker"]),
-    // A separate workspace, since it needs a nightly compiler.
-    ("fuzz", &["stormglass-checker"]),
-    // A separate workspace, since it has many dependencies, which it declares as a user's crate would.
-    (SERVICES, &["stormglass", "stormglass-sim"]),
-    // A separate workspace, since no other part needs its dependencies.
-    ("sim/benches/log", &["stormglass-sim"]),
+    // It compares the checker with recorded histories; everything else it runs as commands.
+    ("xtask", &["checker"]),
 ];
 
-const SERVICES: &str = "services";
-
-/// A dependency in a manifest.
-struct Dependency<'a> {
-    line: usize,
-    name: &'a str,
-    is_of_workspace: bool,
-}
-
 pub(super) fn dependencies_point_down(tree: &Tree) -> Vec<Violation> {
-    members(tree)
-        .flat_map(|(file, allowed)| {
-            dependencies(&file.text).into_iter().filter_map(move |dependency| {
-                let ours = dependency.name == "stormglass" || dependency.name.starts_with("stormglass-");
-                (ours && !allowed.contains(&dependency.name)).then(|| {
-                    let what = format!("depends on {}, which is not below it", dependency.name);
-                    file.violation(dependency.line, what, "move the code to the layer that may see both")
-                })
-            })
-        })
-        .collect()
-}
-
-pub(super) fn versions_are_in_the_workspace(tree: &Tree) -> Vec<Violation> {
-    members(tree)
-        .filter(|(file, _)| !file.path.starts_with(SERVICES))
-        .flat_map(|(file, _)| {
-            dependencies(&file.text).into_iter().filter(|dependency| !dependency.is_of_workspace).map(
-                |dependency| {
-                    let what = format!("{} names its own version or path", dependency.name);
-                    file.violation(
-                        dependency.line,
-                        what,
-                        "write `name.workspace = true`, and the version in [workspace.dependencies]",
-                    )
-                },
-            )
-        })
-        .collect()
-}
-
-pub(super) fn only_specs_use_the_checker(tree: &Tree) -> Vec<Violation> {
-    tree.rust()
-        .filter(|file| {
-            file.path.starts_with("systems/")
-                && !file.is_part_of_system(&["spec"])
-                && file.path != "systems/src/history.rs"
-        })
-        .flat_map(|file| {
-            let code = code(&file.text);
-            let places: Vec<_> = words(&code, "stormglass_checker").map(|at| line_of(&code, at)).collect();
-            places.into_iter().map(|line| {
-                file.violation(
-                    line,
-                    "uses the checker outside of a spec",
-                    "let the system's spec offer what is needed",
-                )
-            })
-        })
-        .collect()
-}
-
-/// Returns the manifests with the members that each may depend on; a member that is not in [`LAYERS`] may use none.
-fn members(tree: &Tree) -> impl Iterator<Item = (&File, &'static [&'static str])> {
-    tree.files().filter_map(|file| {
-        let member = file.path.strip_suffix("/Cargo.toml")?;
-        Some((file, LAYERS.iter().find(|(name, _)| *name == member).map_or(&[][..], |(_, allowed)| *allowed)))
-    })
-}
-
-fn dependencies(manifest: &str) -> Vec<Dependency<'_>> {
     let mut found = Vec::new();
-    let mut is_list = false;
-    for (index, line) in manifest.lines().enumerate() {
-        let line = line.split('#').next().unwrap_or_default().trim();
-        let line_number = index + 1;
-        if let Some(section) = line.strip_prefix('[') {
-            let section = section.trim_end_matches(']');
-            // The workspace's list has the versions.
-            is_list = section.ends_with("dependencies") && section != "workspace.dependencies";
-            // The long form, [dependencies.name], is not accepted.
-            if let Some((list, name)) = section.rsplit_once('.')
-                && list.ends_with("dependencies")
-            {
-                found.push(Dependency { line: line_number, name, is_of_workspace: false });
+    for file in tree.files() {
+        let Some(folder) = file.path.strip_suffix("/Cargo.toml") else { continue };
+        for (index, line) in file.text.lines().enumerate() {
+            let Some(rest) = line.strip_prefix("stormglass-") else { continue };
+            let name = rest.split(['.', ' ']).next().unwrap_or(rest);
+            if !may_depend(folder, name) {
+                let what = format!("depends on stormglass-{name}, which is not below it");
+                found.push(file.violation(index + 1, what, "move the code to the layer that may see both"));
             }
-        } else if let Some((key, value)) = line.split_once('=').filter(|_| is_list) {
-            let (name, field) = key.trim().split_once('.').unwrap_or((key.trim(), ""));
-            let value: String = value.split_whitespace().collect();
-            let is_of_workspace = field == "workspace" && value == "true" || value.contains("workspace=true");
-            found.push(Dependency { line: line_number, name: name.trim_matches('"'), is_of_workspace });
         }
     }
     found
+}
+
+/// Returns whether the crate in `folder` may depend on `stormglass-NAME`.
+fn may_depend(folder: &str, name: &str) -> bool {
+    match FRAMEWORK.iter().find(|(known, _)| *known == folder) {
+        Some((_, allowed)) => allowed.contains(&name),
+        None if folder == "scenarios/kit" => ["sim", "checker", "harness", "base"].contains(&name),
+        None => !folder.starts_with("systems") || !matches!(name, "harness" | "kit"),
+    }
+}
+
+pub(super) fn only_specs_use_the_checker(tree: &Tree) -> Vec<Violation> {
+    let is_role = |file: &&File| {
+        file.in_system().is_some_and(|(system, _)| system != "base") && !file.is_part_of_system(&["spec"])
+    };
+    let mut found = Vec::new();
+    for file in tree.rust().filter(is_role) {
+        let code = code(&file.text);
+        found.extend(words(&code, "stormglass_checker").map(|at| {
+            let remedy = "let the system's spec offer what is needed";
+            file.violation(line_of(&code, at), "uses the checker outside of a spec", remedy)
+        }));
+    }
+    found
+}
+
+/// A crate without tests turns its test programs off, to save their builds. A test added there would never run.
+pub(super) fn every_test_is_built(tree: &Tree) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for manifest in tree.files() {
+        let Some(folder) = manifest.path.strip_suffix("Cargo.toml") else { continue };
+        let library = manifest.text.split("\n\n").find(|table| table.contains("[lib]")).unwrap_or_default();
+        let is_off = |key| library.lines().any(|line| line == format!("{key} = false"));
+        let source = format!("{folder}src/");
+        for file in tree.rust().filter(|file| file.path.starts_with(&source)) {
+            if is_off("test") && file.text.contains("#[test]") || is_off("doctest") && has_doctest(&file.text)
+            {
+                let remedy = "remove `test = false` or `doctest = false` from the crate's Cargo.toml";
+                found.push(file.violation(0, "has a test that is never built", remedy));
+            }
+        }
+    }
+    found
+}
+
+fn has_doctest(text: &str) -> bool {
+    let fences = text.lines().filter_map(|line| {
+        let line = line.trim_start();
+        line.strip_prefix("/// ```").or_else(|| line.strip_prefix("//! ```"))
+    });
+    fences.step_by(2).any(|language| !matches!(language, "text" | "console" | "toml" | "json"))
 }
 
 #[cfg(test)]
@@ -130,58 +92,47 @@ mod tests {
         let files = [
             ("sim/Cargo.toml", "[dev-dependencies]\nstormglass-checker.workspace = true"),
             (
-                "checker/Cargo.toml",
-                "[target.'cfg(unix)'.dependencies]\nstormglass-sim = { workspace = true }",
+                "scenarios/harness/Cargo.toml",
+                "stormglass-sim.workspace = true\nstormglass-base = { workspace = true }",
             ),
+            ("scenarios/kit/Cargo.toml", "stormglass-base.workspace = true\nstormglass-kv.workspace = true"),
             (
-                "systems/Cargo.toml",
-                "[dependencies]\nstormglass-sim.workspace = true\nstormglass.workspace = true",
+                "systems/kvraft/Cargo.toml",
+                "stormglass-harness.workspace = true\nstormglass-raft.workspace = true",
             ),
-            (
-                "scenarios/Cargo.toml",
-                "[dependencies]\nstormglass-systems = { workspace = true, optional = true }",
-            ),
-            ("xtask/Cargo.toml", "[dependencies.stormglass-sim]\nworkspace = true"),
-            ("fuzz/Cargo.toml", "[dependencies]\nstormglass-checker.workspace = true"),
-            (
-                "new/Cargo.toml",
-                "[package]\nname = \"new\"\n[build-dependencies]\nstormglass-sim.workspace = true",
-            ),
+            ("scenarios/stories/kv/Cargo.toml", "stormglass-kit.workspace = true"),
         ];
-        let expected =
-            ["sim/Cargo.toml:2", "checker/Cargo.toml:2", "systems/Cargo.toml:3", "xtask/Cargo.toml:1"];
-        assert_eq!(caught(dependencies_point_down, &files), [&expected[..], &["new/Cargo.toml:4"]].concat());
+        let expected = [
+            "sim/Cargo.toml:2",
+            "scenarios/harness/Cargo.toml:2",
+            "scenarios/kit/Cargo.toml:2",
+            "systems/kvraft/Cargo.toml:1",
+        ];
+        assert_eq!(caught(dependencies_point_down, &files), expected);
     }
 
     #[test]
-    fn an_own_version_is_found() {
-        let manifest = "[dependencies]\nserde = \"1\"\n# a = 1\nbytes.workspace = true\nlibc = { path = \"x\" }\n\
-                        clap = { workspace = true, features = [] }\n[features]\ndefault = []\n[dependencies.tokio]\n";
-        let caught = caught(
-            versions_are_in_the_workspace,
-            &[
-                ("sim/Cargo.toml", manifest),
-                ("Cargo.toml", manifest),
-                (
-                    "fuzz/Cargo.toml",
-                    "[workspace.dependencies]\nlibc = \"1\"\n[dependencies]\nlibc.workspace = true",
-                ),
-            ],
-        );
-        assert_eq!(caught, ["sim/Cargo.toml:2", "sim/Cargo.toml:5", "sim/Cargo.toml:9"]);
-    }
-
-    #[test]
-    fn the_checker_beside_a_spec_is_caught() {
+    fn the_checker_outside_of_a_spec_is_found() {
         let uses = "//! stormglass_checker\nuse stormglass_checker::Model;";
         let files = [
-            ("systems/src/kv/spec.rs", uses),
-            ("systems/src/kv/spec/model.rs", uses),
-            ("systems/src/kv/client.rs", uses),
-            ("systems/src/session.rs", uses),
-            ("scenarios/src/run.rs", uses),
+            ("systems/kv/src/spec.rs", uses),
+            ("systems/kv/src/spec/model.rs", uses),
+            ("systems/kv/src/client.rs", uses),
+            ("systems/base/src/history.rs", uses),
         ];
-        let expected = ["systems/src/kv/client.rs:2", "systems/src/session.rs:2"];
-        assert_eq!(caught(only_specs_use_the_checker, &files), expected);
+        assert_eq!(caught(only_specs_use_the_checker, &files), ["systems/kv/src/client.rs:2"]);
+    }
+
+    #[test]
+    fn a_test_that_is_turned_off_is_found() {
+        let files = [
+            ("a/Cargo.toml", "[lib]\ntest = false\ndoctest = false\n"),
+            ("a/src/unit.rs", "#[test]\nfn one() {}"),
+            ("a/src/example.rs", "/// ```\n/// one();\n/// ```"),
+            ("a/src/picture.rs", "/// ```text\n/// a -> b\n/// ```"),
+            ("b/Cargo.toml", "[lib]\ndoctest = false\n"),
+            ("b/src/unit.rs", "#[test]\nfn one() {}"),
+        ];
+        assert_eq!(caught(every_test_is_built, &files), ["a/src/unit.rs:0", "a/src/example.rs:0"]);
     }
 }

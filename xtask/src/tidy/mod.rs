@@ -26,7 +26,7 @@ pub(crate) struct Tidy {}
 
 const RULES: [fn(&Tree) -> Vec<Violation>; 13] = [
     layers::dependencies_point_down,
-    layers::versions_are_in_the_workspace,
+    layers::every_test_is_built,
     layers::only_specs_use_the_checker,
     modules::no_import_cycles,
     names::a_system_has_its_parts,

@@ -6,10 +6,10 @@ use super::Violation;
 use super::tree::Tree;
 
 /// The parts that every system has, as files or folders. Beside them it has one for each role, named as in its paper.
-const PARTS: [&str; 5] = ["mod", "message", "protocol", "spec", "bugs"];
+const PARTS: [&str; 5] = ["lib", "message", "protocol", "spec", "bugs"];
 
 /// Folders that are no systems: code that several systems share.
-const SHARED: [&str; 3] = ["list", "rsm", "sequential"];
+const SHARED: [&str; 3] = ["base", "kvpaxos", "signature"];
 
 /// Names that do not say what a file holds.
 const EMPTY: [&str; 6] = ["util", "utils", "helper", "helpers", "common", "misc"];
@@ -22,13 +22,13 @@ pub(super) fn a_system_has_its_parts(tree: &Tree) -> Vec<Violation> {
         .collect();
     let paths: BTreeSet<_> = tree.rust().map(|file| file.path.as_str()).collect();
     let missing = |system: &str, name: &str| {
-        let folder = format!("systems/src/{system}");
+        let folder = format!("systems/{system}/src");
         let is_there = |path: String| paths.contains(path.as_str());
         (!is_there(format!("{folder}/{name}.rs")) && !is_there(format!("{folder}/{name}/mod.rs"))).then(|| Violation {
             path: folder,
             line: 0,
             what: format!("has no {name}.rs"),
-            remedy: "every system has mod, message, protocol, spec and bugs; put code that systems share beside their folders",
+            remedy: "every system has lib, message, protocol, spec and bugs; put code that systems share into systems/base",
         })
     };
     systems.iter().flat_map(|system| PARTS.iter().filter_map(move |name| missing(system, name))).collect()
@@ -53,20 +53,19 @@ mod tests {
 
     #[test]
     fn a_missing_part_of_a_system_is_found() {
-        let whole = ["mod.rs", "message.rs", "protocol/mod.rs", "spec/mod.rs", "bugs.rs"];
-        let paths: Vec<_> = whole.iter().map(|name| format!("systems/src/raft/{name}")).collect();
+        let whole = ["lib.rs", "message.rs", "protocol/mod.rs", "spec/mod.rs", "bugs.rs"];
+        let paths: Vec<_> = whole.iter().map(|name| format!("systems/raft/src/{name}")).collect();
         let mut files: Vec<_> = paths.iter().map(|path| (path.as_str(), "")).collect();
         files.extend([
             ("systems/src/lib.rs", ""),
-            ("systems/src/session.rs", ""),
-            ("systems/src/rsm/mod.rs", ""),
+            ("systems/base/src/lib.rs", ""),
             ("systems/tests/raft/x.rs", ""),
         ]);
         assert_eq!(caught(a_system_has_its_parts, &files), [""; 0]);
         for (index, name) in whole.iter().enumerate() {
             let mut files = files.clone();
             files.remove(index);
-            assert_eq!(caught(a_system_has_its_parts, &files), ["systems/src/raft:0"], "{}", name);
+            assert_eq!(caught(a_system_has_its_parts, &files), ["systems/raft/src:0"], "{}", name);
         }
     }
 

@@ -55,23 +55,23 @@ mod tests {
     fn io_in_a_protocol_is_found() {
         let pure = "//! sim::net\nuse std::time::Duration;\nuse sim::{rand, always};\nfn asynchronous() {}";
         let files = [
-            ("systems/src/kv/protocol.rs", pure),
-            ("systems/src/kv/server.rs", "use sim::net;\nasync fn serve() {}"),
-            ("systems/src/kv/message.rs", "\nuse stormglass_sim::net::rpc::Request;"),
-            ("systems/src/kv/protocol/log.rs", "use std::{fs, fmt};"),
-            ("systems/src/kv/spec/mod.rs", "use sim::{\n    rand,\n    fs::{self, File},\n    task,\n};"),
+            ("systems/kv/src/protocol.rs", pure),
+            ("systems/kv/src/server.rs", "use sim::net;\nasync fn serve() {}"),
+            ("systems/kv/src/message.rs", "\nuse stormglass_sim::net::rpc::Request;"),
+            ("systems/kv/src/protocol/log.rs", "use std::{fs, fmt};"),
+            ("systems/kv/src/spec/mod.rs", "use sim::{\n    rand,\n    fs::{self, File},\n    task,\n};"),
             (
-                "systems/src/raft/protocol/election.rs",
+                "systems/raft/src/protocol/election.rs",
                 "fn now() {\n    sim::time::Instant::now();\n}\nasync fn x() {}",
             ),
         ];
         let expected = [
-            "systems/src/kv/message.rs:2",
-            "systems/src/kv/protocol/log.rs:1",
-            "systems/src/kv/spec/mod.rs:1",
-            "systems/src/kv/spec/mod.rs:1",
-            "systems/src/raft/protocol/election.rs:4",
-            "systems/src/raft/protocol/election.rs:2",
+            "systems/kv/src/message.rs:2",
+            "systems/kv/src/protocol/log.rs:1",
+            "systems/kv/src/spec/mod.rs:1",
+            "systems/kv/src/spec/mod.rs:1",
+            "systems/raft/src/protocol/election.rs:4",
+            "systems/raft/src/protocol/election.rs:2",
         ];
         assert_eq!(caught(protocols_do_no_io, &files), expected);
     }

@@ -81,7 +81,8 @@ impl File {
 
     /// Returns the system that the file belongs to, and its path in that system's folder.
     pub(super) fn in_system(&self) -> Option<(&str, &str)> {
-        self.path.strip_prefix("systems/src/")?.split_once('/')
+        let (system, rest) = self.path.strip_prefix("systems/")?.split_once('/')?;
+        Some((system, rest.strip_prefix("src/")?))
     }
 
     /// Returns whether the file is one of these parts of its system, or in a folder of that name.
@@ -100,7 +101,7 @@ mod tests {
     #[test]
     fn a_file_belongs_to_a_system() {
         let tree =
-            Tree::of(&[("systems/src/raft/protocol/election.rs", ""), ("systems/src/raft/spec.rs", "")]);
+            Tree::of(&[("systems/raft/src/protocol/election.rs", ""), ("systems/raft/src/spec.rs", "")]);
         let files: Vec<_> = tree.files().collect();
         assert_eq!((files[0].stem(), files[1].stem()), ("election", "spec"));
         assert_eq!(files[0].in_system(), Some(("raft", "protocol/election.rs")));

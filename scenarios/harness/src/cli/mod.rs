@@ -36,12 +36,10 @@ const USAGE: u8 = 64;
 /// Exit code for an error of Stormglass itself.
 const INTERNAL: u8 = 70;
 
-/// The end of `--help`.
-pub const EXIT_CODES: &str = "Exit codes: 0 holds, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid arguments \
+const EXIT_CODES: &str = "Exit codes: 0 holds, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid arguments \
                           or input, 70 an error of Stormglass itself.";
 
-/// The first line of `--help`.
-pub const ABOUT: &str =
+const ABOUT: &str =
     "Runs distributed systems in a simulator, with faults chosen from a seed, and checks their behaviour";
 
 /// A command line with one of the subcommands that work with any crate's stories.
@@ -119,8 +117,12 @@ impl Harness {
 /// }
 /// ```
 pub fn cli(stories: Vec<Story>) -> ExitCode {
-    parse(Harness::command())
-        .map_or_else(ExitCode::from, |matches| exit_code(Harness::execute(&matches, &stories)))
+    exit_code(execute(&stories))
+}
+
+/// Parses the command line, and runs it with these stories.
+pub fn execute(stories: &[Story]) -> CommandResult {
+    parse(Harness::command()).map_or_else(Ok, |matches| Harness::execute(&matches, stories))
 }
 
 /// Parses the command line. If clap has printed a message instead, returns the exit code.

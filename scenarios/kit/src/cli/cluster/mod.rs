@@ -1,0 +1,216 @@
+//! `stormglass cluster`: runs all servers of a system on this machine, kills some of them under load, and
+//! checks the history. Of a system that runs jobs it checks the output.
+
+mod processes;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, io};
+
+use clap::Args;
+use processes::Processes;
+use stormglass_harness::internal::{CommandError, Stopwatch, duration, print_line, span};
+use stormglass_sim::time::sleep;
+use stormglass_sim::{real, signal};
+
+use super::CommandResult;
+use crate::{Deployment, JobCheck, System};
+
+/// Time between two checks whether a process has ended.
+const POLL: Duration = Duration::from_millis(20);
+
+/// Time until a killed server is started again.
+const DOWNTIME: Duration = Duration::from_millis(300);
+
+/// Name of the file with the history of the load.
+const HISTORY: &str = "history.jsonl";
+
+#[derive(Args)]
+pub(crate) struct Cluster {
+    /// Name of the system; `stormglass systems` lists them
+    #[arg(value_name = "SYSTEM")]
+    system: String,
+    /// Time for which the clients work [default: 10s]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    time: Option<Duration>,
+    /// Number of clients [default: 4]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1000))]
+    clients: Option<u64>,
+    /// Time between two kills. The servers are killed in turn, and started again; servers that keep their data in
+    /// memory are suspended instead [default: 2s, or more if the system needs longer to recover]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    kill_every: Option<Duration>,
+    /// Delete the data of each killed server, to see that the check finds lost writes
+    #[arg(long)]
+    lose_data: bool,
+    /// New directory for data, logs and history; by default a temporary one, which is deleted if the history
+    /// is correct
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+}
+
+impl Cluster {
+    pub(crate) fn execute(mut self, systems: &[System]) -> CommandResult {
+        let able = systems.iter().filter_map(|system| Some((system.name, system.cluster?)));
+        let Some((_, deploy)) = able.clone().find(|(name, _)| *name == self.system) else {
+            let names: Vec<&str> = able.map(|(name, _)| name).collect();
+            let text = format!("`{}` cannot run as a cluster; these can: {}", self.system, names.join(", "));
+            return Err(CommandError::usage(text));
+        };
+        let (directory, temporary) = match &self.data {
+            Some(path) => (empty_directory(path)?, None),
+            None => {
+                // Deleted when it is dropped.
+                let temporary = tempfile::tempdir()?;
+                (temporary.path().to_owned(), Some(temporary))
+            }
+        };
+        let mut deployment = Deployment::default();
+        deploy(&mut deployment)?;
+        if deployment.job_check.is_some() && (self.time.is_some() || self.clients.is_some()) {
+            let text = format!("`{}` runs one job to its end, without --time and --clients", self.system);
+            return Err(CommandError::usage(text));
+        }
+        self.kill_every = self.kill_every.or(deployment.kill_every);
+        deployment.release_ports();
+        for (name, content) in &deployment.files {
+            fs::write(directory.join(name), content)?;
+        }
+        let processes = Processes { directory: directory.clone(), servers: Vec::new() };
+        let code = real::block_on(self.run(deployment, processes))??;
+        if code != 0 {
+            temporary.map(tempfile::TempDir::keep);
+            print_line(&format!("data, logs and the history are in {}", directory.display()))?;
+        }
+        Ok(code)
+    }
+
+    fn kill_every(&self) -> Duration {
+        self.kill_every.unwrap_or(Duration::from_secs(2))
+    }
+
+    /// Starts the servers, runs the load while they are killed in turn, and checks the history.
+    async fn run(&self, deployment: Deployment, mut processes: Processes) -> CommandResult {
+        let Deployment { servers, setup, changes, load, model, job_check, .. } = deployment;
+        let count = servers.len();
+        let noun = if count == 1 { "server" } else { "servers" };
+        print_line(&format!("{count} {noun} of {}", self.system))?;
+        for server in servers {
+            processes.start(server)?;
+        }
+        if let Some(check) = job_check {
+            return self.run_job(processes, check).await;
+        }
+        for line in &setup {
+            processes.until_done(line).await?;
+        }
+        let (clients, time) = (self.clients.unwrap_or(4), self.time.unwrap_or(Duration::from_secs(10)));
+        print_line(&format!("{clients} clients for {}", span(time)))?;
+        let time = time.as_millis();
+        let line = format!("{load} --clients {clients} --time {time}ms --history {HISTORY}");
+        let mut load = processes.spawn("load", &line)?;
+        let loaded = stormglass_sim::select! {
+            loaded = load.wait() => loaded,
+            error = self.disturb(&mut processes, &changes) => Err(error),
+            _ = signal::ctrl_c() => {
+                load.interrupt();
+                load.wait().await
+            }
+        };
+        match loaded?.code() {
+            Some(0) => {}
+            // No operation was answered.
+            Some(3) => {
+                print_line("undecided: no operation was answered")?;
+                return Ok(3);
+            }
+            _ => return Err(CommandError::Internal(processes.last_error("load"))),
+        }
+        print_line(&processes.last_line("load.out", "operations of"))?;
+        let mut check = processes.command(&format!("check {HISTORY} --model {model}"))?;
+        let code = check.status()?.code().and_then(|code| u8::try_from(code).ok());
+        code.ok_or_else(|| CommandError::Internal("the check was killed".to_owned()))
+    }
+
+    /// Kills and restarts each process of a job once, since a job whose workers keep dying would not end, and checks the
+    /// output when the first process has ended.
+    async fn run_job(&self, mut processes: Processes, check: JobCheck) -> CommandResult {
+        let main = processes.servers[0].0.name.clone();
+        let (mut clock, mut kills) = (Stopwatch::start(), processes.servers.len());
+        let status = loop {
+            sleep(POLL).await;
+            if let Some(status) = processes.end_of(&main)? {
+                break status;
+            }
+            if kills > 0 && clock.elapsed() >= self.kill_every() {
+                self.restart_next(&mut processes).await?;
+                (clock, kills) = (Stopwatch::start(), kills - 1);
+            }
+        };
+        if !status.success() {
+            return Err(CommandError::Internal(processes.last_error(&main)));
+        }
+        let (text, code) = match check(&processes.directory)? {
+            Ok(right) => (right, 0),
+            Err(wrong) => (wrong, 1),
+        };
+        print_line(&text)?;
+        Ok(code)
+    }
+
+    /// Kills and restarts servers and makes the changes, in turn, until the caller stops it. Returns only an
+    /// error.
+    async fn disturb(&self, processes: &mut Processes, changes: &[String]) -> CommandError {
+        let mut changes = changes.iter().cycle();
+        loop {
+            if let Err(error) = self.disturb_once(processes, changes.next()).await {
+                return error;
+            }
+        }
+    }
+
+    async fn disturb_once(
+        &self,
+        processes: &mut Processes,
+        change: Option<&String>,
+    ) -> Result<(), CommandError> {
+        let clock = Stopwatch::start();
+        while clock.elapsed() < self.kill_every() {
+            sleep(POLL).await;
+            processes.all_run()?;
+        }
+        if processes.servers[0].0.is_in_memory && !self.lose_data {
+            return Ok(processes.suspend_next().await?);
+        }
+        self.restart_next(processes).await?;
+        if let Some(line) = change {
+            processes.spawn("client", line)?.wait().await?;
+            print_line(&format!("{line}: {}", processes.last_line("client.out", "")))?;
+        }
+        Ok(())
+    }
+
+    /// Kills the server that runs longest, and starts it again.
+    async fn restart_next(&self, processes: &mut Processes) -> Result<(), CommandError> {
+        let server = processes.kill_next();
+        print_line(&format!("killed {}", server.name))?;
+        let data = processes.directory.join(&server.name);
+        if self.lose_data && data.exists() {
+            fs::remove_dir_all(data)?;
+        }
+        sleep(DOWNTIME).await;
+        processes.start(server)?;
+        Ok(())
+    }
+}
+
+/// Creates a directory, and fails if it holds anything.
+fn empty_directory(path: &Path) -> Result<PathBuf, CommandError> {
+    let wrong = |error: io::Error| CommandError::usage(format!("--data {}: {error}", path.display()));
+    fs::create_dir_all(path).map_err(wrong)?;
+    if fs::read_dir(path).map_err(wrong)?.next().is_some() {
+        let text = format!("--data {}: it is not empty; name a new directory", path.display());
+        return Err(CommandError::usage(text));
+    }
+    Ok(std::path::absolute(path)?)
+}

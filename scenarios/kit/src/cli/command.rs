@@ -1,0 +1,91 @@
+//! The command `stormglass`: the harness over the built-in stories, and the commands that the registry of
+//! systems adds.
+
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
+use stormglass_harness::internal::{CommandError, CommandResult, Harness, parse};
+
+use super::cluster::Cluster;
+use super::demo;
+use super::systems::Systems;
+use crate::{Program, System};
+
+#[derive(Subcommand)]
+enum Command {
+    /// Show in half a minute how a planted bug is found and replayed
+    #[command(display_order = 0)]
+    Demo(demo::Demo),
+    /// List the built-in systems and the commands that run them for real
+    Systems(Systems),
+    /// Run all servers of a system on this machine, kill some under load, and check the clients' history
+    Cluster(Cluster),
+}
+
+/// Parses the command line, and runs it with these systems.
+pub fn command(systems: &[System]) -> CommandResult {
+    let line = Command::augment_subcommands(Harness::command())
+        .subcommand(serve(systems))
+        .subcommand(client(systems))
+        .subcommands(systems.iter().filter_map(|system| system.command.as_ref()).map(command_of));
+    parse(line).map_or_else(Ok, |matches| execute(systems, &matches))
+}
+
+fn command_of(program: &Program) -> clap::Command {
+    program.command.clone()
+}
+
+/// Returns the command `serve SYSTEM ROLE`. The role may be left out if the system has only one.
+fn serve(systems: &[System]) -> clap::Command {
+    let of_system = |system: &System| match &system.roles[..] {
+        [] => None,
+        [only] => Some(
+            command_of(only)
+                .name(system.name)
+                .subcommand(command_of(only).hide(true))
+                .args_conflicts_with_subcommands(true)
+                .subcommand_negates_reqs(true),
+        ),
+        roles => Some(group(system.name, system.summary).subcommands(roles.iter().map(command_of))),
+    };
+    group("serve", "Run a server on real sockets and disks, with the code that the stories simulate")
+        .subcommands(systems.iter().filter_map(of_system))
+}
+
+fn client(systems: &[System]) -> clap::Command {
+    let clients = systems.iter().filter_map(|system| system.client.as_ref());
+    group("client", "Send requests to servers that `serve` runs").subcommands(clients.map(command_of))
+}
+
+/// Returns a command that does nothing without one of its subcommands.
+fn group(name: &'static str, about: &'static str) -> clap::Command {
+    clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+}
+
+fn execute(systems: &[System], matches: &ArgMatches) -> CommandResult {
+    let named = |name: &str| systems.iter().find(|system| system.name == name);
+    let found = match matches.subcommand() {
+        Some(("serve", matches)) => matches.subcommand().and_then(|(name, matches)| {
+            let roles = &named(name)?.roles;
+            match matches.subcommand() {
+                Some((role, matches)) => Some((roles.iter().find(|known| known.name == role)?, matches)),
+                None => Some((roles.first()?, matches)),
+            }
+        }),
+        Some(("client", matches)) => {
+            matches.subcommand().and_then(|(name, matches)| Some((named(name)?.client.as_ref()?, matches)))
+        }
+        Some((name, matches)) => named(name).and_then(|system| Some((system.command.as_ref()?, matches))),
+        None => None,
+    };
+    if let Some((program, matches)) = found {
+        return program.execute(matches);
+    }
+    let stories = crate::stories(systems);
+    if !matches.subcommand_name().is_some_and(Command::has_subcommand) {
+        return Harness::execute(matches, &stories);
+    }
+    match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
+        Command::Demo(demo) => demo.execute(&stories),
+        Command::Systems(list) => list.execute(systems),
+        Command::Cluster(cluster) => cluster.execute(systems),
+    }
+}

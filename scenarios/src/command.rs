@@ -1,0 +1,70 @@
+//! The command `stormglass`, and what it says about the systems that its build leaves out.
+
+use std::process::ExitCode;
+
+use stormglass_harness::internal::{CommandError, CommandResult, exit_code};
+
+use crate::registry::is_left_out;
+
+const HAS_SYSTEMS: bool = cfg!(feature = "stormglass-kit");
+
+const INSTALL: &str = "cargo install --path scenarios";
+
+/// Runs the command `stormglass` over [`stories`](crate::stories). It is the body of its `main`.
+pub fn command() -> ExitCode {
+    let words = std::env::args_os().skip(1).take(2);
+    let words: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
+    exit_code(match missing_command(&words) {
+        Some(text) => Err(CommandError::Usage(text)),
+        None => execute().map_err(with_advice),
+    })
+}
+
+fn execute() -> CommandResult {
+    #[cfg(feature = "stormglass-kit")]
+    return stormglass_kit::cli::command(&crate::registry::systems());
+    #[cfg(not(feature = "stormglass-kit"))]
+    stormglass_harness::internal::execute(&[])
+}
+
+/// Says how to get the command that begins with these words, if this build leaves it out.
+fn missing_command(words: &[String]) -> Option<String> {
+    let command = words.first()?.as_str();
+    let system = match command {
+        "serve" | "client" | "cluster" => words.get(1).map(String::as_str),
+        "demo" => Some("kv"),
+        "mapreduce" => Some(command),
+        "systems" => None,
+        _ => return None,
+    };
+    match system {
+        Some(system) if is_left_out(system) => Some(how_to_get(system)),
+        _ => (!HAS_SYSTEMS).then(|| format!("`{command}` needs the built-in systems. {}", how_to_get_all())),
+    }
+}
+
+/// Adds to the error about an unknown story where to find it.
+fn with_advice(error: CommandError) -> CommandError {
+    let CommandError::NoStory { name, .. } = &error else { return error };
+    let own = "A story of your own runs in the program that passes it to `stormglass::cli`";
+    match name {
+        Some(name) => match name.split('/').next().filter(|system| is_left_out(system)) {
+            Some(system) => CommandError::Usage(how_to_get(system)),
+            None if HAS_SYSTEMS => error,
+            None => CommandError::Usage(format!("`{}` is no built-in story. {own}.", name.escape_debug())),
+        },
+        None => CommandError::Usage(format!("this build has no stories. {own}.\n{}", how_to_get_all())),
+    }
+}
+
+fn how_to_get_all() -> String {
+    format!("To install the built-in systems, run in a clone of Stormglass:\n  {INSTALL}")
+}
+
+fn how_to_get(system: &str) -> String {
+    let feature = if system == "counter" { "kv" } else { system };
+    format!(
+        "this build leaves out the built-in system `{system}`. To install it, run in a clone of Stormglass:\n  \
+         {INSTALL} --no-default-features --features {feature}\nor, for all systems:\n  {INSTALL}"
+    )
+}

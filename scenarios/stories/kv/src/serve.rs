@@ -1,0 +1,77 @@
+//! `stormglass serve kv`: the versioned key/value server.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_kit::addresses::address;
+use stormglass_kit::data_dir::{Owner, own};
+use stormglass_kit::{Execute, durable_server};
+use stormglass_kv::log;
+use stormglass_kv::protocol::wal;
+use stormglass_kv::server::{self, Storage};
+
+#[derive(Args)]
+pub(crate) struct Serve {
+    /// Address to listen on
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
+    listen: String,
+    /// Write each change to a log before it is acknowledged, so that it survives a crash
+    #[arg(long)]
+    durable: bool,
+    /// Directory for the log, and nothing else; implies --durable
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+}
+
+impl Execute for Serve {
+    fn execute(self) -> CommandResult {
+        durable_server::ensure_free(&self.listen)?;
+        let defaults = log::Config::default();
+        let directory = self.data.or_else(|| self.durable.then_some(defaults.directory));
+        let _owned = directory.as_deref().map(open_directory).transpose()?;
+        let kept = directory
+            .as_ref()
+            .map_or_else(|| "in memory".to_owned(), |directory| format!("in {}", directory.display()));
+        let storage = directory.map_or(Storage::Volatile, |directory| {
+            Storage::Durable(log::Config { directory, ..log::Config::default() })
+        });
+        let config = server::Config { address: self.listen.clone(), storage, ..server::Config::default() };
+        durable_server::run("kv", &self.listen, &kept, server::run(config))
+    }
+}
+
+/// Locks the data directory, and saves what recovery will drop from its log.
+fn open_directory(directory: &Path) -> Result<File, CommandError> {
+    let mark = "A server of `stormglass serve kv` keeps its data here.\n";
+    let file = own(directory, &Owner { system: "kv", mark })?;
+    keep_torn_tail(directory, &directory.join("log"))?;
+    Ok(file)
+}
+
+/// Copies a log that ends in an incomplete record. Recovery drops such a record, which was never
+/// acknowledged; but if a user has edited the file, it may be more than that.
+fn keep_torn_tail(directory: &Path, log: &Path) -> Result<(), CommandError> {
+    let shown = log.display();
+    let data = directory.display();
+    let wrong = |error: io::Error| CommandError::usage(format!("--data {data}: {shown}: {error}"));
+    if !log.try_exists().map_err(wrong)? {
+        return Ok(());
+    }
+    let bytes = fs::read(log).map_err(wrong)?;
+    let content = wal::decode(&bytes)
+        .map_err(|error| CommandError::usage(format!("--data {data}: {shown}: {error}")))?;
+    let torn = bytes.len() as u64 - content.length;
+    if torn > 0 {
+        let copy = directory.join("log.torn");
+        fs::write(&copy, &bytes).map_err(wrong)?;
+        anstream::eprintln!(
+            "stormglass: {shown}: its last {torn} bytes are an incomplete record, as after a power loss, and are dropped; \
+             a copy of the file is in {}",
+            copy.display()
+        );
+    }
+    Ok(())
+}

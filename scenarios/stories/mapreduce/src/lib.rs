@@ -1,0 +1,21 @@
+//! MapReduce: its stories and the command `mapreduce`.
+
+mod cluster;
+mod command;
+mod coordinator;
+mod local_workers;
+mod progress;
+mod stories;
+mod worker;
+
+use stormglass_kit::System;
+use stormglass_mapreduce::bugs::Bug;
+
+/// Returns the stories, planted bugs and commands of this system.
+pub fn system() -> System {
+    System::new("mapreduce", "Map and reduce over files, on workers that may die", stories::stories)
+        .bugs::<Bug>()
+        .command::<command::MapReduce>("Run map and reduce tasks over files, with worker processes")
+        .cluster(cluster::cluster)
+        .known_failure("the output of a worker that was given up is in the result", "writes-final-name")
+}

@@ -1,0 +1,34 @@
+//! The replicated list: its stories, `serve raft` and `client raft`.
+
+mod client;
+mod serve;
+mod stories;
+
+use std::io;
+
+use stormglass_kit::{Deployment, System};
+use stormglass_raft::bugs::Bug;
+
+pub use serve::Member;
+pub use stories::background::{Work, millis};
+pub use stories::cluster::{Plan, RaftCluster, Server, with_small_limits};
+
+/// Returns the stories, planted bugs and commands of this system.
+pub fn system() -> System {
+    System::new("raft", "Append-only list, replicated by Raft", stories::stories)
+        .bugs::<Bug>()
+        .role::<serve::Serve>("server", "Run one server of a cluster that replicates an append-only list")
+        .client::<client::Client>("Append to the list and read it; administer any cluster replicated by Raft")
+        .cluster(cluster)
+        .known_failure(
+            "an entry is lost that was committed because a majority had it (figure 8)",
+            "commits-old-terms",
+        )
+}
+
+fn cluster(cluster: &mut Deployment) -> io::Result<()> {
+    let servers = cluster.replicas("server", "serve raft", 3)?;
+    cluster.load = format!("client raft --servers {servers} --patience 30s load --pause 20ms");
+    cluster.model = "append-list";
+    Ok(())
+}

@@ -1,0 +1,302 @@
+//! A cluster of Raft servers, optionally with clients of the replicated list. Raft's properties are checked
+//! after every step.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+use std::ops::Deref;
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_harness::weather::Weather;
+use stormglass_harness::{Stage, Violation};
+use stormglass_kit as kit;
+use stormglass_kit::{ClientHandle, Clients, Servers};
+use stormglass_raft::bugs::Bug;
+use stormglass_raft::list;
+use stormglass_raft::list::client::{self, Clerk};
+use stormglass_raft::message::{Configuration, Index, ServerId, Term};
+use stormglass_raft::server::{self, ProposalQueue, SnapshotPolicy, StateMachine, Status};
+use stormglass_raft::spec::{self, Probe};
+use stormglass_raft::{protocol, storage};
+use stormglass_sim::World;
+use stormglass_sim::time::timeout;
+
+use super::checksum_machine::{AppliedLog, ChecksumMachine, command};
+
+/// Settings of the servers.
+#[derive(Clone)]
+pub struct Plan {
+    /// Servers in the initial configuration.
+    pub founders: u64,
+    /// Further servers that can be added.
+    pub joiners: u64,
+    /// The protocol's settings. The ID is set per server.
+    pub protocol: protocol::Config,
+    /// When the servers make snapshots.
+    pub snapshots: SnapshotPolicy,
+    /// Bytes per log segment.
+    pub segment: u64,
+    /// The timeout for replies of other servers.
+    pub patience: Duration,
+    /// An extra delay before entries are applied.
+    pub apply_pause: Duration,
+    /// The capacity of the event queue.
+    pub queue: usize,
+    /// Extra bytes per snapshot.
+    pub bulk: usize,
+}
+
+impl Plan {
+    /// Returns settings for a network with a latency of 1 to 10 ms.
+    pub fn of(stage: &Stage, founders: u64) -> Plan {
+        let millis = Duration::from_millis;
+        let protocol = protocol::Config {
+            election: millis(150)..=millis(300),
+            heartbeat: millis(40),
+            bugs: kit::planted_bugs::<Bug>(stage),
+            observed: true,
+            ..with_small_limits(0)
+        };
+        Plan {
+            founders,
+            joiners: 0,
+            protocol,
+            snapshots: SnapshotPolicy::default(),
+            segment: 4096,
+            patience: millis(150),
+            apply_pause: Duration::ZERO,
+            queue: 1024,
+            bulk: 0,
+        }
+    }
+
+    /// Makes a snapshot after this many entries.
+    pub fn snapshots(mut self, entries: u64) -> Plan {
+        self.snapshots.entries = Some(entries);
+        self
+    }
+}
+
+/// Returns the settings of a server with limits that short runs reach.
+pub fn with_small_limits(id: ServerId) -> protocol::Config {
+    protocol::Config {
+        batch_entries: 64,
+        batch_bytes: 64 << 10,
+        pipeline: 4,
+        uncommitted: 256,
+        chunk: 4096,
+        ..protocol::Config::new(id)
+    }
+}
+
+/// A server, running or not.
+#[derive(Clone)]
+pub struct Server {
+    /// Its id.
+    pub id: ServerId,
+    /// The queue through which a story submits commands to it.
+    pub queue: ProposalQueue,
+}
+
+/// The cluster of a run. Clones are the same cluster. Functions take a server's index in `servers`.
+#[derive(Clone)]
+pub struct RaftCluster {
+    /// The stage of the story.
+    pub stage: Stage,
+    /// The world of the stage.
+    pub world: World,
+    /// The observer.
+    pub probe: Probe,
+    /// The founders, then the servers that join later.
+    pub servers: Rc<[Server]>,
+    nodes: Servers,
+    /// The number of servers in the initial configuration.
+    pub(super) founders: u64,
+    pub(super) heartbeat: Duration,
+    /// What the checksum machines have applied. Empty for other state machines.
+    pub(super) applied_log: AppliedLog,
+    clients: Clients,
+    /// The last value returned by [`fresh`](RaftCluster::fresh).
+    last_value: Rc<Cell<u64>>,
+}
+
+impl Deref for RaftCluster {
+    type Target = Servers;
+
+    fn deref(&self) -> &Servers {
+        &self.nodes
+    }
+}
+
+impl RaftCluster {
+    /// Starts servers that replicate a [`ChecksumMachine`].
+    pub fn new(stage: &Stage, plan: Plan) -> RaftCluster {
+        let (log, bulk, snapshots) = (AppliedLog::default(), plan.bulk, plan.snapshots);
+        let shared = log.clone();
+        let cluster = RaftCluster::start(stage, plan, log, move |protocol, peers| {
+            let (log, id) = (shared.clone(), protocol.id);
+            let config = server::Config::new(protocol, peers, move || ChecksumMachine::new(&log, id, bulk));
+            server::Config { snapshots, ..config }
+        });
+        cluster.watch_statuses();
+        cluster
+    }
+
+    /// Starts servers that replicate the list. The clients' history is checked when the run is over.
+    pub(super) fn with_list(stage: &Stage, plan: Plan) -> RaftCluster {
+        let snapshots = plan.snapshots;
+        let make =
+            move |protocol, peers| server::Config { snapshots, ..list::server::config(protocol, peers) };
+        let cluster = RaftCluster::start(stage, plan, AppliedLog::default(), make);
+        kit::check_history(stage, &cluster.probe, spec::linearizable);
+        cluster.watch_statuses();
+        cluster
+    }
+
+    /// Starts servers with another state machine. `make` sets the snapshot policy.
+    pub fn of<S: StateMachine>(
+        stage: &Stage,
+        plan: Plan,
+        make: impl Fn(protocol::Config, BTreeMap<ServerId, String>) -> server::Config<S>,
+    ) -> RaftCluster {
+        RaftCluster::start(stage, plan, AppliedLog::default(), make)
+    }
+
+    fn start<S: StateMachine>(
+        stage: &Stage,
+        plan: Plan,
+        applied_log: AppliedLog,
+        make: impl Fn(protocol::Config, BTreeMap<ServerId, String>) -> server::Config<S>,
+    ) -> RaftCluster {
+        let world = stage.world();
+        let probe = Probe::new(move || world.now());
+        let all = 1..=plan.founders + plan.joiners;
+        let peers: BTreeMap<ServerId, String> = all.clone().map(|id| (id, format!("s{id}:7000"))).collect();
+        let (mut servers, mut nodes) = (Vec::new(), Vec::new());
+        for id in all {
+            let protocol = protocol::Config { id, ..plan.protocol.clone() };
+            let founders: BTreeSet<ServerId> = (1..=plan.founders).filter(|_| id <= plan.founders).collect();
+            let queue = ProposalQueue::new();
+            let config = server::Config {
+                initial: Configuration { voters: founders, ..Configuration::default() },
+                storage: storage::Config { segment: plan.segment, ..storage::Config::default() },
+                patience: plan.patience,
+                apply_pause: plan.apply_pause,
+                queue: plan.queue,
+                probe: probe.clone(),
+                door: queue.clone(),
+                ..make(protocol, peers.clone())
+            };
+            nodes.push(kit::start_server(world, &format!("s{id}"), config, server::run));
+            servers.push(Server { id, queue });
+        }
+        let (checked, applied) = (probe.clone(), applied_log.clone());
+        stage.watch_probes(move || {
+            kit::check_properties(&checked)?;
+            match &applied.borrow().difference {
+                Some(difference) => {
+                    Err(Violation::new("claim", "the states of all servers are equal", difference.clone()))
+                }
+                None => Ok(()),
+            }
+        });
+        RaftCluster {
+            stage: stage.clone(),
+            world,
+            probe,
+            servers: servers.into(),
+            nodes: Servers::new(world, nodes),
+            founders: plan.founders,
+            heartbeat: plan.protocol.heartbeat,
+            applied_log,
+            clients: Clients::new(stage),
+            last_value: Rc::default(),
+        }
+    }
+
+    /// Starts a client of the list that runs `work` once.
+    pub(super) fn client<T>(&self, lease: bool, work: impl FnOnce(ListClient) -> T + 'static)
+    where
+        T: Future<Output = ()> + 'static,
+    {
+        let servers: Vec<String> = self.servers.iter().map(|server| format!("s{}:7000", server.id)).collect();
+        let config = client::Config { lease, probe: self.probe.clone(), ..client::Config::default() };
+        self.clients.start(move |handle| {
+            let clerk = Clerk::new(servers, config);
+            work(ListClient { handle, clerk })
+        });
+    }
+
+    /// Returns the status of the server with this index, if it runs.
+    pub fn status(&self, at: usize) -> Option<Status> {
+        self.servers[at].queue.status()
+    }
+
+    /// Returns the server among these that leads the highest term.
+    pub fn leader(&self, among: &[usize]) -> Option<usize> {
+        let leads =
+            |&at: &usize| self.status(at).filter(|status| status.leads).map(|status| (status.term, at));
+        among.iter().filter_map(leads).max().map(|(_, at)| at)
+    }
+
+    /// Returns a value that was not proposed before.
+    pub fn fresh(&self) -> u64 {
+        self.last_value.set(self.last_value.get() + 1);
+        self.last_value.get()
+    }
+
+    /// Proposes a command at a server. Returns its index and term if the server leads.
+    pub async fn propose(&self, at: usize, value: u64) -> Option<(Index, Term)> {
+        self.propose_bytes(at, command(value, 0)).await
+    }
+
+    pub(super) async fn propose_bytes(&self, at: usize, command: Vec<u8>) -> Option<(Index, Term)> {
+        let queue = self.servers[at].queue.clone();
+        timeout(Duration::from_secs(1), queue.propose(command)).await.ok()?.ok()
+    }
+
+    /// Runs a storm over all servers and clients.
+    pub(super) async fn storm(&self, weather: Weather) {
+        self.stage.storm(weather, &self.nodes(), &self.clients.nodes()).await;
+    }
+
+    /// Reports the events of the run, for the [`sometimes`](stormglass_harness::Story::sometimes) of the story.
+    pub fn report_events(&self) {
+        let counts = self.probe.ghost(spec::Ghost::counts).unwrap_or_default();
+        let events = [
+            (counts.elected.saturating_sub(1), "leadership changed"),
+            (counts.truncated, "a log was cut"),
+            (counts.installed, "a snapshot was installed"),
+            (counts.compacted, "a log was compacted"),
+            (counts.booted.saturating_sub(self.servers.len() as u64), "a server restarted"),
+            (counts.changed, "the membership changed"),
+            (counts.read, "a read was served"),
+        ];
+        kit::report_events(&self.stage, events);
+    }
+}
+
+/// A client of the list.
+pub(super) struct ListClient {
+    handle: ClientHandle,
+    clerk: Clerk,
+}
+
+impl ListClient {
+    /// Returns those of `steps` that take place: all, except in a reduced run.
+    pub(super) fn steps<I: IntoIterator>(&self, steps: I) -> impl Iterator<Item = I::Item> + use<I> {
+        self.handle.steps(steps)
+    }
+
+    /// Appends a unique value. If the outcome is unknown, the append stays open in the history.
+    pub(super) async fn append(&mut self) {
+        let value = format!("{}-{}", self.handle.name(), self.handle.next_number());
+        _ = self.handle.perform(format!("append of {value}"), self.clerk.append(&value)).await;
+    }
+
+    /// Reads the list.
+    pub(super) async fn read(&mut self) {
+        _ = self.handle.perform("read", self.clerk.read()).await;
+    }
+}

@@ -1,0 +1,46 @@
+//! `stormglass serve ray`: the control store, or a worker.
+
+use clap::Args;
+use stormglass_harness::internal::CommandResult;
+use stormglass_kit::addresses::address;
+use stormglass_kit::{Execute, durable_server};
+use stormglass_ray::{control_store, programs, worker};
+
+#[derive(Args)]
+pub(crate) struct Control {
+    /// Address to listen on
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
+    listen: String,
+}
+
+#[derive(Args)]
+pub(crate) struct Worker {
+    /// Address to listen on, by which the other workers reach this one
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7001", value_parser = address)]
+    listen: String,
+    /// Address of the control store
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
+    control: String,
+    /// Number of tasks that are executed at the same time
+    #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    slots: u32,
+}
+
+impl Execute for Control {
+    fn execute(self) -> CommandResult {
+        let Control { listen } = self;
+        durable_server::ensure_free(&listen)?;
+        let config = control_store::Config { address: listen.clone(), ..Default::default() };
+        durable_server::run("ray", &listen, "in memory", control_store::run(config))
+    }
+}
+
+impl Execute for Worker {
+    fn execute(self) -> CommandResult {
+        let Worker { listen, control, slots } = self;
+        durable_server::ensure_free(&listen)?;
+        let config = worker::Config::new(listen.clone(), control, programs::functions());
+        let config = worker::Config { address: listen.clone(), slots: slots as usize, ..config };
+        durable_server::run("ray", &listen, "in memory", worker::run(config))
+    }
+}

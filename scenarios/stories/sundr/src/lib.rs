@@ -1,0 +1,42 @@
+//! SUNDR: its stories, `serve sundr` and `client sundr`.
+
+mod client;
+mod serve;
+mod stories;
+
+use std::io;
+
+use stormglass_key_files::new_keys;
+use stormglass_kit::{Deployment, System};
+use stormglass_sundr::bugs::Bug;
+
+/// The number of users of a cluster.
+const USERS: usize = 16;
+
+/// Returns the stories, planted bugs and commands of this system.
+pub fn system() -> System {
+    System::new(
+        "sundr",
+        "Files on a server that no user trusts, whose lies the users notice",
+        stories::stories,
+    )
+    .bugs::<Bug>()
+    .role::<serve::Server>("server", "Run the server")
+    .role::<serve::NewKeys>("new-keys", "Create the keys of the users")
+    .client::<client::Client>("Read and change files as one of the users")
+    .cluster(cluster)
+    .known_failure("a server takes back what a user has written", "forgets-own-version")
+}
+
+fn cluster(cluster: &mut Deployment) -> io::Result<()> {
+    let address = cluster.address()?;
+    cluster.files = new_keys(USERS);
+    cluster.server("server", &format!("serve sundr server --listen {address} --keys keys"));
+    let secrets: Vec<String> = (0..USERS).map(|user| format!("secret-{user}")).collect();
+    let secrets = secrets.join(",");
+    cluster.load = format!(
+        "client sundr --server {address} --keys keys --secret {secrets} --data users --patience 30s load --keys 8 --pause 5ms"
+    );
+    cluster.model = "kv";
+    Ok(())
+}

@@ -1,0 +1,48 @@
+//! Transactions by two-phase commit: their stories, `serve twopc` and `client twopc`.
+
+mod client;
+mod serve;
+mod stories;
+
+use std::io;
+
+use stormglass_kit::{Deployment, System};
+use stormglass_twopc::bugs::Bug;
+
+/// Returns the stories, planted bugs and commands of this system.
+pub fn system() -> System {
+    System::new(
+        "twopc",
+        "Transactions over several servers, by two-phase locking and commit",
+        stories::stories,
+    )
+    .bugs::<Bug>()
+    .role::<serve::Coordinator>("coordinator", "Run a coordinator, which executes clients' transactions")
+    .role::<serve::Participant>("participant", "Run a participant, which keeps some of the keys")
+    .client::<client::Client>("Run transactions")
+    .cluster(cluster)
+    .known_failure("a participant aborts a transaction that another one commits", "decides-alone")
+}
+
+/// Two coordinators and three participants.
+fn cluster(cluster: &mut Deployment) -> io::Result<()> {
+    let mut addresses = |count| (0..count).map(|_| cluster.address()).collect::<io::Result<Vec<_>>>();
+    let (coordinators, participants) = (addresses(2)?, addresses(3)?);
+    for (role, own, others, all) in [
+        ("coordinator", &coordinators, "participants", participants.join(",")),
+        ("participant", &participants, "coordinators", coordinators.join(",")),
+    ] {
+        for (index, address) in own.iter().enumerate() {
+            let index = if role == "coordinator" { format!(" --index {index}") } else { String::new() };
+            let name = address.replace([':', '.'], "-");
+            let line = format!("serve twopc {role}{index} --listen {address} --{others} {all}");
+            cluster.server(&format!("{role}-{name}"), &line);
+        }
+    }
+    cluster.load = format!(
+        "client twopc --coordinators {} --patience 30s load --keys 8 --pause 5ms",
+        coordinators.join(",")
+    );
+    cluster.model = "list-append --level strict-serializable";
+    Ok(())
+}

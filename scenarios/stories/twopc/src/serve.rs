@@ -1,0 +1,67 @@
+//! `stormglass serve twopc`: a coordinator or a participant.
+
+use clap::Args;
+use stormglass_harness::internal::CommandResult;
+use stormglass_kit::Execute;
+use stormglass_kit::addresses::address;
+use stormglass_kit::durable_server::Place;
+use stormglass_twopc::{coordinator, participant};
+
+#[derive(Args)]
+pub(crate) struct Coordinator {
+    #[command(flatten)]
+    place: Place,
+    /// Index of this coordinator in the --coordinators of the participants, from 0
+    #[arg(long, value_name = "N")]
+    index: u32,
+    /// Addresses of all participants, in the same order for every coordinator and at every start: it decides which
+    /// keys each has
+    #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
+    participants: Vec<String>,
+}
+
+#[derive(Args)]
+pub(crate) struct Participant {
+    #[command(flatten)]
+    place: Place,
+    /// Addresses of all coordinators, in the order of their --index
+    #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
+    coordinators: Vec<String>,
+}
+
+impl Execute for Coordinator {
+    fn execute(self) -> CommandResult {
+        let Coordinator { place, index, participants } = self;
+        let mark = format!(
+            "Coordinator {index} of `stormglass serve twopc` keeps its decisions here.\nParticipants: {}\n",
+            participants.len()
+        );
+        place.run("twopc", &mark, |address, directory| {
+            coordinator::run(coordinator::Config {
+                address,
+                directory,
+                index,
+                participants,
+                ..Default::default()
+            })
+        })
+    }
+}
+
+impl Execute for Participant {
+    fn execute(self) -> CommandResult {
+        let Participant { place, coordinators } = self;
+        place.run(
+            "twopc",
+            "A participant of `stormglass serve twopc` keeps its data here.\n",
+            |address, directory| {
+                participant::run(participant::Config {
+                    address,
+                    directory,
+                    coordinators,
+                    ..Default::default()
+                })
+            },
+        )
+    }
+}

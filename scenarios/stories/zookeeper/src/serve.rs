@@ -1,0 +1,36 @@
+//! `stormglass serve zookeeper`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_kit::addresses::address;
+use stormglass_kit::data_dir::Owner;
+use stormglass_kit::{Execute, durable_server};
+use stormglass_zookeeper::server::{self, Config};
+
+#[derive(Args)]
+pub(crate) struct Serve {
+    /// Addresses of all servers, in the same order for each and at every start
+    #[arg(long, value_name = "ADDR,…", default_value = "127.0.0.1:7000", value_delimiter = ',', value_parser = address)]
+    servers: Vec<String>,
+    /// Index of this server in --servers, from 0. It listens at that address
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    id: u32,
+    /// Directory for the log, and nothing else
+    #[arg(long, value_name = "DIR")]
+    data: PathBuf,
+}
+
+impl Execute for Serve {
+    fn execute(self) -> CommandResult {
+        let Serve { servers, id, data } = self;
+        let count = servers.len();
+        let Some(listen) = servers.get(id as usize).cloned() else {
+            return Err(CommandError::usage(format!("--id {id}: --servers names {count}, counted from 0")));
+        };
+        let mark = format!("Server {id} of {count} of `stormglass serve zookeeper` keeps its data here.\n");
+        let server = server::run(Config { servers, id, directory: data.clone(), ..Config::default() });
+        durable_server::run_in(&data, &Owner { system: "zookeeper", mark: &mark }, &listen, server)
+    }
+}

@@ -1,0 +1,137 @@
+//! What operations cost while nothing fails, how long a session and an election last, and what clients send while no server runs.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_harness::{Stage, Story};
+use stormglass_kit::{Budget, check_costs, check_outage};
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
+use stormglass_zookeeper::message::{Change, Op, TICK};
+
+use super::cluster::{Client, Cluster, SESSION, create, read};
+
+pub(super) fn story() -> Story {
+    Story::new(
+        "zookeeper/costs",
+        "Each operation takes the messages that it needs, and soon after a failure all are answered",
+        run,
+    )
+    .requires_fair_schedule()
+}
+
+async fn run(stage: Stage) {
+    let (world, cluster) = (stage.world(), Cluster::new(&stage, 3));
+    sleep(Duration::from_secs(1)).await;
+    let leader = cluster.leader();
+    for server in [leader, (leader + 1) % 3] {
+        let (work, servers) = (stage.clone(), cluster.servers.nodes());
+        cluster
+            .client_of(server..server + 1, move |client| operations(work, client, servers, server == leader));
+        stage.clients_finish(Duration::from_secs(20)).await;
+        // The end of its session is a write, too.
+        sleep(SESSION + TICK * 5).await;
+    }
+    session(&stage, &cluster).await;
+    cluster.client(connect_again);
+    stage.clients_finish(Duration::from_secs(10)).await;
+    cut_off_leader(&cluster).await;
+    let leader = cluster.leader();
+
+    cluster.servers.crash(leader);
+    let start = world.now();
+    cluster.client(|mut client| async move { drop(client.insist(&[set("/node")]).await) });
+    stage.clients_finish(Duration::from_secs(20)).await;
+    let took = world.now() - start;
+    stage.claim(took <= TICK * 30, "a leader that fails is soon replaced", || {
+        format!("the next write took {took:?}")
+    });
+    cluster.servers.restart(leader);
+
+    for _ in 0..2 {
+        cluster.client(|client| client.work(15));
+    }
+    sleep(Duration::from_millis(700)).await;
+    check_outage(&stage, &cluster.servers.nodes(), 300..=800, Duration::from_secs(15)).await;
+    cluster.finish(Duration::from_secs(20)).await;
+}
+
+fn set(path: &str) -> Op {
+    Op::Write(vec![Change::Set(path.to_owned(), "x".to_owned(), None)])
+}
+
+/// One client writes and reads through one server, while no other does.
+async fn operations(stage: Stage, mut client: Client, servers: Vec<NodeId>, is_leader: bool) {
+    // It opens its session.
+    client.insist(&[Op::Write(vec![create("/node", "", false, false)])]).await;
+    // A follower passes the write on, and learns from the leader that it is committed. Each heartbeat and its reply go to two
+    // followers, and a write that is not done is passed on again.
+    let budget = Budget {
+        steps: if is_leader { 4 } else { 6 },
+        requests: &[("Request", 1, 0), ("Packet", if is_leader { 6 } else { 7 }, 60)],
+        writes: 9..=9,
+    };
+    check_costs(&stage, &servers, (10, "a write"), budget, async |_| {
+        drop(client.insist(&[set("/node")]).await)
+    })
+    .await;
+    let budget = Budget { steps: 2, requests: &[("Request", 1, 0), ("Packet", 0, 50)], writes: 0..=0 };
+    let read = [read("/node", false, false)];
+    check_costs(&stage, &servers, (10, "a read"), budget, async |_| drop(client.insist(&read).await)).await;
+}
+
+/// A client leaves its server, so that its next operation first opens a connection to another one. Then it is silent for longer
+/// than its session lasts.
+async fn connect_again(mut client: Client) {
+    let (world, stage) = (client.handle.world(), client.handle.stage().clone());
+    let requests = || world.counters().kinds.get("Request").map_or(0, |tally| tally.messages);
+    client.insist(&[read("/", false, false)]).await;
+    client.client.disconnect();
+    let before = requests();
+    client.insist(&[read("/", false, false)]).await;
+    let sent = requests() - before;
+    stage.claim(sent == 2, "a client that has left its server connects to another one", || {
+        format!("its next operation took {sent} requests")
+    });
+    sleep(SESSION + TICK * 10).await;
+    let outcome = client.call(&[read("/", false, false)]).await;
+    stage.claim(outcome.is_err(), "a client learns that its session has expired", || {
+        format!("it has read {outcome:?}")
+    });
+}
+
+/// The leader does not reach the other servers, but its clients.
+async fn cut_off_leader(cluster: &Cluster) {
+    let leader = cluster.leader();
+    cluster.servers.isolate(leader);
+    sleep(TICK * 12).await;
+    let serves = cluster.probe.ghost(|ghost| ghost.is_serving(leader as u32)).unwrap_or_default();
+    cluster.stage.claim(!serves, "a server without a quorum answers no clients", || {
+        format!("server {leader} does after 12 ticks")
+    });
+    cluster.servers.reconnect(leader);
+    sleep(TICK * 12).await;
+}
+
+/// A client is silent until its session expires. Another watches its ephemeral node, and hears of the end soon, but not early.
+async fn session(stage: &Stage, cluster: &Cluster) {
+    let (world, silent_since) = (stage.world(), Rc::new(Cell::new(Duration::ZERO)));
+    let since = silent_since.clone();
+    cluster.client(move |mut client| async move {
+        client.insist(&[Op::Write(vec![create("/own", "", true, false)])]).await;
+        since.set(world.now());
+    });
+    stage.clients_finish(Duration::from_secs(5)).await;
+    let watching = stage.clone();
+    cluster.client(move |mut client| async move {
+        client.insist(&[read("/own", false, true)]).await;
+        let events = client.client.events(SESSION * 2).await;
+        let lasted = world.now() - silent_since.get();
+        let is_right = (SESSION - TICK..=SESSION + TICK * 6).contains(&lasted);
+        watching.claim(events.is_ok() && is_right, "a session lasts as long as its timeout", || {
+            format!("after {lasted:?} the events were {events:?}, with a timeout of {SESSION:?}")
+        });
+    });
+    stage.clients_finish(Duration::from_secs(10)).await;
+}

@@ -1,0 +1,72 @@
+//! The input of a map task, read from the worker's own disk if it is there (§3.4), or else from the store.
+
+use stormglass_sim::fs::File;
+use stormglass_sim::net::rpc;
+use stormglass_sim::sometimes;
+use stormglass_sim::time::{Instant, sleep};
+
+use super::{TaskError, Worker};
+use crate::message::{Input, ReadInput, Split};
+
+/// An open input file.
+pub(super) enum InputReader {
+    Local(File),
+    /// The index of the file among the job's inputs.
+    Store(u32),
+}
+
+impl InputReader {
+    pub(super) async fn open(worker: &Worker, input: &Input, split: Split) -> InputReader {
+        let is_local = worker.config.near_store || input.copies.contains(&worker.address);
+        sometimes!(is_local, "mapreduce: a map reads its input from its own disk");
+        if is_local && let Ok(file) = File::open(&input.path).await {
+            return InputReader::Local(file);
+        }
+        InputReader::Store(split.input)
+    }
+
+    /// Reads up to `length` bytes. Returns none at the end of the file.
+    pub(super) async fn read(
+        &self,
+        worker: &Worker,
+        offset: u64,
+        length: usize,
+    ) -> Result<Vec<u8>, TaskError> {
+        match self {
+            InputReader::Local(file) => {
+                let mut bytes = vec![0; length];
+                let count = file.read_at(&mut bytes, offset).await.map_err(TaskError::disk)?;
+                bytes.truncate(count);
+                Ok(bytes)
+            }
+            InputReader::Store(input) => {
+                let request = ReadInput { job: worker.job(), input: *input, offset, length: length as u32 };
+                worker.ask_store(&request).await.map(|bytes| bytes.0)
+            }
+        }
+    }
+}
+
+impl Worker {
+    /// Sends a request to the store until it replies or [`Config::patience`](super::Config::patience) ends.
+    pub(super) async fn ask_store<T, R>(&self, request: &R) -> Result<T, TaskError>
+    where
+        R: rpc::Request<Reply = Result<T, String>>,
+    {
+        let begun = Instant::now();
+        loop {
+            match rpc::call(&self.config.store, request, self.config.reply).await {
+                Ok(answer) => {
+                    return answer.map_err(|why| TaskError::Failed(None, format!("the store: {why}")));
+                }
+                Err(error) if begun.elapsed() > self.config.patience => {
+                    return Err(TaskError::Failed(
+                        None,
+                        format!("the store at {}: {error}", self.config.store),
+                    ));
+                }
+                Err(_) => sleep(self.config.poll).await,
+            }
+        }
+    }
+}
