@@ -75,7 +75,7 @@ fn real_u64() -> u64 {
     use rand_core::SeedableRng;
     use std::cell::RefCell;
     thread_local! {
-        static REAL: RefCell<Option<chacha20::ChaCha8Rng>> = const { RefCell::new(None) };
+        static REAL: RefCell<Option<rand_chacha::ChaCha8Rng>> = const { RefCell::new(None) };
     }
     REAL.with(|real| {
         let mut real = real.borrow_mut();
@@ -84,7 +84,7 @@ fn real_u64() -> u64 {
             for part in key.chunks_mut(4) {
                 part.copy_from_slice(&(crate::Seed::fresh().0 as u32).to_le_bytes());
             }
-            chacha20::ChaCha8Rng::from_seed(key)
+            rand_chacha::ChaCha8Rng::from_seed(key)
         };
         real.get_or_insert_with(fresh).next_u64()
     })

@@ -1,6 +1,6 @@
 //! The first 128 bits of a ChaCha8 stream. They are the key of one of a world's random streams.
 //!
-//! The crate `chacha20` returns the same bits, but only after computing 256 bytes, and a world opens many streams.
+//! The crate `rand_chacha` returns the same bits, but only after computing 256 bytes, and a world opens many streams.
 
 use std::array::from_fn;
 
@@ -43,7 +43,7 @@ fn turn(row: Row, by: usize) -> Row {
 
 #[cfg(test)]
 mod tests {
-    use chacha20::ChaCha8Rng;
+    use rand_chacha::ChaCha8Rng;
     use rand_core::{Rng, SeedableRng};
 
     #[test]
