@@ -9,7 +9,9 @@ use serde_json::ser::{Formatter, Serializer};
 const LONGEST: usize = 240;
 
 /// Returns a value as text, cut off where it becomes too long.
-pub(super) fn describe(value: &impl Serialize) -> String {
+///
+/// The call is dynamic, so that the JSON serializer is compiled once and not for every type of message.
+pub(super) fn describe(value: &dyn erased_serde::Serialize) -> String {
     let mut text = Cut(Vec::new());
     // An error means that the rest was cut off, or that JSON has no form for it.
     let is_whole = value.serialize(&mut Serializer::with_formatter(&mut text, Words::default())).is_ok();
