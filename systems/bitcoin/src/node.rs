@@ -9,6 +9,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::outgoing::Outgoing;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -80,34 +81,38 @@ impl Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(mut config: Config) -> Result<(), ServerError> {
-    let address = config.name.clone();
-    let bound = rpc::Server::bind(&address).await;
-    let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
-    config.peers.retain(|peer| *peer != address);
-    let is_observed = config.probe.ghost(|_| ()).is_some();
-    let node = Node::new(config.rules.clone(), config.peers.len(), config.strategy, is_observed);
-    let node = Rc::new(RefCell::new(node));
-    let (journal, writer) = journal::open(Place::new(&config.directory, config.compact_after), &node).await?;
-    let (sender, steps) = mpsc::unbounded_channel();
-    let process = Rc::new(Process { config, node, journal, steps: sender, has_new_tip: Notify::new() });
-    process.config.probe.observe(|| Observation::Started(process.config.name.clone()));
-    process.step(Node::start);
-    let receiver = process.clone();
-    server.on_maybe(move |_, Packet { from, messages }| {
-        receiver.receive(&from, messages);
-        async { None }
-    });
-    process.answer(&mut server, |node, Submit(transaction)| node.submit(transaction).map_err(str::to_owned));
-    process.answer(&mut server, |node, GetCoins(owner)| node.coins_of(owner));
-    process.answer(&mut server, |node, ask: GetProof| node.prove(&ask));
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = process.tick() => match never {},
-        never = process.mine() => match never {},
-        never = process.carry_out(steps) => match never {},
-    }
+pub fn run(mut config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.name.clone();
+        let bound = rpc::Server::bind(&address).await;
+        let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        config.peers.retain(|peer| *peer != address);
+        let is_observed = config.probe.ghost(|_| ()).is_some();
+        let node = Node::new(config.rules.clone(), config.peers.len(), config.strategy, is_observed);
+        let node = Rc::new(RefCell::new(node));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &node).await?;
+        let (sender, steps) = mpsc::unbounded_channel();
+        let process = Rc::new(Process { config, node, journal, steps: sender, has_new_tip: Notify::new() });
+        process.config.probe.observe(|| Observation::Started(process.config.name.clone()));
+        process.step(Node::start);
+        let receiver = process.clone();
+        server.on_maybe(move |_, Packet { from, messages }| {
+            receiver.receive(&from, messages);
+            async { None }
+        });
+        process
+            .answer(&mut server, |node, Submit(transaction)| node.submit(transaction).map_err(str::to_owned));
+        process.answer(&mut server, |node, GetCoins(owner)| node.coins_of(owner));
+        process.answer(&mut server, |node, ask: GetProof| node.prove(&ask));
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = process.tick() => match never {},
+            never = process.mine() => match never {},
+            never = process.carry_out(steps) => match never {},
+        }
+    })
 }
 
 /// Waits until records are durable. `None` if the log has failed.

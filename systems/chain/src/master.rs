@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
 use stormglass_sim::net::rpc::Server;
@@ -54,24 +55,28 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(protocol::Master::new(config.servers, config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    config.probe.observe(|| Observation::MasterStarted(state.borrow().chain().clone()));
-    let master = Rc::new(Running { config, state, journal, announced: Cell::new(0), start: Instant::now() });
-    let running = master.clone();
-    server.on_maybe(move |_, heartbeat: Heartbeat| {
-        let running = running.clone();
-        async move { running.change(|master, now| master.heartbeat(heartbeat, now)).await }
-    });
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = master.suspect() => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(protocol::Master::new(config.servers, config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        config.probe.observe(|| Observation::MasterStarted(state.borrow().chain().clone()));
+        let master =
+            Rc::new(Running { config, state, journal, announced: Cell::new(0), start: Instant::now() });
+        let running = master.clone();
+        server.on_maybe(move |_, heartbeat: Heartbeat| {
+            let running = running.clone();
+            async move { running.change(|master, now| master.heartbeat(heartbeat, now)).await }
+        });
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = master.suspect() => match never {},
+        }
+    })
 }
 
 struct Running {

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::pieces::{self, Long, PIECE, Pieces};
 use stormglass_base::requests;
 use stormglass_base::retry::Retry;
@@ -92,33 +93,36 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = protocol::Server::new(config.index, config.is_apportioned, config.bugs);
-    let state = Rc::new(RefCell::new(state));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    let (index, probe) = (config.index, config.probe.clone());
-    let shared = SharedState::new(state, journal, config.work, move |state: &protocol::Server| {
-        probe.observe(|| Observation::Server { server: index, state: state.view() });
-    });
-    let pieces = Pieces::serve(&mut server, config.piece);
-    let running = Rc::new(Running { config, shared, pieces, hurry: Notify::new() });
-    on(&mut server, &running, Running::update);
-    on(&mut server, &running, Running::query);
-    on(&mut server, &running, Running::committed_version);
-    on(&mut server, &running, Running::receive);
-    on(&mut server, &running, Running::receive_ack);
-    on(&mut server, &running, Running::updates);
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = running.forward() => match never {},
-        never = running.acknowledge() => match never {},
-        never = running.report() => match never {},
-        never = running.fetch() => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = protocol::Server::new(config.index, config.is_apportioned, config.bugs);
+        let state = Rc::new(RefCell::new(state));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        let (index, probe) = (config.index, config.probe.clone());
+        let shared = SharedState::new(state, journal, config.work, move |state: &protocol::Server| {
+            probe.observe(|| Observation::Server { server: index, state: state.view() });
+        });
+        let pieces = Pieces::serve(&mut server, config.piece);
+        let running = Rc::new(Running { config, shared, pieces, hurry: Notify::new() });
+        on(&mut server, &running, Running::update);
+        on(&mut server, &running, Running::query);
+        on(&mut server, &running, Running::committed_version);
+        on(&mut server, &running, Running::receive);
+        on(&mut server, &running, Running::receive_ack);
+        on(&mut server, &running, Running::updates);
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = running.forward() => match never {},
+            never = running.acknowledge() => match never {},
+            never = running.report() => match never {},
+            never = running.fetch() => match never {},
+        }
+    })
 }
 
 struct Running {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 use stormglass_base::requests;
 use stormglass_base::retry::{Backoff, Retry, Tries};
@@ -68,29 +69,32 @@ impl Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let counter = Rc::new(RefCell::new(Counter::default()));
-    let (journal, writer) = journal::open(Place::new(&config.directory, 1 << 16), &counter).await?;
-    let found = counter.borrow().stored();
-    config.probe.observe(|| Observation::EpochFound { server: config.index, epoch: found });
-    let running = Rc::new(Running { config, counter, journal, changed: Notify::new() });
-    let reader = running.clone();
-    server.on(move |_, ReadEpoch { after }| {
-        let reader = reader.clone();
-        async move { reader.read(after).await }
-    });
-    let replica = running.clone();
-    server.on_maybe(move |_, Advance { to }| {
-        let replica = replica.clone();
-        async move { replica.store(to).await }
-    });
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = running.advance() => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let counter = Rc::new(RefCell::new(Counter::default()));
+        let (journal, writer) = journal::open(Place::new(&config.directory, 1 << 16), &counter).await?;
+        let found = counter.borrow().stored();
+        config.probe.observe(|| Observation::EpochFound { server: config.index, epoch: found });
+        let running = Rc::new(Running { config, counter, journal, changed: Notify::new() });
+        let reader = running.clone();
+        server.on(move |_, ReadEpoch { after }| {
+            let reader = reader.clone();
+            async move { reader.read(after).await }
+        });
+        let replica = running.clone();
+        server.on_maybe(move |_, Advance { to }| {
+            let replica = replica.clone();
+            async move { replica.store(to).await }
+        });
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = running.advance() => match never {},
+        }
+    })
 }
 
 struct Running {

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::rsm::{Index, Reply, RequestHandler, Route, StateMachine, Term, decode, encode};
 use stormglass_paxos as paxos;
@@ -19,13 +20,19 @@ requests! { Decide -> Reply<Decision>; }
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(log: paxos::server::Config, bugs: Bugs, probe: Probe) -> Result<(), ServerError> {
-    let peers = Rc::new(log.peers.clone());
-    let machine = Store { decisions: Decisions::new(bugs), probe };
-    paxos::server::run(log, Box::new(machine), |server, log| {
-        RequestHandler::new(log, &peers).serve(server, |decide: Decide| Route::Log(encode(&decide)));
+pub fn run(
+    log: paxos::server::Config,
+    bugs: Bugs,
+    probe: Probe,
+) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let peers = Rc::new(log.peers.clone());
+        let machine = Store { decisions: Decisions::new(bugs), probe };
+        paxos::server::run(log, Box::new(machine), |server, log| {
+            RequestHandler::new(log, &peers).serve(server, |decide: Decide| Route::Log(encode(&decide)));
+        })
+        .await
     })
-    .await
 }
 
 /// The decisions as the state machine of a replicated log.

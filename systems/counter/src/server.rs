@@ -2,6 +2,7 @@
 
 use std::io;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::sequential::{Executions, serve};
 use stormglass_base::server_config::ServerConfig;
@@ -17,7 +18,9 @@ requests! { Add -> u64; }
 ///
 /// # Errors
 /// When the port cannot be opened or fails.
-pub async fn run(config: ServerConfig<Bug, Executions<Count>>) -> io::Result<()> {
-    let (mut state, bugs) = (Counter::default(), config.bugs);
-    serve(config, move |add| state.step(add, bugs)).await
+pub fn run(config: ServerConfig<Bug, Executions<Count>>) -> LocalBoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let (mut state, bugs) = (Counter::default(), config.bugs);
+        serve(config, move |add| state.step(add, bugs)).await
+    })
 }

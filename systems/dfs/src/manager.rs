@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::requests;
 use stormglass_base::server_error::ServerError;
 use stormglass_sim::net::rpc::{self, Server};
@@ -36,19 +36,22 @@ pub struct Config {
 ///
 /// # Errors
 /// If the port fails.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let running = Rc::new(Running { config, pages: RefCell::default() });
-    let this = running.clone();
-    server.on_maybe(move |_, fault| this.clone().grant(fault));
-    server.on(move |_, Confirm { page, grant }| {
-        let managed = running.page(page);
-        managed.page.borrow_mut().confirm(grant);
-        managed.confirmed.notify_waiters();
-        async {}
-    });
-    Err(ServerError::port(&address, server.serve().await))
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let running = Rc::new(Running { config, pages: RefCell::default() });
+        let this = running.clone();
+        server.on_maybe(move |_, fault| this.clone().grant(fault));
+        server.on(move |_, Confirm { page, grant }| {
+            let managed = running.page(page);
+            managed.page.borrow_mut().confirm(grant);
+            managed.confirmed.notify_waiters();
+            async {}
+        });
+        Err(ServerError::port(&address, server.serve().await))
+    })
 }
 
 struct Running {

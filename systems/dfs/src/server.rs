@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::requests;
 use stormglass_base::retry::{self, Backoff, Retry};
 use stormglass_base::storage::journal::{self, Journal};
@@ -63,29 +63,32 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let files = Rc::new(RefCell::new(Files::new(config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &files).await?;
-    config.probe.observe(|| Observation::Started { last: files.borrow().last() });
-    let (promises, start) = (RefCell::default(), Instant::now());
-    let running = Rc::new(Running { config, files, promises, journal, start });
-    let this = running.clone();
-    server.on_maybe(move |_, GetAttributes { path }| {
-        let version = this.files.borrow().get(&path).map(|file| file.version);
-        // Otherwise a crash could take back what this reply says.
-        let durable = this.journal.force(Vec::new());
-        async move { durable.await.map(|()| version) }
-    });
-    let this = running.clone();
-    server.on_maybe(move |from, request| this.clone().read(from, request));
-    server.on_maybe(move |_, request| running.clone().change(request));
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let files = Rc::new(RefCell::new(Files::new(config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &files).await?;
+        config.probe.observe(|| Observation::Started { last: files.borrow().last() });
+        let (promises, start) = (RefCell::default(), Instant::now());
+        let running = Rc::new(Running { config, files, promises, journal, start });
+        let this = running.clone();
+        server.on_maybe(move |_, GetAttributes { path }| {
+            let version = this.files.borrow().get(&path).map(|file| file.version);
+            // Otherwise a crash could take back what this reply says.
+            let durable = this.journal.force(Vec::new());
+            async move { durable.await.map(|()| version) }
+        });
+        let this = running.clone();
+        server.on_maybe(move |from, request| this.clone().read(from, request));
+        server.on_maybe(move |_, request| running.clone().change(request));
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+        }
+    })
 }
 
 struct Running {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -93,42 +94,45 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let storage = Storage::new(config.name.clone(), random_u64(), config.replicas, config.bugs);
-    let storage = Rc::new(RefCell::new(storage));
-    let place = Place::new(&config.directory, config.compact_after);
-    let (journal, writer) = journal::open(place, &storage).await?;
-    let node = Rc::new(Node { config, storage, journal, unreachable: RefCell::default() });
-    node.config.probe.observe(|| {
-        let storage = node.storage.borrow();
-        let contexts = storage.objects().map(|(key, object)| (key.clone(), object.context.clone()));
-        Observation::Started {
-            node: node.config.name.clone(),
-            id: storage.id(),
-            contexts: contexts.collect(),
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let storage = Storage::new(config.name.clone(), random_u64(), config.replicas, config.bugs);
+        let storage = Rc::new(RefCell::new(storage));
+        let place = Place::new(&config.directory, config.compact_after);
+        let (journal, writer) = journal::open(place, &storage).await?;
+        let node = Rc::new(Node { config, storage, journal, unreachable: RefCell::default() });
+        node.config.probe.observe(|| {
+            let storage = node.storage.borrow();
+            let contexts = storage.objects().map(|(key, object)| (key.clone(), object.context.clone()));
+            Observation::Started {
+                node: node.config.name.clone(),
+                id: storage.id(),
+                contexts: contexts.collect(),
+            }
+        });
+        on(&mut server, &node, Node::get);
+        on(&mut server, &node, Node::put);
+        on(&mut server, &node, Node::fetch);
+        on(&mut server, &node, Node::store);
+        on(&mut server, &node, Node::receive_gossip);
+        on(&mut server, &node, Node::set_member);
+        on(&mut server, &node, Node::consider_offer);
+        on(&mut server, &node, Node::receive);
+        on(&mut server, &node, Node::compare_roots);
+        on(&mut server, &node, Node::hashes);
+        on(&mut server, &node, Node::missing);
+        on(&mut server, &node, Node::describe);
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = node.clone().gossip() => match never {},
+            never = node.clone().hand_off() => match never {},
+            never = node.clone().synchronize() => match never {},
         }
-    });
-    on(&mut server, &node, Node::get);
-    on(&mut server, &node, Node::put);
-    on(&mut server, &node, Node::fetch);
-    on(&mut server, &node, Node::store);
-    on(&mut server, &node, Node::receive_gossip);
-    on(&mut server, &node, Node::set_member);
-    on(&mut server, &node, Node::consider_offer);
-    on(&mut server, &node, Node::receive);
-    on(&mut server, &node, Node::compare_roots);
-    on(&mut server, &node, Node::hashes);
-    on(&mut server, &node, Node::missing);
-    on(&mut server, &node, Node::describe);
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = node.clone().gossip() => match never {},
-        never = node.clone().hand_off() => match never {},
-        never = node.clone().synchronize() => match never {},
-    }
+    })
 }
 
 /// Lets a server answer requests of one type.

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_sim::net::rpc::Server;
 use stormglass_sim::time::Instant;
@@ -40,15 +41,17 @@ impl Default for Config {
 ///
 /// # Errors
 /// If it cannot listen at its address.
-pub async fn run(config: Config) -> io::Result<()> {
-    let mut server = Server::bind(&config.address).await?;
-    let (state, started) = (Rc::new(RefCell::new(GlobalAdmission::default())), Instant::now());
-    config.probe.observe(|| Observation::BucketStarted);
-    server.on(move |_, Replenish { router, wanted }| {
-        let (now, rate) = (started.elapsed(), config.provisioned);
-        let tokens = state.borrow_mut().grant(now, router, wanted, rate, config.bugs);
-        config.probe.observe(|| Observation::Granted { now, tokens, rate });
-        std::future::ready(tokens)
-    });
-    server.serve().await
+pub fn run(config: Config) -> LocalBoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let mut server = Server::bind(&config.address).await?;
+        let (state, started) = (Rc::new(RefCell::new(GlobalAdmission::default())), Instant::now());
+        config.probe.observe(|| Observation::BucketStarted);
+        server.on(move |_, Replenish { router, wanted }| {
+            let (now, rate) = (started.elapsed(), config.provisioned);
+            let tokens = state.borrow_mut().grant(now, router, wanted, rate, config.bugs);
+            config.probe.observe(|| Observation::Granted { now, tokens, rate });
+            std::future::ready(tokens)
+        });
+        server.serve().await
+    })
 }

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::retry::Retry;
 use stormglass_sim::reachable;
 use stormglass_sim::time::sleep;
@@ -35,23 +36,25 @@ impl Default for Config {
 }
 
 /// Runs an auto-admin. There may be several, and each may stop at any time.
-pub async fn run(config: Config) -> Infallible {
-    let groups = Groups::new(&config.metadata, &config.storage, config.retry);
-    loop {
-        sleep(config.every).await;
-        let Some(map) = groups.metadata(&GetMap).await else { continue };
-        let split = match map.split {
-            Some(split) => {
-                reachable!("dynamodb: an auto-admin continues a split");
-                Some(split)
+pub fn run(config: Config) -> LocalBoxFuture<'static, Infallible> {
+    Box::pin(async move {
+        let groups = Groups::new(&config.metadata, &config.storage, config.retry);
+        loop {
+            sleep(config.every).await;
+            let Some(map) = groups.metadata(&GetMap).await else { continue };
+            let split = match map.split {
+                Some(split) => {
+                    reachable!("dynamodb: an auto-admin continues a split");
+                    Some(split)
+                }
+                None => begin_split(&groups, &map, config.split_above).await,
+            };
+            if let Some(split) = split {
+                // The next look finds what is left.
+                groups.carry_out(&split).await;
             }
-            None => begin_split(&groups, &map, config.split_above).await,
-        };
-        if let Some(split) = split {
-            // The next look finds what is left.
-            groups.carry_out(&split).await;
         }
-    }
+    })
 }
 
 /// Begins to split the first partition with too much load.

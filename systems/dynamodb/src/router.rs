@@ -6,6 +6,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::retry::{Backoff, Retry};
 use stormglass_sim::net::rpc::{self, Server};
@@ -71,35 +72,37 @@ impl Default for Config {
 ///
 /// # Errors
 /// If it cannot listen at its address.
-pub async fn run(config: Config) -> io::Result<()> {
-    let mut server = Server::bind(&config.address).await?;
-    let coordinator = Rc::new(Coordinator {
-        index: config.index,
-        groups: Groups::new(&config.metadata, &config.storage, config.retry),
-        clock: RefCell::default(),
-        holders: RefCell::default(),
-        bugs: config.bugs,
-    });
-    let (tokens, started) = (RefCell::default(), Instant::now());
-    let router = Rc::new(Router { config, coordinator, tokens, started });
-    let own = router.clone();
-    server.on(move |_, request| own.clone().get(request));
-    let own = router.clone();
-    server.on(move |_, request| own.clone().write(request));
-    let own = router.clone();
-    server.on(move |_, request| own.clone().transact_write(request));
-    let own = router.clone();
-    server.on(move |_, request| own.clone().transact_get(request));
-    let recover = async {
-        if router.config.bugs.has(Bug::NoRecovery) {
-            std::future::pending::<()>().await;
+pub fn run(config: Config) -> LocalBoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let mut server = Server::bind(&config.address).await?;
+        let coordinator = Rc::new(Coordinator {
+            index: config.index,
+            groups: Groups::new(&config.metadata, &config.storage, config.retry),
+            clock: RefCell::default(),
+            holders: RefCell::default(),
+            bugs: config.bugs,
+        });
+        let (tokens, started) = (RefCell::default(), Instant::now());
+        let router = Rc::new(Router { config, coordinator, tokens, started });
+        let own = router.clone();
+        server.on(move |_, request| own.clone().get(request));
+        let own = router.clone();
+        server.on(move |_, request| own.clone().write(request));
+        let own = router.clone();
+        server.on(move |_, request| own.clone().transact_write(request));
+        let own = router.clone();
+        server.on(move |_, request| own.clone().transact_get(request));
+        let recover = async {
+            if router.config.bugs.has(Bug::NoRecovery) {
+                std::future::pending::<()>().await;
+            }
+            router.coordinator.recover(router.config.recover_every).await;
+        };
+        select! {
+            closed = server.serve() => closed,
+            () = recover => Ok(()),
         }
-        router.coordinator.recover(router.config.recover_every).await;
-    };
-    select! {
-        closed = server.serve() => closed,
-        () = recover => Ok(()),
-    }
+    })
 }
 
 struct Router {

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use serde::{Deserialize, Serialize};
 use stormglass_base::requests;
 use stormglass_base::rsm::{
@@ -31,14 +32,16 @@ requests! {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(log: paxos::server::Config) -> Result<(), ServerError> {
-    let peers = Rc::new(log.peers.clone());
-    paxos::server::run(log, Box::new(Stored::default()), |server, log| {
-        let handler = RequestHandler::new(log, &peers);
-        handler.serve(server, |_: GetConfiguration| Route::Read(Vec::new(), ReadProof::Quorum));
-        handler.serve(server, |SetConfiguration(next)| Route::Log(encode(&next)));
+pub fn run(log: paxos::server::Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let peers = Rc::new(log.peers.clone());
+        paxos::server::run(log, Box::new(Stored::default()), |server, log| {
+            let handler = RequestHandler::new(log, &peers);
+            handler.serve(server, |_: GetConfiguration| Route::Read(Vec::new(), ReadProof::Quorum));
+            handler.serve(server, |SetConfiguration(next)| Route::Log(encode(&next)));
+        })
+        .await
     })
-    .await
 }
 
 /// The configuration as the state machine of a replicated log.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -106,36 +106,39 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let memory = Rc::new(RefCell::new(Memory::new(config.index, config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &memory).await?;
-    config.probe.observe(|| Observation::Started { machine: config.index, memory: memory.clone() });
-    let machine = Rc::new(Machine {
-        boot: random_u64(),
-        memory,
-        journal,
-        changed: Notify::new(),
-        start: Instant::now(),
-        leases: RefCell::new(Leases::new(config.lease, config.bugs)),
-        coordinator: RefCell::new(Coordinator::new(config.index)),
-        recovery: RefCell::default(),
-        is_over: Cell::new(false),
-        config,
-    });
-    machine.serve(&mut server);
-    let ended = select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = machine.execute_logs() => match never {},
-        never = machine.truncate_logs() => match never {},
-        never = machine.keep_lease() => match never {},
-    };
-    // Its tasks may go on, beside those of the next machine in this process.
-    machine.is_over.set(true);
-    ended
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let memory = Rc::new(RefCell::new(Memory::new(config.index, config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &memory).await?;
+        config.probe.observe(|| Observation::Started { machine: config.index, memory: memory.clone() });
+        let machine = Rc::new(Machine {
+            boot: random_u64(),
+            memory,
+            journal,
+            changed: Notify::new(),
+            start: Instant::now(),
+            leases: RefCell::new(Leases::new(config.lease, config.bugs)),
+            coordinator: RefCell::new(Coordinator::new(config.index)),
+            recovery: RefCell::default(),
+            is_over: Cell::new(false),
+            config,
+        });
+        machine.serve(&mut server);
+        let ended = select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = machine.execute_logs() => match never {},
+            never = machine.truncate_logs() => match never {},
+            never = machine.keep_lease() => match never {},
+        };
+        // Its tasks may go on, beside those of the next machine in this process.
+        machine.is_over.set(true);
+        ended
+    })
 }
 
 /// A running machine.

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::rsm::{
     Index, ReadProof, Reply, RequestHandler, Route, StateMachine, Term, decode, encode,
@@ -50,13 +51,15 @@ impl Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(Config { log, bugs, probe }: Config) -> Result<(), ServerError> {
-    let peers = Rc::new(log.peers.clone());
-    let machine = Machine { service: ConfigService::new(bugs), start: Instant::now(), probe };
-    paxos::server::run(log, Box::new(machine), |server, log| {
-        serve(server, RequestHandler::new(log, &peers));
+pub fn run(Config { log, bugs, probe }: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let peers = Rc::new(log.peers.clone());
+        let machine = Machine { service: ConfigService::new(bugs), start: Instant::now(), probe };
+        paxos::server::run(log, Box::new(machine), |server, log| {
+            serve(server, RequestHandler::new(log, &peers));
+        })
+        .await
     })
-    .await
 }
 
 fn serve(server: &mut Server, handler: RequestHandler<PaxosLog>) {

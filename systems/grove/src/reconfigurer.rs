@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::pieces::{self, PIECE};
 use stormglass_base::retry::{Backoff, Retry};
 use stormglass_base::rsm::{Client, Reply};
@@ -51,21 +51,23 @@ impl Default for Config {
 ///
 /// # Panics
 /// Panics if the configuration service has no addresses.
-pub async fn run(config: Config) -> Infallible {
-    let service = Client::new(config.config_service.clone());
-    let mut reconfigurer = Reconfigurer { config, service };
-    let (mut wanted, mut tries) = (None, 1);
-    loop {
-        sleep(PAUSE.draw(tries)).await;
-        let Some(current) = reconfigurer.ask(&GetConfig).await else { continue };
-        let next = next_servers(&current, &reconfigurer.alive().await).map(|next| (current.epoch, next));
-        // One lost message does not change the configuration.
-        if let Some((_, servers)) = next.clone().filter(|_| next == wanted) {
-            let is_done = reconfigurer.replace(&current, servers).await.is_some();
-            tries = if is_done { 1 } else { tries + 1 };
+pub fn run(config: Config) -> LocalBoxFuture<'static, Infallible> {
+    Box::pin(async move {
+        let service = Client::new(config.config_service.clone());
+        let mut reconfigurer = Reconfigurer { config, service };
+        let (mut wanted, mut tries) = (None, 1);
+        loop {
+            sleep(PAUSE.draw(tries)).await;
+            let Some(current) = reconfigurer.ask(&GetConfig).await else { continue };
+            let next = next_servers(&current, &reconfigurer.alive().await).map(|next| (current.epoch, next));
+            // One lost message does not change the configuration.
+            if let Some((_, servers)) = next.clone().filter(|_| next == wanted) {
+                let is_done = reconfigurer.replace(&current, servers).await.is_some();
+                tries = if is_done { 1 } else { tries + 1 };
+            }
+            wanted = next;
         }
-        wanted = next;
-    }
+    })
 }
 
 struct Reconfigurer {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::pieces::{Long, PIECE, Pieces};
 use stormglass_base::requests;
 use stormglass_base::retry::Retry;
@@ -95,32 +95,36 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(protocol::Server::new(config.index, config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    let (index, probe) = (config.index, config.probe.clone());
-    let shared = SharedState::new(state, journal, config.work, move |state: &protocol::Server| {
-        probe.observe(|| Observation::Server { server: index, state: state.view() });
-    });
-    let pieces = Pieces::serve(&mut server, config.piece);
-    let running = Rc::new(Running { config, shared, pieces });
-    on(&mut server, &running, Running::update);
-    on(&mut server, &running, Running::query);
-    on(&mut server, &running, Running::apply_as_backup);
-    on(&mut server, &running, Running::get_state);
-    on(&mut server, &running, Running::set_state);
-    on(&mut server, &running, Running::become_primary);
-    on(&mut server, &running, Running::status);
-    let backups = join_all((0..running.config.servers.len() as u32).map(|backup| running.replicate(backup)));
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = running.extend_lease() => match never {},
-        _ = backups => Err(ServerError::port(&address, Ok(()))),
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(protocol::Server::new(config.index, config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        let (index, probe) = (config.index, config.probe.clone());
+        let shared = SharedState::new(state, journal, config.work, move |state: &protocol::Server| {
+            probe.observe(|| Observation::Server { server: index, state: state.view() });
+        });
+        let pieces = Pieces::serve(&mut server, config.piece);
+        let running = Rc::new(Running { config, shared, pieces });
+        on(&mut server, &running, Running::update);
+        on(&mut server, &running, Running::query);
+        on(&mut server, &running, Running::apply_as_backup);
+        on(&mut server, &running, Running::get_state);
+        on(&mut server, &running, Running::set_state);
+        on(&mut server, &running, Running::become_primary);
+        on(&mut server, &running, Running::status);
+        let backups =
+            join_all((0..running.config.servers.len() as u32).map(|backup| running.replicate(backup)));
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = running.extend_lease() => match never {},
+            _ = backups => Err(ServerError::port(&address, Ok(()))),
+        }
+    })
 }
 
 struct Running {

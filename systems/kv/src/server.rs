@@ -4,6 +4,7 @@
 
 use std::convert::Infallible;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::storage::group_commit::{Groups, Pending, Queued, queue};
 use stormglass_sim::net::rpc;
@@ -70,34 +71,37 @@ pub enum Storage {
 /// # Errors
 /// See [`Error`]. The caller should start the server again: after a failed sync, only a new process can find
 /// out what is on the disk.
-pub async fn run(config: Config) -> Result<(), Error> {
-    // The port is opened first. Opening the log rewrites it; a second server started by mistake must not do
-    // that to the log of a running one.
-    let mut server =
-        rpc::Server::bind(&config.address).await.map_err(|error| Error::port(&config.address, Err(error)))?;
-    let mut store = Store::new(config.clerks, config.bugs);
-    let log = match &config.storage {
-        Storage::Volatile => None,
-        Storage::Durable(log) => {
-            let opened = Log::open(log.clone(), config.bugs, &mut store).await;
-            if let Err(error @ LogError::Content { .. }) = &opened {
-                config.probe.observe(|| Observation::Unreadable { reason: error.to_string() });
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        // The port is opened first. Opening the log rewrites it; a second server started by mistake must not do
+        // that to the log of a running one.
+        let mut server = rpc::Server::bind(&config.address)
+            .await
+            .map_err(|error| Error::port(&config.address, Err(error)))?;
+        let mut store = Store::new(config.clerks, config.bugs);
+        let log = match &config.storage {
+            Storage::Volatile => None,
+            Storage::Durable(log) => {
+                let opened = Log::open(log.clone(), config.bugs, &mut store).await;
+                if let Err(error @ LogError::Content { .. }) = &opened {
+                    config.probe.observe(|| Observation::Unreadable { reason: error.to_string() });
+                }
+                Some(opened?)
             }
-            Some(opened?)
-        }
-    };
-    config.probe.observe(|| started(&store));
+        };
+        config.probe.observe(|| started(&store));
 
-    let bugs = config.bugs;
-    let (queue, groups) = queue(config.queue, config.group);
-    queue.serve::<Get>(&mut server, || when_full(None));
-    let rejection = bugs.has(Bug::RefusesWhenFull).then_some(Err(Rejection::Version));
-    queue.serve::<Put>(&mut server, move || when_full(rejection));
-    let committer = Committer { store, log, groups, bugs, probe: config.probe.clone() };
-    stormglass_sim::select! {
-        failed = committer.run() => Err(failed.map_or_else(Error::Log, |never| match never {})),
-        closed = server.serve() => Err(Error::port(&config.address, closed)),
-    }
+        let bugs = config.bugs;
+        let (queue, groups) = queue(config.queue, config.group);
+        queue.serve::<Get>(&mut server, || when_full(None));
+        let rejection = bugs.has(Bug::RefusesWhenFull).then_some(Err(Rejection::Version));
+        queue.serve::<Put>(&mut server, move || when_full(rejection));
+        let committer = Committer { store, log, groups, bugs, probe: config.probe.clone() };
+        stormglass_sim::select! {
+            failed = committer.run() => Err(failed.map_or_else(Error::Log, |never| match never {})),
+            closed = server.serve() => Err(Error::port(&config.address, closed)),
+        }
+    })
 }
 
 fn when_full<T>(reply: Option<T>) -> Option<T> {

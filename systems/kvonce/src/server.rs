@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_sim::net::rpc::{self, Request};
 
@@ -25,13 +26,15 @@ pub type Config = stormglass_base::server_config::ServerConfig<Bug, Ghost>;
 ///
 /// # Errors
 /// When the port cannot be opened or fails.
-pub async fn run(config: Config) -> io::Result<()> {
-    let mut server = rpc::Server::bind(&config.address).await?;
-    let handler = Rc::new(Handler { store: RefCell::new(Store::new(config.bugs)), probe: config.probe });
-    serve(&mut server, &handler, |get: Get| Command::Get(get));
-    serve(&mut server, &handler, |put: Put| Command::Put(put));
-    serve(&mut server, &handler, |append: Append| Command::Append(append));
-    server.serve().await
+pub fn run(config: Config) -> LocalBoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let mut server = rpc::Server::bind(&config.address).await?;
+        let handler = Rc::new(Handler { store: RefCell::new(Store::new(config.bugs)), probe: config.probe });
+        serve(&mut server, &handler, |get: Get| Command::Get(get));
+        serve(&mut server, &handler, |put: Put| Command::Put(put));
+        serve(&mut server, &handler, |append: Append| Command::Append(append));
+        server.serve().await
+    })
 }
 
 struct Handler {

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_kvraft::server::{self as store, StoreMachine};
 use stormglass_paxos::server::{self, ServerError};
 
@@ -9,11 +10,13 @@ use stormglass_paxos::server::{self, ServerError};
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: server::Config, store: store::Config) -> Result<(), ServerError> {
-    let (peers, room) = (Rc::new(config.peers.clone()), store.sessions);
-    let machine = StoreMachine::new(config.protocol.id, store);
-    server::run(config, Box::new(machine), |server, log| {
-        store::serve(server, log, &peers, room);
+pub fn run(config: server::Config, store: store::Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let (peers, room) = (Rc::new(config.peers.clone()), store.sessions);
+        let machine = StoreMachine::new(config.protocol.id, store);
+        server::run(config, Box::new(machine), |server, log| {
+            store::serve(server, log, &peers, room);
+        })
+        .await
     })
-    .await
 }

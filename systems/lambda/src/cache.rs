@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::encoding::{decode, encode};
 use stormglass_base::outgoing::Outgoing;
 use stormglass_base::requests;
@@ -39,20 +40,23 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let Config { address, capacity, outgoing } = config;
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let stripes = Rc::new(RefCell::new(Lru::<(Name, u8)>::new(capacity)));
-    let kept = stripes.clone();
-    server.on(move |_, PutStripe { name, index, stripe }| {
-        kept.borrow_mut().insert((name, index), encode(&stripe).into());
-        async {}
-    });
-    server.on(move |_, GetStripe { name, index }| {
-        let found = stripes.borrow_mut().get((name, index));
-        let stripe: Option<Stripe> = found.and_then(|stripe| decode(&stripe).ok());
-        let sent = stripe.and_then(|stripe| outgoing.pass("workers", stripe).pop());
-        async { sent }
-    });
-    Err(ServerError::port(&address, server.serve().await))
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let Config { address, capacity, outgoing } = config;
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let stripes = Rc::new(RefCell::new(Lru::<(Name, u8)>::new(capacity)));
+        let kept = stripes.clone();
+        server.on(move |_, PutStripe { name, index, stripe }| {
+            kept.borrow_mut().insert((name, index), encode(&stripe).into());
+            async {}
+        });
+        server.on(move |_, GetStripe { name, index }| {
+            let found = stripes.borrow_mut().get((name, index));
+            let stripe: Option<Stripe> = found.and_then(|stripe| decode(&stripe).ok());
+            let sent = stripe.and_then(|stripe| outgoing.pass("workers", stripe).pop());
+            async { sent }
+        });
+        Err(ServerError::port(&address, server.serve().await))
+    })
 }

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::shared_state::{SharedState, on};
 use stormglass_base::storage::journal;
@@ -74,33 +75,36 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(Origin::new(config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    let probe = config.probe.clone();
-    let shared = SharedState::new(state, journal, Duration::ZERO, move |state: &Origin| {
-        probe.observe(|| Observation::Origin {
-            versions: state.versions(),
-            damaged: state.damaged().map(|(function, name)| (function.to_owned(), name)),
-            expired: state.expired(),
-            chunks: state.chunks(),
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(Origin::new(config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        let probe = config.probe.clone();
+        let shared = SharedState::new(state, journal, Duration::ZERO, move |state: &Origin| {
+            probe.observe(|| Observation::Origin {
+                versions: state.versions(),
+                damaged: state.damaged().map(|(function, name)| (function.to_owned(), name)),
+                expired: state.expired(),
+                chunks: state.chunks(),
+            });
         });
-    });
-    let running = Rc::new(Running { config, shared });
-    on(&mut server, &running, Running::find_root);
-    on(&mut server, &running, Running::find_missing);
-    on(&mut server, &running, Running::put_chunk);
-    on(&mut server, &running, Running::publish);
-    on(&mut server, &running, Running::manifest);
-    on(&mut server, &running, Running::chunk);
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = running.collect() => match never {},
-    }
+        let running = Rc::new(Running { config, shared });
+        on(&mut server, &running, Running::find_root);
+        on(&mut server, &running, Running::find_missing);
+        on(&mut server, &running, Running::put_chunk);
+        on(&mut server, &running, Running::publish);
+        on(&mut server, &running, Running::manifest);
+        on(&mut server, &running, Running::chunk);
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = running.collect() => match never {},
+        }
+    })
 }
 
 struct Running {

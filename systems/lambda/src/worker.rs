@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::retry::Retry;
 use stormglass_base::server_error::ServerError;
@@ -65,12 +66,15 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let agent = Rc::new(Agent::new(config));
-    server.on(move |_, request: Invoke| execute(agent.clone(), request));
-    Err(ServerError::port(&address, server.serve().await))
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let agent = Rc::new(Agent::new(config));
+        server.on(move |_, request: Invoke| execute(agent.clone(), request));
+        Err(ServerError::port(&address, server.serve().await))
+    })
 }
 
 /// Runs a function in a new machine.

@@ -10,6 +10,7 @@ use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::storage::directory::sync_name;
 use stormglass_sim::fs::{self, File};
@@ -55,10 +56,12 @@ pub fn is_temporary(name: &str) -> bool {
 ///
 /// # Errors
 /// When the port or the output directory fails.
-pub async fn run(address: String, job: JobId, config: Config) -> io::Result<()> {
-    let mut server = Server::bind(&address).await?;
-    serve(&mut server, job, config).await?;
-    server.serve().await
+pub fn run(address: String, job: JobId, config: Config) -> LocalBoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let mut server = Server::bind(&address).await?;
+        serve(&mut server, job, config).await?;
+        server.serve().await
+    })
 }
 
 /// Adds the store's requests to those that `server` handles.

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::shared_state::{SharedState, on};
 use stormglass_base::storage::journal;
@@ -86,33 +87,37 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let daemon = mcsqueal::Mcsqueal::new(&config.caches, config.batch, config.bugs);
-    let (targets, log) = (daemon.count(), config.master.is_none().then(random_u64));
-    let state = Rc::new(RefCell::new(Database::new(log, (config.kept, config.batch), daemon, config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    config.probe.observe(|| {
-        let (region, database) = (config.region, state.borrow());
-        Observation::Opened { region, last: database.last(), is_complete: database.is_complete() }
-    });
-    let shared = SharedState::new(state, journal, Duration::ZERO, |_| ());
-    let running = Rc::new(Running { config, shared });
-    on(&mut server, &running, Running::select);
-    on(&mut server, &running, Running::followed);
-    if running.config.master.is_none() {
-        on(&mut server, &running, Running::update);
-    }
-    let Config { region, bugs, probe, .. } = &running.config;
-    let mcsqueal = Mcsqueal { database: &running.shared, region: *region, bugs: *bugs, probe };
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = mcsqueal.run(targets) => match never {},
-        never = running.follow() => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let daemon = mcsqueal::Mcsqueal::new(&config.caches, config.batch, config.bugs);
+        let (targets, log) = (daemon.count(), config.master.is_none().then(random_u64));
+        let state =
+            Rc::new(RefCell::new(Database::new(log, (config.kept, config.batch), daemon, config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        config.probe.observe(|| {
+            let (region, database) = (config.region, state.borrow());
+            Observation::Opened { region, last: database.last(), is_complete: database.is_complete() }
+        });
+        let shared = SharedState::new(state, journal, Duration::ZERO, |_| ());
+        let running = Rc::new(Running { config, shared });
+        on(&mut server, &running, Running::select);
+        on(&mut server, &running, Running::followed);
+        if running.config.master.is_none() {
+            on(&mut server, &running, Running::update);
+        }
+        let Config { region, bugs, probe, .. } = &running.config;
+        let mcsqueal = Mcsqueal { database: &running.shared, region: *region, bugs: *bugs, probe };
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = mcsqueal.run(targets) => match never {},
+            never = running.follow() => match never {},
+        }
+    })
 }
 
 struct Running {

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_sim::net::rpc::Server;
 use stormglass_sim::rand::random_u64;
@@ -52,16 +53,19 @@ impl Default for Config {
 ///
 /// # Errors
 /// [`ServerError::Port`].
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    config.probe.observe(|| Observation::Started { server: config.name.clone() });
-    let first = if config.bugs.has(Bug::RepeatsLeases) { 0 } else { random_u64() };
-    let cache = RefCell::new(Cache::new(first, config.limits, config.bugs));
-    let memcached = Rc::new(Memcached { config, cache, start: Instant::now() });
-    memcached.serve_rows(&mut server);
-    memcached.serve_markers(&mut server);
-    Err(ServerError::port(&address, server.serve().await))
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        config.probe.observe(|| Observation::Started { server: config.name.clone() });
+        let first = if config.bugs.has(Bug::RepeatsLeases) { 0 } else { random_u64() };
+        let cache = RefCell::new(Cache::new(first, config.limits, config.bugs));
+        let memcached = Rc::new(Memcached { config, cache, start: Instant::now() });
+        memcached.serve_rows(&mut server);
+        memcached.serve_markers(&mut server);
+        Err(ServerError::port(&address, server.serve().await))
+    })
 }
 
 struct Memcached {

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::channels::{self, Channels, Event};
 use stormglass_base::requests;
 use stormglass_base::retry::{Backoff, Retry};
@@ -70,52 +71,55 @@ impl Default for Config {
 ///
 /// # Errors
 /// [`ServerError::Port`].
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let bound = Server::bind(&address).await;
-    let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let Config { member, algorithm, lease, bugs, .. } = config;
-    // Only where members may fail is a message ever given up.
-    let patience = algorithm.tolerates_failures().then_some(Duration::from_millis(300));
-    let backoff = Backoff { first: Duration::from_millis(10), most: Duration::from_secs(1) };
-    let (channels, mut events) = Channels::open(
-        channels::Config {
-            process: member,
-            processes: config.members.clone(),
-            retry: Retry { reply: Duration::from_millis(100), backoff, patience },
-            is_reliable: config.has_reliable_channels,
-        },
-        &mut server,
-    );
-    let members = config.members.len().max(1) as u32;
-    let state = protocol::Config { member, members, process: random_u64(), lease, bugs };
-    let state = RefCell::new(Member::new(algorithm, state));
-    let running = Rc::new(Running { config, state, channels, changed: Notify::new(), start: Instant::now() });
-    running.config.probe.observe(|| Observation::Started { member });
-    running.change(|_| ());
-    let clients = running.clone();
-    server.on(move |_, Acquire(id)| {
-        let clients = clients.clone();
-        async move { clients.acquire(id).await }
-    });
-    let clients = running.clone();
-    server.on(move |_, leave: Leave| {
-        clients.change(|state| state.leave(leave));
-        async {}
-    });
-    let receive = async {
-        while let Some(event) = events.recv().await {
-            running.change(|state| match event {
-                Event::Received { from, message } => state.receive(from, message),
-                Event::Undelivered { to, message } => state.undelivered(to, message),
-            });
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let bound = Server::bind(&address).await;
+        let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let Config { member, algorithm, lease, bugs, .. } = config;
+        // Only where members may fail is a message ever given up.
+        let patience = algorithm.tolerates_failures().then_some(Duration::from_millis(300));
+        let backoff = Backoff { first: Duration::from_millis(10), most: Duration::from_secs(1) };
+        let (channels, mut events) = Channels::open(
+            channels::Config {
+                process: member,
+                processes: config.members.clone(),
+                retry: Retry { reply: Duration::from_millis(100), backoff, patience },
+                is_reliable: config.has_reliable_channels,
+            },
+            &mut server,
+        );
+        let members = config.members.len().max(1) as u32;
+        let state = protocol::Config { member, members, process: random_u64(), lease, bugs };
+        let state = RefCell::new(Member::new(algorithm, state));
+        let running =
+            Rc::new(Running { config, state, channels, changed: Notify::new(), start: Instant::now() });
+        running.config.probe.observe(|| Observation::Started { member });
+        running.change(|_| ());
+        let clients = running.clone();
+        server.on(move |_, Acquire(id)| {
+            let clients = clients.clone();
+            async move { clients.acquire(id).await }
+        });
+        let clients = running.clone();
+        server.on(move |_, leave: Leave| {
+            clients.change(|state| state.leave(leave));
+            async {}
+        });
+        let receive = async {
+            while let Some(event) = events.recv().await {
+                running.change(|state| match event {
+                    Event::Received { from, message } => state.receive(from, message),
+                    Event::Undelivered { to, message } => state.undelivered(to, message),
+                });
+            }
+        };
+        select! {
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            () = receive => Err(ServerError::port(&address, Ok(()))),
+            never = running.advance() => match never {},
         }
-    };
-    select! {
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        () = receive => Err(ServerError::port(&address, Ok(()))),
-        never = running.advance() => match never {},
-    }
+    })
 }
 
 struct Running {

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -49,27 +50,30 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let (address, probe, bugs) = (config.address.clone(), config.probe, config.bugs);
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(Resource::new(bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    probe.observe(|| Observation::Recovered);
-    let (resource, log, seen) = (state.clone(), journal.clone(), probe.clone());
-    server.on_maybe(move |_, read: Read| {
-        let (found, records) = resource.borrow_mut().read(&read);
-        reply(&log, &seen, bugs, read.token, found, records)
-    });
-    server.on_maybe(move |_, write: Write| {
-        let token = write.token;
-        let (written, records) = state.borrow_mut().write(write);
-        reply(&journal, &probe, bugs, token, written, records)
-    });
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let (address, probe, bugs) = (config.address.clone(), config.probe, config.bugs);
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(Resource::new(bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        probe.observe(|| Observation::Recovered);
+        let (resource, log, seen) = (state.clone(), journal.clone(), probe.clone());
+        server.on_maybe(move |_, read: Read| {
+            let (found, records) = resource.borrow_mut().read(&read);
+            reply(&log, &seen, bugs, read.token, found, records)
+        });
+        server.on_maybe(move |_, write: Write| {
+            let token = write.token;
+            let (written, records) = state.borrow_mut().write(write);
+            reply(&journal, &probe, bugs, token, written, records)
+        });
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+        }
+    })
 }
 
 /// Replies when the records are durable.

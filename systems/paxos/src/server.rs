@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 use stormglass_base::requests;
 use stormglass_base::retry::Backoff;
@@ -77,10 +78,30 @@ impl Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(
+pub fn run<'a>(
     config: Config,
     machine: Box<dyn StateMachine>,
-    serve: impl FnOnce(&mut Server, &PaxosLog),
+    serve: impl FnOnce(&mut Server, &PaxosLog) + 'a,
+) -> LocalBoxFuture<'a, Result<(), ServerError>> {
+    run_boxed(config, machine, Box::new(serve))
+}
+
+/// Registers the request handlers of a service.
+type Serve<'a> = Box<dyn FnOnce(&mut Server, &PaxosLog) + 'a>;
+
+/// Not generic, so that the server is compiled once, in this crate.
+fn run_boxed(
+    config: Config,
+    machine: Box<dyn StateMachine>,
+    serve: Serve<'_>,
+) -> LocalBoxFuture<'_, Result<(), ServerError>> {
+    Box::pin(replicate(config, machine, serve))
+}
+
+async fn replicate(
+    config: Config,
+    machine: Box<dyn StateMachine>,
+    serve: Serve<'_>,
 ) -> Result<(), ServerError> {
     let (address, started) = (config.address.clone(), Instant::now());
     let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;

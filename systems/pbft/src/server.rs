@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::outgoing::Outgoing;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -71,36 +71,39 @@ impl Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.servers[config.id as usize].clone();
-    let bound = rpc::Server::bind(&address).await;
-    let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let replica = Replica::new(config.id, config.key.clone(), config.settings.clone());
-    let replica = Rc::new(RefCell::new(replica));
-    let place = Place::new(&config.directory, config.compact_after);
-    let (journal, writer) = journal::open(place, &replica).await?;
-    for event in replica.borrow().recovered() {
-        config.probe.observe(|| Observation::Replica(config.id, event));
-    }
-    let (sender, steps) = mpsc::unbounded_channel();
-    let process = Rc::new(Process { config, replica, journal, steps: sender, clients: RefCell::default() });
-    let receiver = process.clone();
-    server.on_maybe(move |_, Packet(messages)| {
-        receiver.step(|replica| messages.into_iter().for_each(|message| replica.receive(message)));
-        async { None }
-    });
-    let receiver = process.clone();
-    server.on_maybe(move |_, request: Request| {
-        let is_valid = receiver.replica.borrow().is_request(&request);
-        let replied = is_valid.then(|| receiver.request(request));
-        async move { replied?.await.ok() }
-    });
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = process.tick() => match never {},
-        never = process.carry_out(steps) => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.servers[config.id as usize].clone();
+        let bound = rpc::Server::bind(&address).await;
+        let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let replica = Replica::new(config.id, config.key.clone(), config.settings.clone());
+        let replica = Rc::new(RefCell::new(replica));
+        let place = Place::new(&config.directory, config.compact_after);
+        let (journal, writer) = journal::open(place, &replica).await?;
+        for event in replica.borrow().recovered() {
+            config.probe.observe(|| Observation::Replica(config.id, event));
+        }
+        let (sender, steps) = mpsc::unbounded_channel();
+        let process =
+            Rc::new(Process { config, replica, journal, steps: sender, clients: RefCell::default() });
+        let receiver = process.clone();
+        server.on_maybe(move |_, Packet(messages)| {
+            receiver.step(|replica| messages.into_iter().for_each(|message| replica.receive(message)));
+            async { None }
+        });
+        let receiver = process.clone();
+        server.on_maybe(move |_, request: Request| {
+            let is_valid = receiver.replica.borrow().is_request(&request);
+            let replied = is_valid.then(|| receiver.request(request));
+            async move { replied?.await.ok() }
+        });
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = process.tick() => match never {},
+            never = process.carry_out(steps) => match never {},
+        }
+    })
 }
 
 /// A request and its copies, which wait for the same reply.

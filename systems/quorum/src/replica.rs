@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::fnv::fnv64;
 use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
@@ -84,27 +85,31 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let id = if config.bugs.has(Bug::ReusesNumber) { fnv64(config.name.as_bytes()) } else { random_u64() };
-    let storage = Rc::new(RefCell::new(Storage::new(id, config.kept, config.bugs)));
-    let place = Place::new(&config.directory, config.compact_after);
-    let (journal, writer) = journal::open(place, &storage).await?;
-    let replica = Rc::new(Replica { config, storage, journal });
-    replica.config.probe.observe(|| {
-        let storage = replica.storage.borrow();
-        let (registers, state) = (storage.registers.served().registers, storage.objects.state().clone());
-        Observation::Started { replica: storage.id, registers, state }
-    });
-    replica.clone().serve_registers(&mut server);
-    replica.clone().serve_epochs(&mut server);
-    replica.clone().serve_objects(&mut server);
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = replica.clone().pull_in_turn() => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let id =
+            if config.bugs.has(Bug::ReusesNumber) { fnv64(config.name.as_bytes()) } else { random_u64() };
+        let storage = Rc::new(RefCell::new(Storage::new(id, config.kept, config.bugs)));
+        let place = Place::new(&config.directory, config.compact_after);
+        let (journal, writer) = journal::open(place, &storage).await?;
+        let replica = Rc::new(Replica { config, storage, journal });
+        replica.config.probe.observe(|| {
+            let storage = replica.storage.borrow();
+            let (registers, state) = (storage.registers.served().registers, storage.objects.state().clone());
+            Observation::Started { replica: storage.id, registers, state }
+        });
+        replica.clone().serve_registers(&mut server);
+        replica.clone().serve_epochs(&mut server);
+        replica.clone().serve_objects(&mut server);
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = replica.clone().pull_in_turn() => match never {},
+        }
+    })
 }
 
 struct Replica {

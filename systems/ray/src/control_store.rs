@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_sim::net::rpc::Server;
 use stormglass_sim::select;
@@ -40,25 +41,28 @@ impl Default for Config {
 ///
 /// # Errors
 /// If its port fails. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let Config { address, patience, probe } = config;
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let (control, start) = (Rc::new(RefCell::new(Control::default())), Instant::now());
-    let state = control.clone();
-    server.on(move |_, heartbeat| {
-        let members = state.borrow_mut().receive(start.elapsed(), heartbeat);
-        async { members }
-    });
-    let check = async {
-        loop {
-            sleep(patience / 10).await;
-            for worker in control.borrow_mut().check(start.elapsed(), patience) {
-                probe.observe(|| Observation::Failed(worker));
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let Config { address, patience, probe } = config;
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let (control, start) = (Rc::new(RefCell::new(Control::default())), Instant::now());
+        let state = control.clone();
+        server.on(move |_, heartbeat| {
+            let members = state.borrow_mut().receive(start.elapsed(), heartbeat);
+            async { members }
+        });
+        let check = async {
+            loop {
+                sleep(patience / 10).await;
+                for worker in control.borrow_mut().check(start.elapsed(), patience) {
+                    probe.observe(|| Observation::Failed(worker));
+                }
             }
+        };
+        select! {
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            () = check => Ok(()),
         }
-    };
-    select! {
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        () = check => Ok(()),
-    }
+    })
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_sim::net::rpc::{self, Request, Server};
 use stormglass_sim::rand::random_u64;
@@ -101,10 +102,12 @@ pub(super) struct Worker {
 ///
 /// # Errors
 /// If its port fails, or if the control store has taken it for failed. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let (worker, server) = Worker::bind(config).await?;
-    Err(ServerError::port(&address, worker.live(server).await))
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let (worker, server) = Worker::bind(config).await?;
+        Err(ServerError::port(&address, worker.live(server).await))
+    })
 }
 
 /// Starts a worker beside the caller, which creates tasks with the returned context.

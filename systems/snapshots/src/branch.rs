@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::channels::{self, Channels, Event};
 use stormglass_base::requests;
 use stormglass_base::retry::{Backoff, Retry};
@@ -67,57 +68,60 @@ impl Default for Config {
 ///
 /// # Errors
 /// [`ServerError::Port`].
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let bound = Server::bind(&address).await;
-    let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let Config { branch, opening, bugs, .. } = config;
-    let backoff = Backoff { first: Duration::from_millis(10), most: Duration::from_secs(1) };
-    let (channels, mut events) = Channels::open(
-        channels::Config {
-            process: branch,
-            processes: config.branches.clone(),
-            retry: Retry { reply: Duration::from_millis(100), backoff, patience: None },
-            is_reliable: config.has_reliable_channels,
-        },
-        &mut server,
-    );
-    let branches = config.branches.len().max(1) as u32;
-    let state = Branch::new(protocol::Config { branch, branches, opening, bugs });
-    config.probe.observe(|| Observation::Opened { branch, money: opening });
-    let running = Rc::new(Running { config, state: RefCell::new(state), channels, changed: Notify::new() });
-    let host = running.clone();
-    server.on_maybe(move |_, send: Send| {
-        let sent = host.change(|state, now| state.send(send, now));
-        async move { sent }
-    });
-    let host = running.clone();
-    server.on_maybe(move |_, write: Write| {
-        let is_written = host.change(|state, _| state.write(write));
-        async move { is_written.then_some(()) }
-    });
-    let host = running.clone();
-    server.on(move |_, Board { after }: Board| {
-        let posts = host.state.borrow().posts().iter().skip(after as usize).cloned().collect();
-        async move { posts }
-    });
-    let host = running.clone();
-    server.on_maybe(move |_, take: Take| {
-        let host = host.clone();
-        async move { host.take(take).await }
-    });
-    let receive = async {
-        while let Some(event) = events.recv().await {
-            // Messages to branches are never given up.
-            if let Event::Received { from, message } = event {
-                running.change(|state, now| state.receive(from, message, now));
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let bound = Server::bind(&address).await;
+        let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let Config { branch, opening, bugs, .. } = config;
+        let backoff = Backoff { first: Duration::from_millis(10), most: Duration::from_secs(1) };
+        let (channels, mut events) = Channels::open(
+            channels::Config {
+                process: branch,
+                processes: config.branches.clone(),
+                retry: Retry { reply: Duration::from_millis(100), backoff, patience: None },
+                is_reliable: config.has_reliable_channels,
+            },
+            &mut server,
+        );
+        let branches = config.branches.len().max(1) as u32;
+        let state = Branch::new(protocol::Config { branch, branches, opening, bugs });
+        config.probe.observe(|| Observation::Opened { branch, money: opening });
+        let running =
+            Rc::new(Running { config, state: RefCell::new(state), channels, changed: Notify::new() });
+        let host = running.clone();
+        server.on_maybe(move |_, send: Send| {
+            let sent = host.change(|state, now| state.send(send, now));
+            async move { sent }
+        });
+        let host = running.clone();
+        server.on_maybe(move |_, write: Write| {
+            let is_written = host.change(|state, _| state.write(write));
+            async move { is_written.then_some(()) }
+        });
+        let host = running.clone();
+        server.on(move |_, Board { after }: Board| {
+            let posts = host.state.borrow().posts().iter().skip(after as usize).cloned().collect();
+            async move { posts }
+        });
+        let host = running.clone();
+        server.on_maybe(move |_, take: Take| {
+            let host = host.clone();
+            async move { host.take(take).await }
+        });
+        let receive = async {
+            while let Some(event) = events.recv().await {
+                // Messages to branches are never given up.
+                if let Event::Received { from, message } = event {
+                    running.change(|state, now| state.receive(from, message, now));
+                }
             }
+        };
+        select! {
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            () = receive => Err(ServerError::port(&address, Ok(()))),
         }
-    };
-    select! {
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        () = receive => Err(ServerError::port(&address, Ok(()))),
-    }
+    })
 }
 
 struct Running {

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::outgoing::Outgoing;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -47,18 +48,20 @@ impl Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let Config { address, settings, directory, compact_after, outgoing } = config;
-    let bound = rpc::Server::bind(&address).await;
-    let mut port = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let server = Rc::new(RefCell::new(Server::new(settings)));
-    let (journal, writer) = journal::open(Place::new(&directory, compact_after), &server).await?;
-    let process = Process { server, journal, outgoing };
-    process.serve(&mut port);
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = port.serve() => Err(ServerError::port(&address, closed)),
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let Config { address, settings, directory, compact_after, outgoing } = config;
+        let bound = rpc::Server::bind(&address).await;
+        let mut port = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let server = Rc::new(RefCell::new(Server::new(settings)));
+        let (journal, writer) = journal::open(Place::new(&directory, compact_after), &server).await?;
+        let process = Process { server, journal, outgoing };
+        process.serve(&mut port);
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = port.serve() => Err(ServerError::port(&address, closed)),
+        }
+    })
 }
 
 #[derive(Clone)]

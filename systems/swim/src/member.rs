@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::{join_all, select_all};
+use futures::future::{LocalBoxFuture, join_all, select_all};
 use stormglass_base::requests;
 use stormglass_base::storage::log::{LogError, Place};
 use stormglass_sim::net::rpc::{self, Server};
@@ -68,49 +68,53 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let starts = if config.bugs.has(Bug::StartsAtOne) { 1 } else { count_start(&config.directory).await? };
-    let member = Rc::new(Member::new(config, starts));
-    let this = member.clone();
-    server.on(move |_, Ping(gossip)| {
-        let reply = this.exchange(gossip);
-        async move { reply }
-    });
-    let this = member.clone();
-    server.on_maybe(move |_, PingReq { target, gossip }| {
-        let (this, from) = (this.clone(), gossip.from.member.clone());
-        this.change(|state, now| state.receive(gossip, now));
-        async move {
-            let has_answered = this.ping(&target).await;
-            (has_answered || this.config.bugs.has(Bug::HelpersVouch)).then(|| this.gossip(&from))
-        }
-    });
-    let this = member.clone();
-    server.on(move |_, Sync(table)| {
-        let known = this.change(|state, now| {
-            state.merge(table, now);
-            state.table()
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let starts =
+            if config.bugs.has(Bug::StartsAtOne) { 1 } else { count_start(&config.directory).await? };
+        let member = Rc::new(Member::new(config, starts));
+        let this = member.clone();
+        server.on(move |_, Ping(gossip)| {
+            let reply = this.exchange(gossip);
+            async move { reply }
         });
-        async move { known }
-    });
-    let this = member.clone();
-    server.on(move |_, Members| {
-        let known = this.state.borrow().table();
-        async move { known }
-    });
-    let this = member.clone();
-    server.on(move |_, Leave| {
-        let this = this.clone();
-        async move { this.leave().await }
-    });
-    select! {
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = member.probe_in_turn() => match never {},
-        never = member.synchronize() => match never {},
-        () = member.has_left.notified() => Ok(()),
-    }
+        let this = member.clone();
+        server.on_maybe(move |_, PingReq { target, gossip }| {
+            let (this, from) = (this.clone(), gossip.from.member.clone());
+            this.change(|state, now| state.receive(gossip, now));
+            async move {
+                let has_answered = this.ping(&target).await;
+                (has_answered || this.config.bugs.has(Bug::HelpersVouch)).then(|| this.gossip(&from))
+            }
+        });
+        let this = member.clone();
+        server.on(move |_, Sync(table)| {
+            let known = this.change(|state, now| {
+                state.merge(table, now);
+                state.table()
+            });
+            async move { known }
+        });
+        let this = member.clone();
+        server.on(move |_, Members| {
+            let known = this.state.borrow().table();
+            async move { known }
+        });
+        let this = member.clone();
+        server.on(move |_, Leave| {
+            let this = this.clone();
+            async move { this.leave().await }
+        });
+        select! {
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = member.probe_in_turn() => match never {},
+            never = member.synchronize() => match never {},
+            () = member.has_left.notified() => Ok(()),
+        }
+    })
 }
 
 /// Returns the number of starts with this directory, and makes it durable.

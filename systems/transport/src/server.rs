@@ -6,6 +6,7 @@ use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
 use stormglass_sim::select;
@@ -55,18 +56,20 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let Config { address, directory, compact_after, settings, bugs, probe } = config;
-    let failed = |error| ServerError::port(&address, Err(error));
-    let ends = connection::Config { settings, bugs, probe: probe.clone() };
-    let listener = Listener::bind(&address, ends).await.map_err(failed)?;
-    let state = Rc::new(RefCell::new(Ledger::new(bugs)));
-    let (journal, writer) = journal::open(Place::new(&directory, compact_after), &state).await?;
-    let service = Rc::new(Service { state, journal, bugs, probe });
-    select! {
-        ended = writer.run() => Err(ended.map_or_else(ServerError::Log, |never| match never {})),
-        error = serve(listener, service) => Err(failed(error)),
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let Config { address, directory, compact_after, settings, bugs, probe } = config;
+        let failed = |error| ServerError::port(&address, Err(error));
+        let ends = connection::Config { settings, bugs, probe: probe.clone() };
+        let listener = Listener::bind(&address, ends).await.map_err(failed)?;
+        let state = Rc::new(RefCell::new(Ledger::new(bugs)));
+        let (journal, writer) = journal::open(Place::new(&directory, compact_after), &state).await?;
+        let service = Rc::new(Service { state, journal, bugs, probe });
+        select! {
+            ended = writer.run() => Err(ended.map_or_else(ServerError::Log, |never| match never {})),
+            error = serve(listener, service) => Err(failed(error)),
+        }
+    })
 }
 
 /// Serves all connections until the port fails.

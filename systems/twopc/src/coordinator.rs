@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::requests;
 use stormglass_base::retry::{self, Retry};
 use stormglass_base::storage::journal::{self, Journal};
@@ -71,30 +71,33 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(Coordinator::new(config.index, config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    let coordinator = Rc::new(Running { config, state, journal });
-    for (tid, participants) in coordinator.state.borrow().unacknowledged() {
-        reachable!("twopc: a restarted coordinator delivers a commit");
-        // It may have crashed before it could announce the decision.
-        coordinator.config.probe.observe(|| Observation::Decided { tid, decision: Decision::Commit });
-        coordinator.deliver(tid, participants);
-    }
-    let running = coordinator.clone();
-    server.on_maybe(move |_, request| running.clone().transact(request));
-    let running = coordinator.clone();
-    server.on(move |_, Inquire { tid }| {
-        let decision = running.inquire(tid);
-        async move { decision }
-    });
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(Coordinator::new(config.index, config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        let coordinator = Rc::new(Running { config, state, journal });
+        for (tid, participants) in coordinator.state.borrow().unacknowledged() {
+            reachable!("twopc: a restarted coordinator delivers a commit");
+            // It may have crashed before it could announce the decision.
+            coordinator.config.probe.observe(|| Observation::Decided { tid, decision: Decision::Commit });
+            coordinator.deliver(tid, participants);
+        }
+        let running = coordinator.clone();
+        server.on_maybe(move |_, request| running.clone().transact(request));
+        let running = coordinator.clone();
+        server.on(move |_, Inquire { tid }| {
+            let decision = running.inquire(tid);
+            async move { decision }
+        });
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+        }
+    })
 }
 
 /// The participants that have executed steps of a transaction, each with its `boot`.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -71,36 +71,44 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(Participant::new(random_u64(), config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    config.probe.observe(|| {
-        let (state, participant) = (state.borrow(), config.index);
-        Observation::Started {
-            participant,
-            lists: state.lists().clone(),
-            in_doubt: state.in_doubt().collect(),
-        }
-    });
-    let participant =
-        Rc::new(Running { config, state, journal, waiting: RefCell::default(), has_ended: Cell::new(false) });
-    let running = participant.clone();
-    server.on_maybe(move |_, exec| running.clone().exec(exec));
-    let running = participant.clone();
-    server.on_maybe(move |_, prepare| running.clone().prepare(prepare));
-    let running = participant.clone();
-    server.on_maybe(move |_, Decide { tid, decision }| running.clone().decide(tid, decision));
-    let ended = participant.clone();
-    let result = select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = participant.inquire() => match never {},
-    };
-    ended.has_ended.set(true);
-    result
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(Participant::new(random_u64(), config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        config.probe.observe(|| {
+            let (state, participant) = (state.borrow(), config.index);
+            Observation::Started {
+                participant,
+                lists: state.lists().clone(),
+                in_doubt: state.in_doubt().collect(),
+            }
+        });
+        let participant = Rc::new(Running {
+            config,
+            state,
+            journal,
+            waiting: RefCell::default(),
+            has_ended: Cell::new(false),
+        });
+        let running = participant.clone();
+        server.on_maybe(move |_, exec| running.clone().exec(exec));
+        let running = participant.clone();
+        server.on_maybe(move |_, prepare| running.clone().prepare(prepare));
+        let running = participant.clone();
+        server.on_maybe(move |_, Decide { tid, decision }| running.clone().decide(tid, decision));
+        let ended = participant.clone();
+        let result = select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = participant.inquire() => match never {},
+        };
+        ended.has_ended.set(true);
+        result
+    })
 }
 
 /// The first call with a step, and its resends.

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::storage::journal;
 use stormglass_base::storage::log::Place;
@@ -49,32 +50,35 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let (address, probe) = (config.address.clone(), config.probe);
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(Disk::new(config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    probe.observe(|| Observation::Disk(state.borrow().content()));
-    let (disk, log, seen) = (state.clone(), journal.clone(), probe.clone());
-    server.on_maybe(move |_, test: TestAndSet| {
-        let (has_won, record) = disk.borrow_mut().test_and_set(test);
-        let (durable, seen) = (log.force(record.into_iter().collect()), seen.clone());
-        async move {
-            durable.await?;
-            if has_won {
-                seen.observe(|| Observation::Won(test));
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let (address, probe) = (config.address.clone(), config.probe);
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(Disk::new(config.bugs)));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        probe.observe(|| Observation::Disk(state.borrow().content()));
+        let (disk, log, seen) = (state.clone(), journal.clone(), probe.clone());
+        server.on_maybe(move |_, test: TestAndSet| {
+            let (has_won, record) = disk.borrow_mut().test_and_set(test);
+            let (durable, seen) = (log.force(record.into_iter().collect()), seen.clone());
+            async move {
+                durable.await?;
+                if has_won {
+                    seen.observe(|| Observation::Won(test));
+                }
+                Some(has_won)
             }
-            Some(has_won)
+        });
+        server.on_maybe(move |_, DiskWrites(writes)| {
+            writes.iter().for_each(|write| probe.observe(|| Observation::Write(write.clone())));
+            let durable = state.borrow_mut().write(writes).map(|records| journal.force(records));
+            async move { durable?.await }
+        });
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
         }
-    });
-    server.on_maybe(move |_, DiskWrites(writes)| {
-        writes.iter().for_each(|write| probe.observe(|| Observation::Write(write.clone())));
-        let durable = state.borrow_mut().write(writes).map(|records| journal.force(records));
-        async move { durable?.await }
-    });
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-    }
+    })
 }

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::pieces::{self, PIECE, Pieces};
 use stormglass_base::requests;
 use stormglass_base::rsm::Reply;
@@ -72,59 +72,61 @@ impl Default for Config {
 ///
 /// # Errors
 /// [`ServerError::Port`].
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let bound = Server::bind(&address).await;
-    let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = RefCell::new(protocol::Host::new(config.index, random_u64(), config.bugs));
-    let (changed, processor, start) = (Notify::new(), Mutex::new(()), Instant::now());
-    let running = Rc::new(Running { config, state, changed, processor, start });
-    // mutants: only an observer needs this
-    running.change(|_, _| ());
-    let host = running.clone();
-    server.on_maybe(move |_, update: Update| {
-        let host = host.clone();
-        async move {
-            Some(match host.packet(Event::Update(update)).await? {
-                Reply::Done(_) => Reply::Done(()),
-                Reply::Elsewhere(other) => Reply::Elsewhere(other),
-                Reply::Refused => Reply::Refused,
-                Reply::Unknown => Reply::Unknown,
-            })
-        }
-    });
-    let host = running.clone();
-    server.on_maybe(move |_, query: Query| {
-        let host = host.clone();
-        async move { host.packet(Event::Query(query)).await }
-    });
-    let host = running.clone();
-    server.on(move |_, log: Log| {
-        let received = host.change(|state, now| state.receive(log, now));
-        async move { received }
-    });
-    let (host, pieces) = (running.clone(), Pieces::serve(&mut server, running.config.piece));
-    server.on_maybe(move |_, start: StartBackup| {
-        let StartBackup { offer, generation, primary, machine } = start;
-        let is_backup = pieces.receive(machine).map(|machine| {
-            host.change(|state, now| state.become_backup(offer, primary, generation, machine, now))
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let bound = Server::bind(&address).await;
+        let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = RefCell::new(protocol::Host::new(config.index, random_u64(), config.bugs));
+        let (changed, processor, start) = (Notify::new(), Mutex::new(()), Instant::now());
+        let running = Rc::new(Running { config, state, changed, processor, start });
+        // mutants: only an observer needs this
+        running.change(|_, _| ());
+        let host = running.clone();
+        server.on_maybe(move |_, update: Update| {
+            let host = host.clone();
+            async move {
+                Some(match host.packet(Event::Update(update)).await? {
+                    Reply::Done(_) => Reply::Done(()),
+                    Reply::Elsewhere(other) => Reply::Elsewhere(other),
+                    Reply::Refused => Reply::Refused,
+                    Reply::Unknown => Reply::Unknown,
+                })
+            }
         });
-        async move { is_backup }
-    });
-    let host = running.clone();
-    server.on(move |_, offer: Offer| {
-        drop(spawn(host.clone().start_backup(offer)));
-        async {}
-    });
-    select! {
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = running.clone().log() => match never {},
-        never = running.interrupt() => match never {},
-        never = running.replay() => match never {},
-        never = running.write() => match never {},
-        never = running.offer() => match never {},
-        never = running.survive() => match never {},
-    }
+        let host = running.clone();
+        server.on_maybe(move |_, query: Query| {
+            let host = host.clone();
+            async move { host.packet(Event::Query(query)).await }
+        });
+        let host = running.clone();
+        server.on(move |_, log: Log| {
+            let received = host.change(|state, now| state.receive(log, now));
+            async move { received }
+        });
+        let (host, pieces) = (running.clone(), Pieces::serve(&mut server, running.config.piece));
+        server.on_maybe(move |_, start: StartBackup| {
+            let StartBackup { offer, generation, primary, machine } = start;
+            let is_backup = pieces.receive(machine).map(|machine| {
+                host.change(|state, now| state.become_backup(offer, primary, generation, machine, now))
+            });
+            async move { is_backup }
+        });
+        let host = running.clone();
+        server.on(move |_, offer: Offer| {
+            drop(spawn(host.clone().start_backup(offer)));
+            async {}
+        });
+        select! {
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = running.clone().log() => match never {},
+            never = running.interrupt() => match never {},
+            never = running.replay() => match never {},
+            never = running.write() => match never {},
+            never = running.offer() => match never {},
+            never = running.survive() => match never {},
+        }
+    })
 }
 
 struct Running {

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -63,35 +64,41 @@ impl Default for Config {
 ///
 /// # Panics
 /// If [`Config::id`] is not an index of [`Config::servers`].
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.servers[config.id as usize].clone();
-    let bound = rpc::Server::bind(&address).await;
-    let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state =
-        Rc::new(RefCell::new(Server::new(config.id, config.servers.len() as u32, config.keep, config.bugs)));
-    let (journal, writer) =
-        journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
-    config.probe.observe(|| Observation::Started(state.clone()));
-    let running = Rc::new(Running { config, state, journal, waiting: RefCell::default() });
-    // mutants: the first tick does the same
-    running.step(Server::look);
-    let receiver = running.clone();
-    server.on_maybe(move |_, Packet(from, message)| {
-        receiver.step(|server| server.receive(from, message));
-        async { None }
-    });
-    let receiver = running.clone();
-    server.on(move |_, request: Request| {
-        let (reply, replied) = oneshot::channel();
-        receiver.waiting.borrow_mut().entry(request.origin).or_default().push(reply);
-        receiver.step(|server| server.request(request));
-        async move { replied.await.ok().flatten() }
-    });
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = running.tick() => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.servers[config.id as usize].clone();
+        let bound = rpc::Server::bind(&address).await;
+        let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(Server::new(
+            config.id,
+            config.servers.len() as u32,
+            config.keep,
+            config.bugs,
+        )));
+        let (journal, writer) =
+            journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
+        config.probe.observe(|| Observation::Started(state.clone()));
+        let running = Rc::new(Running { config, state, journal, waiting: RefCell::default() });
+        // mutants: the first tick does the same
+        running.step(Server::look);
+        let receiver = running.clone();
+        server.on_maybe(move |_, Packet(from, message)| {
+            receiver.step(|server| server.receive(from, message));
+            async { None }
+        });
+        let receiver = running.clone();
+        server.on(move |_, request: Request| {
+            let (reply, replied) = oneshot::channel();
+            receiver.waiting.borrow_mut().entry(request.origin).or_default().push(reply);
+            receiver.step(|server| server.request(request));
+            async move { replied.await.ok().flatten() }
+        });
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = running.tick() => match never {},
+        }
+    })
 }
 
 /// A request and its copies, which wait for the same reply.

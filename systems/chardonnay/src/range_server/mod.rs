@@ -10,6 +10,7 @@ use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::rsm::{Log, Reply, StateMachine, SubmitError, decode, encode};
 use stormglass_paxos as paxos;
@@ -44,34 +45,36 @@ const RETRY: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let (failures, mut failure) = mpsc::unbounded_channel();
-    let replica = Rc::new(Replica::new(config, failures));
-    let (ready, started) = oneshot::channel();
-    let serving = replica.clone();
-    let serve = move |server: &mut rpc::Server, log: &PaxosLog| {
-        let running = Rc::new(Server { replica: serving, log: log.clone() });
-        running.serve(server);
-        // Received below, as long as the server runs.
-        _ = ready.send(running);
-    };
-    let log = paxos::server::run(replica.config.paxos.clone(), Box::new(Machine(replica.clone())), serve);
-    let lead = async {
-        match started.await {
-            Ok(server) => select! {
-                never = server.lead() => match never {},
-                failed = replica.evict() => failed,
-            },
-            Err(_) => pending().await,
-        }
-    };
-    let ended = select! {
-        ended = log => ended,
-        failed = lead => Err(failed),
-        Some(failed) = failure.recv() => Err(failed),
-    };
-    replica.resign(); // mutants: only ends tasks that have nothing to do
-    ended
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let (failures, mut failure) = mpsc::unbounded_channel();
+        let replica = Rc::new(Replica::new(config, failures));
+        let (ready, started) = oneshot::channel();
+        let serving = replica.clone();
+        let serve = move |server: &mut rpc::Server, log: &PaxosLog| {
+            let running = Rc::new(Server { replica: serving, log: log.clone() });
+            running.serve(server);
+            // Received below, as long as the server runs.
+            _ = ready.send(running);
+        };
+        let log = paxos::server::run(replica.config.paxos.clone(), Box::new(Machine(replica.clone())), serve);
+        let lead = async {
+            match started.await {
+                Ok(server) => select! {
+                    never = server.lead() => match never {},
+                    failed = replica.evict() => failed,
+                },
+                Err(_) => pending().await,
+            }
+        };
+        let ended = select! {
+            ended = log => ended,
+            failed = lead => Err(failed),
+            Some(failed) = failure.recv() => Err(failed),
+        };
+        replica.resign(); // mutants: only ends tasks that have nothing to do
+        ended
+    })
 }
 
 /// The state of a server.

@@ -10,6 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::LocalBoxFuture;
 use stormglass_base::pieces::PIECE;
 use stormglass_base::requests;
 use stormglass_base::retry::Retry;
@@ -105,37 +106,40 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let (place, name) = (Place::new(&config.directory, config.compact_after), config.name.clone());
-    let (store, tasks) = Store::open(place, name, (config.bugs, config.probe.clone())).await?;
-    let running = Rc::new(Running {
-        store,
-        session: random_u64(),
-        leases: RefCell::new(Leases::new(config.bugs)),
-        buffer: RefCell::new(Buffer::new(config.buffer)),
-        receives_until: Cell::default(),
-        turns: Locks::default(),
-        config,
-    });
-    on(&mut server, &running, Running::receive_data);
-    on(&mut server, &running, Running::mutate);
-    on(&mut server, &running, Running::apply);
-    on(&mut server, &running, Running::read);
-    on(&mut server, &running, Running::create);
-    on(&mut server, &running, Running::raise);
-    on(&mut server, &running, Running::take_lease);
-    on(&mut server, &running, Running::return_lease);
-    on(&mut server, &running, Running::copy);
-    let Tasks { writer, mut failures } = tasks;
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        Some(failure) = failures.recv() => Err(ServerError::Log(failure)),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = running.report_always() => match never {},
-        never = running.scan() => match never {},
-    }
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let (place, name) = (Place::new(&config.directory, config.compact_after), config.name.clone());
+        let (store, tasks) = Store::open(place, name, (config.bugs, config.probe.clone())).await?;
+        let running = Rc::new(Running {
+            store,
+            session: random_u64(),
+            leases: RefCell::new(Leases::new(config.bugs)),
+            buffer: RefCell::new(Buffer::new(config.buffer)),
+            receives_until: Cell::default(),
+            turns: Locks::default(),
+            config,
+        });
+        on(&mut server, &running, Running::receive_data);
+        on(&mut server, &running, Running::mutate);
+        on(&mut server, &running, Running::apply);
+        on(&mut server, &running, Running::read);
+        on(&mut server, &running, Running::create);
+        on(&mut server, &running, Running::raise);
+        on(&mut server, &running, Running::take_lease);
+        on(&mut server, &running, Running::return_lease);
+        on(&mut server, &running, Running::copy);
+        let Tasks { writer, mut failures } = tasks;
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            Some(failure) = failures.recv() => Err(ServerError::Log(failure)),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = running.report_always() => match never {},
+            never = running.scan() => match never {},
+        }
+    })
 }
 
 struct Running {

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::shared_state::{Recorded, SharedState, on};
 use stormglass_base::storage::{journal, log};
@@ -70,37 +71,40 @@ impl Default for Config {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let address = config.address.clone();
-    let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
-    let state = Rc::new(RefCell::new(protocol::Master::new(config.settings, config.bugs)));
-    let place = log::Place::new(&config.directory, config.compact_after);
-    let (journal, writer) = journal::open(place, &state).await?;
-    state.borrow_mut().restart();
-    config
-        .probe
-        .observe(|| Observation::MasterStarted(state.borrow().metadata.clone(), config.settings.chunk_size));
-    // Handlers of a process whose log has failed may go on for a while. What they change is lost.
-    let (probe, seen, log) = (config.probe.clone(), Cell::new(0), journal.clone());
-    let shared = SharedState::new(state, journal, Duration::ZERO, move |master: &protocol::Master| {
-        if seen.replace(master.metadata.changes()) != master.metadata.changes() && !log.has_ended() {
-            probe.observe(|| Observation::Metadata(master.metadata.clone()));
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let address = config.address.clone();
+        let mut server =
+            Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        let state = Rc::new(RefCell::new(protocol::Master::new(config.settings, config.bugs)));
+        let place = log::Place::new(&config.directory, config.compact_after);
+        let (journal, writer) = journal::open(place, &state).await?;
+        state.borrow_mut().restart();
+        config.probe.observe(|| {
+            Observation::MasterStarted(state.borrow().metadata.clone(), config.settings.chunk_size)
+        });
+        // Handlers of a process whose log has failed may go on for a while. What they change is lost.
+        let (probe, seen, log) = (config.probe.clone(), Cell::new(0), journal.clone());
+        let shared = SharedState::new(state, journal, Duration::ZERO, move |master: &protocol::Master| {
+            if seen.replace(master.metadata.changes()) != master.metadata.changes() && !log.has_ended() {
+                probe.observe(|| Observation::Metadata(master.metadata.clone()));
+            }
+        });
+        shared.change(|master| master.metadata.found(random_u64()));
+        let master = Rc::new(Running { config, shared });
+        on(&mut server, &master, Running::create);
+        on(&mut server, &master, Running::delete);
+        on(&mut server, &master, Running::open);
+        on(&mut server, &master, Running::snapshot);
+        on(&mut server, &master, Running::find_locations);
+        on(&mut server, &master, Running::find_lease_holder);
+        on(&mut server, &master, Running::heartbeat);
+        select! {
+            failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
+            closed = server.serve() => Err(ServerError::port(&address, closed)),
+            never = master.replicate() => match never {},
         }
-    });
-    shared.change(|master| master.metadata.found(random_u64()));
-    let master = Rc::new(Running { config, shared });
-    on(&mut server, &master, Running::create);
-    on(&mut server, &master, Running::delete);
-    on(&mut server, &master, Running::open);
-    on(&mut server, &master, Running::snapshot);
-    on(&mut server, &master, Running::find_locations);
-    on(&mut server, &master, Running::find_lease_holder);
-    on(&mut server, &master, Running::heartbeat);
-    select! {
-        failed = writer.run() => Err(failed.map_or_else(ServerError::Log, |never| match never {})),
-        closed = server.serve() => Err(ServerError::port(&address, closed)),
-        never = master.replicate() => match never {},
-    }
+    })
 }
 
 struct Running {

@@ -10,6 +10,7 @@ use std::io;
 use std::time::Duration;
 
 use checkpoint::Checkpoint;
+use futures::future::LocalBoxFuture;
 use stormglass_base::storage::group_commit::{Groups, Pending, Queued, queue};
 use stormglass_sim::net::rpc::{self, Request};
 use stormglass_sim::sometimes;
@@ -68,48 +69,50 @@ const LAST_REPLIES: Duration = Duration::from_millis(50);
 ///
 /// # Errors
 /// See [`Error`]. After a [`CheckpointError::Io`] it can be started again, and resumes the job.
-pub async fn run(config: Config) -> Result<Summary, Error> {
-    let port = |source| Error::Port { address: config.address.clone(), source };
-    let mut server = rpc::Server::bind(&config.address).await.map_err(port)?;
-    let start = Instant::now();
-    let (checkpoint, records) = match &config.checkpoint {
-        None => (None, Vec::new()),
-        Some(directory) => {
-            let (opened, records) = Checkpoint::open(directory.clone(), config.job.fingerprint()).await?;
-            (Some(opened), records)
-        }
-    };
-    let (policy, probe) = (config.policy.clone(), config.probe.clone());
-    let coordinator = Coordinator::new(config.job.clone(), policy, config.bugs, &records, now(start));
-    sometimes!(records.len() > 1, "mapreduce: a coordinator resumed from its checkpoint");
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<Summary, Error>> {
+    Box::pin(async move {
+        let port = |source| Error::Port { address: config.address.clone(), source };
+        let mut server = rpc::Server::bind(&config.address).await.map_err(port)?;
+        let start = Instant::now();
+        let (checkpoint, records) = match &config.checkpoint {
+            None => (None, Vec::new()),
+            Some(directory) => {
+                let (opened, records) = Checkpoint::open(directory.clone(), config.job.fingerprint()).await?;
+                (Some(opened), records)
+            }
+        };
+        let (policy, probe) = (config.policy.clone(), config.probe.clone());
+        let coordinator = Coordinator::new(config.job.clone(), policy, config.bugs, &records, now(start));
+        sometimes!(records.len() > 1, "mapreduce: a coordinator resumed from its checkpoint");
 
-    let (queue, groups) = queue(QUEUE, GROUP);
-    queue.serve::<Join>(&mut server, || None);
-    queue.serve::<Ask>(&mut server, || None);
-    queue.serve::<Ping>(&mut server, || None);
-    queue.serve::<Done>(&mut server, || None);
-    queue.serve::<Failed>(&mut server, || None);
-    queue.serve::<Locate>(&mut server, || None);
-    queue.serve::<Gone>(&mut server, || None);
-    if let Some(store) = config.store.clone() {
-        let output = store.output.clone();
-        let failed = |source| Error::Store { path: output, source };
-        store::serve(&mut server, coordinator.id(), store).await.map_err(failed)?;
-    }
-    let mut committer =
-        Committer { config: &config, coordinator, checkpoint, groups, start, probe, ended_at: None };
-    committer.begin().await?;
-    let ended = async {
-        let ended = committer.run().await;
-        sleep(LAST_REPLIES).await;
-        ended
-    };
-    stormglass_sim::select! {
-        ended = ended => ended,
-        closed = server.serve() => {
-            Err(port(closed.err().unwrap_or_else(|| io::Error::other("the port was closed"))))
+        let (queue, groups) = queue(QUEUE, GROUP);
+        queue.serve::<Join>(&mut server, || None);
+        queue.serve::<Ask>(&mut server, || None);
+        queue.serve::<Ping>(&mut server, || None);
+        queue.serve::<Done>(&mut server, || None);
+        queue.serve::<Failed>(&mut server, || None);
+        queue.serve::<Locate>(&mut server, || None);
+        queue.serve::<Gone>(&mut server, || None);
+        if let Some(store) = config.store.clone() {
+            let output = store.output.clone();
+            let failed = |source| Error::Store { path: output, source };
+            store::serve(&mut server, coordinator.id(), store).await.map_err(failed)?;
         }
-    }
+        let mut committer =
+            Committer { config: &config, coordinator, checkpoint, groups, start, probe, ended_at: None };
+        committer.begin().await?;
+        let ended = async {
+            let ended = committer.run().await;
+            sleep(LAST_REPLIES).await;
+            ended
+        };
+        stormglass_sim::select! {
+            ended = ended => ended,
+            closed = server.serve() => {
+                Err(port(closed.err().unwrap_or_else(|| io::Error::other("the port was closed"))))
+            }
+        }
+    })
 }
 
 fn now(start: Instant) -> Now {

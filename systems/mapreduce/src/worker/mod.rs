@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use background::{Heartbeat, in_background};
+use futures::future::LocalBoxFuture;
 use stormglass_sim::net::rpc::{self, Request, Server};
 use stormglass_sim::rand::{below, random_u64};
 use stormglass_sim::sync::oneshot;
@@ -64,37 +65,39 @@ impl TaskError {
 ///
 /// # Errors
 /// See [`Error`].
-pub async fn run(config: Config) -> Result<(), Error> {
-    let port = |source| Error::Port { address: config.listen.clone(), source };
-    let outputs = MapOutputs::default();
-    let (bound, address) = oneshot::channel();
-    let (listen, chunk, shared) = (config.listen.clone(), config.chunk, outputs.clone());
-    let served = in_background(move || async move {
-        let mut server = Server::bind(&listen).await?;
-        map_output::serve(&mut server, chunk, shared);
-        // The receiver lives as long as this future.
-        _ = bound.send(server.local_addr());
-        server.serve().await
-    });
-    let worked = async {
-        // Without a port, the other branch returns the error.
-        let Ok(bound) = address.await else { return std::future::pending().await };
-        let worker = Worker {
-            address: config.announce.clone().unwrap_or_else(|| bound.to_string()),
-            outputs,
-            job: RefCell::new(None),
-            heartbeat: Heartbeat::new(&config),
-            config: config.clone(),
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        let port = |source| Error::Port { address: config.listen.clone(), source };
+        let outputs = MapOutputs::default();
+        let (bound, address) = oneshot::channel();
+        let (listen, chunk, shared) = (config.listen.clone(), config.chunk, outputs.clone());
+        let served = in_background(move || async move {
+            let mut server = Server::bind(&listen).await?;
+            map_output::serve(&mut server, chunk, shared);
+            // The receiver lives as long as this future.
+            _ = bound.send(server.local_addr());
+            server.serve().await
+        });
+        let worked = async {
+            // Without a port, the other branch returns the error.
+            let Ok(bound) = address.await else { return std::future::pending().await };
+            let worker = Worker {
+                address: config.announce.clone().unwrap_or_else(|| bound.to_string()),
+                outputs,
+                job: RefCell::new(None),
+                heartbeat: Heartbeat::new(&config),
+                config: config.clone(),
+            };
+            worker.work().await
         };
-        worker.work().await
-    };
-    stormglass_sim::select! {
-        ended = worked => ended,
-        closed = served => {
-            let closed = closed.and_then(|served: io::Result<()>| served).err();
-            Err(port(closed.unwrap_or_else(|| io::Error::other("the port was closed"))))
+        stormglass_sim::select! {
+            ended = worked => ended,
+            closed = served => {
+                let closed = closed.and_then(|served: io::Result<()>| served).err();
+                Err(port(closed.unwrap_or_else(|| io::Error::other("the port was closed"))))
+            }
         }
-    }
+    })
 }
 
 struct Worker {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_sim::net::rpc;
 
 use super::{ProposalQueue, StateMachine};
-use crate::message::{Configuration, ServerId};
+use crate::message::{Configuration, Index, ServerId, Term};
 use crate::protocol;
 use crate::spec::Probe;
 use crate::storage;
@@ -68,7 +68,50 @@ pub struct Config<S> {
     pub door: ProposalQueue,
 }
 
+/// A state machine of any type.
+pub(super) struct BoxedMachine(Box<dyn StateMachine>);
+
+impl StateMachine for BoxedMachine {
+    fn apply(&mut self, index: Index, term: Term, command: &[u8]) -> Vec<u8> {
+        self.0.apply(index, term, command)
+    }
+
+    fn read(&self, query: &[u8]) -> Vec<u8> {
+        self.0.read(query)
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        self.0.snapshot()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+        self.0.restore(snapshot)
+    }
+}
+
 impl<S: StateMachine> Config<S> {
+    /// Returns the same settings without the type of the state machine.
+    pub(super) fn boxed(self) -> Config<BoxedMachine> {
+        let machine = self.machine;
+        Config {
+            machine: Rc::new(move || BoxedMachine(Box::new(machine()))),
+            address: self.address,
+            peers: self.peers,
+            cluster: self.cluster,
+            initial: self.initial,
+            protocol: self.protocol,
+            storage: self.storage,
+            snapshots: self.snapshots,
+            patience: self.patience,
+            queue: self.queue,
+            group: self.group,
+            apply_pause: self.apply_pause,
+            serve: self.serve,
+            probe: self.probe,
+            door: self.door,
+        }
+    }
+
     /// Returns the default settings of server `protocol.id`, a founder of a cluster in which all `peers`
     /// vote.
     pub fn new(

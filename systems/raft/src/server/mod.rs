@@ -33,7 +33,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use applier::{Applier, Replica};
+use config::BoxedMachine;
 use event_loop::EventLoop;
+use futures::future::LocalBoxFuture;
 use mailbox::mailbox;
 use proposal_queue::Event;
 use shared::Shared;
@@ -96,7 +98,16 @@ pub enum Error {
 /// # Errors
 /// See [`Error`]. The caller should start the server again: only a new start finds out what is on disk after
 /// a failed fsync.
-pub async fn run<S: StateMachine>(mut config: Config<S>) -> Result<(), Error> {
+pub fn run<S: StateMachine>(config: Config<S>) -> LocalBoxFuture<'static, Result<(), Error>> {
+    run_boxed(config.boxed())
+}
+
+/// Not generic, so that the server is compiled once, in this crate.
+fn run_boxed(config: Config<BoxedMachine>) -> LocalBoxFuture<'static, Result<(), Error>> {
+    Box::pin(serve(config))
+}
+
+async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
     let (address, probe, id) = (config.address.clone(), config.probe.clone(), config.protocol.id);
     let port_error = move |source| Error::Port { address: address.clone(), source };
     // First the port: recovery rewrites the log, which a server started twice by mistake must not do.

@@ -13,6 +13,7 @@ mod mover;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::rsm::Reply;
 use stormglass_raft as raft;
@@ -117,12 +118,17 @@ pub enum Error {
 ///
 /// # Errors
 /// See [`Error`].
-pub async fn run(group: GroupConfig, server: raft::server::Config<GroupMachine>) -> Result<(), Error> {
-    let raft = server.door.clone();
-    stormglass_sim::select! {
-        ended = raft::server::run(server) => Ok(ended?),
-        error = mover::follow(group, raft) => Err(error),
-    }
+pub fn run(
+    group: GroupConfig,
+    server: raft::server::Config<GroupMachine>,
+) -> LocalBoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        let raft = server.door.clone();
+        stormglass_sim::select! {
+            ended = raft::server::run(server) => Ok(ended?),
+            error = mover::follow(group, raft) => Err(error),
+        }
+    })
 }
 
 /// The configuration of the controller, the same on all its servers.

@@ -10,6 +10,7 @@ use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_base::requests;
 use stormglass_base::retry::Retry;
 use stormglass_base::rsm::{self, Log, Reply, StateMachine, decode, encode};
@@ -46,32 +47,34 @@ requests! {
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
-pub async fn run(config: Config) -> Result<(), ServerError> {
-    let replica = Rc::new(Replica::new(config));
-    let (ready, started) = oneshot::channel();
-    let serving = replica.clone();
-    let serve = move |server: &mut rpc::Server, log: &PaxosLog| {
-        let running = Rc::new(Server { replica: serving, log: log.clone(), leaders: RefCell::default() });
-        running.serve(server);
-        // Received below, as long as the server runs.
-        _ = ready.send(running);
-    };
-    let log = paxos::server::run(replica.config.paxos.clone(), Box::new(Machine(replica.clone())), serve);
-    let lead = async {
-        match started.await {
-            Ok(server) => select! {
-                never = server.clone().lead() => never,
-                never = server.forget() => never,
-            },
-            Err(_) => pending().await,
-        }
-    };
-    let ended = select! {
-        ended = log => ended,
-        never = lead => match never {},
-    };
-    replica.resign(); // mutants: only ends tasks that have nothing to do
-    ended
+pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(async move {
+        let replica = Rc::new(Replica::new(config));
+        let (ready, started) = oneshot::channel();
+        let serving = replica.clone();
+        let serve = move |server: &mut rpc::Server, log: &PaxosLog| {
+            let running = Rc::new(Server { replica: serving, log: log.clone(), leaders: RefCell::default() });
+            running.serve(server);
+            // Received below, as long as the server runs.
+            _ = ready.send(running);
+        };
+        let log = paxos::server::run(replica.config.paxos.clone(), Box::new(Machine(replica.clone())), serve);
+        let lead = async {
+            match started.await {
+                Ok(server) => select! {
+                    never = server.clone().lead() => never,
+                    never = server.forget() => never,
+                },
+                Err(_) => pending().await,
+            }
+        };
+        let ended = select! {
+            ended = log => ended,
+            never = lead => match never {},
+        };
+        replica.resign(); // mutants: only ends tasks that have nothing to do
+        ended
+    })
 }
 
 /// The state of a server.
