@@ -22,6 +22,10 @@ const POLL: Duration = Duration::from_millis(20);
 /// Time until a killed server is started again.
 const DOWNTIME: Duration = Duration::from_millis(300);
 
+/// A correct history with fewer answers for each client is undecided. Clients wait for a dead server longer than the
+/// load lasts, so each has a last answer even if the system was down all the time.
+const MIN_ANSWERS: u64 = 3;
+
 /// Name of the file with the history of the load.
 const HISTORY: &str = "history.jsonl";
 
@@ -126,9 +130,18 @@ impl Cluster {
             }
             _ => return Err(CommandError::Internal(processes.last_error("load"))),
         }
-        print_line(&processes.last_line("load.out", "operations of"))?;
+        let summary = processes.last_line("load.out", "operations of");
+        print_line(&summary)?;
+        let answered: u64 = summary.split(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0);
         let mut check = processes.command(&format!("check {HISTORY} --model {model}"))?;
         let code = check.status()?.code().and_then(|code| u8::try_from(code).ok());
+        if code == Some(0) && answered < MIN_ANSWERS * clients {
+            print_line(&format!(
+                "undecided: only {answered} operations were answered, fewer than {MIN_ANSWERS} for each client; \
+                 raise --time or --kill-every"
+            ))?;
+            return Ok(3);
+        }
         code.ok_or_else(|| CommandError::Internal("the check was killed".to_owned()))
     }
 
