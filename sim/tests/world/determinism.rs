@@ -295,7 +295,7 @@ fn wait_by_the_real_clock() {
 #[test]
 fn reading_the_clock_without_end_aborts_the_process_and_names_the_task() {
     let program = std::env::current_exe().unwrap();
-    let arguments = ["--exact", "wait_by_the_real_clock", "--ignored"];
+    let arguments = ["--exact", "determinism::wait_by_the_real_clock", "--ignored"];
     let output = std::process::Command::new(program).args(arguments).output().unwrap();
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success() && stderr.contains("of node 'waiting' (spawned at"), "{stderr}");
