@@ -12,8 +12,8 @@ const HOSTILE: &str = r#"</script></title></svg><script>document.title='TAKEN'</
 
 /// Runs `stormglass` in `folder`. The exit code is that of the verdict.
 fn stormglass(folder: &Path, arguments: &[&str]) -> Option<String> {
-    // Without the built-in systems there is no command.
-    let program = option_env!("CARGO_BIN_EXE_stormglass")?;
+    // The runs are those of built-in stories.
+    let program = cfg!(feature = "kv").then_some(env!("CARGO_BIN_EXE_stormglass"))?;
     let ran = Command::new(program).args(arguments).current_dir(folder).output().expect("starts");
     assert!(ran.status.code().is_some_and(|code| code < 64), "{}", String::from_utf8_lossy(&ran.stderr));
     Some(String::from_utf8(ran.stdout).expect("text"))

@@ -69,7 +69,18 @@ fn released_findings_repeat_their_failures() {
         assert!(is_failure && errors.is_empty(), "{}: {}\n{errors}", path.display(), output.status);
         replayed += 1;
     }
-    assert_eq!(replayed, 17);
+    assert_eq!(replayed, 19);
+}
+
+#[test]
+fn a_released_result_of_a_campaign_is_read() {
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/campaign-twopc.json");
+    let stored: Value = serde_json::from_slice(&std::fs::read(&released).unwrap()).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    let output = command.arg("merge").arg(released).args(["--json", "-"]).output().unwrap();
+    let merged: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(stored["stories"][0]["runs"].as_u64() > Some(0));
+    assert_eq!(merged["stories"], stored["stories"]);
 }
 
 /// `UPDATE_GOLDENFILES=1` adds new keys to the list.

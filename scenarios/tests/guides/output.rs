@@ -7,8 +7,7 @@ use super::{bare, blocks, guides, root};
 
 #[test]
 fn check_commands_print_what_the_guides_show() {
-    // Without the built-in systems there is no command.
-    let Some(program) = option_env!("CARGO_BIN_EXE_stormglass") else { return };
+    let program = env!("CARGO_BIN_EXE_stormglass");
     let mut seen = 0;
     for (name, guide) in guides() {
         for block in blocks(&guide, "console") {

@@ -2,15 +2,22 @@
 
 use std::thread;
 
+use crate::chosen::is_chosen;
 use crate::processes::Process;
 
 /// Runs clusters, some of them side by side, since they mostly wait. Each line has the arguments and the word for a disturbance.
 fn clusters(code: i32, lines: &[(&str, &str)]) {
     let run = |line: &str, disturbance: &str| {
-        let folder = tempfile::tempdir().unwrap();
-        let output = Process::start(folder.path(), &format!("cluster {line} --data data")).wait();
+        let once = || {
+            let folder = tempfile::tempdir().unwrap();
+            Process::start(folder.path(), &format!("cluster {line} --data data")).wait()
+        };
+        // On a busy machine too few operations may be answered for a verdict.
+        let output = (0..2).map(|_| once()).find(|output| output.code != Some(3)).unwrap_or_else(once);
         output.code(code).stdout(disturbance).stdout("operations of");
     };
+    let lines: Vec<_> =
+        lines.iter().filter(|(line, _)| line.split(' ').next().is_some_and(is_chosen)).collect();
     for group in lines.chunks(6) {
         thread::scope(|scope| {
             for (line, disturbance) in group {
@@ -56,6 +63,14 @@ fn a_file_server_has_time_for_changes_between_two_kills() {
     let output = Process::start(folder.path(), "cluster dfs --time 8s").wait();
     let output = output.code(0).stdout("killed ").stdout("linearizable");
     assert!(!output.out.contains("unknown outcome"), "{}", output.out);
+}
+
+#[test]
+fn a_cluster_that_answers_almost_nothing_is_undecided() {
+    let folder = tempfile::tempdir().unwrap();
+    // The client pauses for 5 ms before each operation.
+    let line = "cluster kv --time 8ms --clients 1 --data data";
+    Process::start(folder.path(), line).wait().code(3).stdout("undecided: only ");
 }
 
 /// Shows that the check can fail.

@@ -3,6 +3,8 @@
 
 #![cfg(all(feature = "systems", unix))]
 
+#[path = "../chosen/mod.rs"]
+mod chosen;
 mod cluster;
 mod cluster_command;
 mod errors;

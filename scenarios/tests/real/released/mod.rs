@@ -3,6 +3,7 @@
 //! Beside this file are its data directories, and the expected contents as its clients printed them.
 
 mod refused;
+mod systems;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,6 +28,10 @@ fn copy(name: &str, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(sample(name)).unwrap() {
         let entry = entry.unwrap();
+        if entry.path().is_dir() {
+            copy(&format!("{name}/{}", entry.file_name().display()), &to.join(entry.file_name()));
+            continue;
+        }
         // The copy must be writable, whatever the permissions of the checkout are.
         fs::write(to.join(entry.file_name()), fs::read(entry.path()).unwrap()).unwrap();
     }

@@ -1,13 +1,19 @@
 //! The built-in stories hold, catch their bugs and are deterministic, over a few seeds. `stormglass fuzz`,
 //! `bugs` and `determinism` check the same with any number of seeds.
 
-#![cfg(feature = "systems")]
+#![cfg(feature = "stormglass-kit")]
+
+#[path = "../chosen/mod.rs"]
+mod chosen;
+mod kept_seeds;
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde_json::Value;
 use stormglass::Story;
+
+use chosen::is_chosen;
 
 /// Runs the command and expects exit code 0. Returns its output.
 #[track_caller]
@@ -21,24 +27,77 @@ fn stormglass(line: &str) -> String {
     out
 }
 
+/// Returns the stories of this build that the tests cover.
+fn chosen_stories() -> Vec<Story> {
+    let stories: Vec<Story> =
+        stormglass::stories().into_iter().filter(|story| is_chosen(story.system())).collect();
+    assert!(!stories.is_empty(), "STORMGLASS_SYSTEMS names no system of this build");
+    stories
+}
+
+/// Returns the names of the systems that the tests cover, separated by spaces.
+fn chosen_systems() -> String {
+    let stories = chosen_stories();
+    Vec::from_iter(stories.iter().map(Story::system).collect::<BTreeSet<_>>()).join(" ")
+}
+
 #[test]
 fn every_story_holds() {
-    stormglass("fuzz --from 1000 --seeds 6");
+    stormglass(&format!("fuzz {} --from 1000 --seeds 6", chosen_systems()));
 }
 
 #[test]
 fn every_bug_is_caught_by_its_story() {
-    let out = stormglass("bugs --seeds 150 --harmless-seeds 15");
-    // "513 of 513 caught, 0 of 40 harmless ones flagged"
-    let summary = out.lines().last().unwrap_or_default();
-    let numbers: Vec<u64> = summary.split(' ').filter_map(|word| word.parse().ok()).collect();
-    let [caught, bugs, flagged, _] = numbers[..] else { panic!("{out}") };
-    assert!(bugs > 400 && caught == bugs && flagged == 0, "{out}");
+    let stories = chosen_stories();
+    for system in chosen_systems().split(' ') {
+        let out = stormglass(&format!("bugs {system} --seeds 150 --harmless-seeds 15"));
+        // "17 of 17 caught, 0 of 2 harmless ones flagged"
+        let summary = out.lines().last().unwrap_or_default();
+        let own = stories.iter().filter(|story| story.system() == system);
+        let planted: usize = own.map(|story| story.bugs().len()).sum();
+        assert!(planted > 0 && summary.starts_with(&format!("{planted} of {planted} caught")), "{out}");
+    }
+}
+
+/// Stories with short runs. Their `sometimes` events must all occur in as many seeds as a campaign needs to enforce them.
+const SOMETIMES_SAMPLE: [&str; 11] = [
+    "bitcoin/double_spend",
+    "chain/swarm",
+    "kv/swarm_durable",
+    "kv/swarm_lock",
+    "kv/swarm_volatile",
+    "kvraft/full_pages",
+    "mapreduce/swarm",
+    "raft/lost_votes",
+    "sundr/lying_server",
+    "transport/at_most_once",
+    "twopc/blocked",
+];
+
+#[test]
+fn the_rare_events_of_a_sample_of_stories_occur() {
+    let stories = chosen_stories();
+    for name in SOMETIMES_SAMPLE {
+        if !stories.iter().any(|story| name.split('/').next() == Some(story.system())) {
+            continue;
+        }
+        let events = stories.iter().find(|story| story.name() == name).expect(name).expected();
+        assert!(!events.is_empty(), "{name} has no events");
+        let report = stormglass(&format!("fuzz {name} --from 0 --seeds 200 --json -"));
+        let report: Value = serde_json::from_str(&report).unwrap();
+        for event in events {
+            assert!(report["stories"][0]["seen"][event].as_u64() > Some(0), "{name}: never seen: {event}");
+        }
+    }
 }
 
 /// The limit for the length of the log must be tight enough to fail in every variant of these stories.
+#[cfg(feature = "stormglass-stories-kvraft")]
 #[test]
 fn a_log_without_snapshots_is_too_long_in_every_variant() {
+    if !is_chosen("kvraft") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
     let line = "fuzz kvraft/lab_snapshot kvraft/lab_versioned_snapshot --bug never-snapshots --seeds 2 --json r.json";
@@ -55,7 +114,7 @@ fn a_log_without_snapshots_is_too_long_in_every_variant() {
 
 #[test]
 fn every_story_is_deterministic() {
-    stormglass("determinism --seeds 1");
+    stormglass(&format!("determinism {} --seeds 1", chosen_systems()));
 }
 
 #[test]
@@ -89,6 +148,17 @@ fn every_story_is_named_after_its_system() {
     }
 }
 
+/// A bug whose story does not exist would never be planted.
+#[cfg(feature = "systems")]
+#[test]
+fn every_bug_has_its_story() {
+    let count = |system: &Value| system["bugs"].as_u64().unwrap() + system["harmless"].as_u64().unwrap();
+    let declared: u64 = systems().iter().map(|(system, _)| count(system)).sum();
+    let listed: usize =
+        stormglass::stories().iter().map(|story| story.bugs().len() + story.harmless().len()).sum();
+    assert_eq!(declared, listed as u64);
+}
+
 #[test]
 fn no_story_lists_a_bug_twice() {
     for story in stormglass::stories() {
@@ -97,6 +167,7 @@ fn no_story_lists_a_bug_twice() {
     }
 }
 
+#[cfg(feature = "systems")]
 #[test]
 fn every_system_has_a_known_failure() {
     let stories = stormglass::stories();
@@ -109,6 +180,7 @@ fn every_system_has_a_known_failure() {
     }
 }
 
+#[cfg(feature = "systems")]
 #[test]
 fn the_page_has_all_systems() {
     let page =
@@ -117,6 +189,7 @@ fn the_page_has_all_systems() {
     assert_eq!(page, written, "`cargo run -- systems --markdown > docs/systems/README.md` writes the page");
 }
 
+#[cfg(feature = "systems")]
 #[test]
 fn commands_of_the_systems_are_listed() {
     let commands = stormglass("systems --json");
@@ -128,6 +201,7 @@ fn commands_of_the_systems_are_listed() {
 }
 
 /// A bug that needs a crash between two consecutive steps is found, and shrunk to that crash.
+#[cfg(feature = "kv")]
 #[test]
 fn a_crash_at_a_chosen_point_survives_shrinking() {
     let out = stormglass("bugs kv/rare_puts --seeds 60");

@@ -3,9 +3,9 @@
 //! If a story changes, its seeds mean other runs. Then an entry no longer repeats its bug, but still says
 //! what to look for.
 
-#![cfg(feature = "systems")]
-
 use std::process::Command;
+
+use crate::chosen::is_chosen;
 
 /// Story, seed, and the cause of the failure.
 const KEPT: [(&str, u64, &str); 53] = [
@@ -354,7 +354,12 @@ const KEPT_UNDER: [(&str, &str, u64, &str); 12] = [
 #[test]
 fn seeds_that_failed_once_pass() {
     let default = KEPT.map(|(story, seed, cause)| ("random", story, seed, cause));
-    for (schedule, story, seed, cause) in default.into_iter().chain(KEPT_UNDER) {
+    let built: Vec<_> = stormglass::stories().iter().map(|story| story.system()).collect();
+    let is_covered =
+        |story: &str| story.split('/').next().is_some_and(|name| built.contains(&name) && is_chosen(name));
+    for (schedule, story, seed, cause) in
+        default.into_iter().chain(KEPT_UNDER).filter(|kept| is_covered(kept.1))
+    {
         let folder = tempfile::tempdir().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command.args(["run", story, "--seed", &seed.to_string(), "--schedule", schedule]);
