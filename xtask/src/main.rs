@@ -23,6 +23,7 @@ mod lambda_caches;
 mod mapreduce_figure;
 mod memcache_queries;
 mod mutex_messages;
+mod new_system;
 mod packages;
 mod paxos_duels;
 mod pbft_liars;
@@ -36,10 +37,12 @@ mod snapshot_cuts;
 mod spanner_waits;
 mod sundr_detection;
 mod swim_detection;
+mod system_tests;
 mod tidy;
 mod transport_throughput;
 mod twopc_costs;
 mod vmft_delays;
+mod workspace;
 mod zookeeper_throughput;
 
 use std::env;
@@ -75,6 +78,7 @@ enum Command {
     MapreduceFigure(mapreduce_figure::MapreduceFigure),
     MemcacheQueries(memcache_queries::MemcacheQueries),
     MutexMessages(mutex_messages::MutexMessages),
+    NewSystem(new_system::NewSystem),
     Packages(packages::Packages),
     PaxosDuels(paxos_duels::PaxosDuels),
     PbftLiars(pbft_liars::PbftLiars),
@@ -87,6 +91,7 @@ enum Command {
     SpannerWaits(spanner_waits::SpannerWaits),
     SundrDetection(sundr_detection::SundrDetection),
     SwimDetection(swim_detection::SwimDetection),
+    Test(system_tests::Test),
     Tidy(tidy::Tidy),
     TransportThroughput(transport_throughput::TransportThroughput),
     TwopcCosts(twopc_costs::TwopcCosts),
@@ -131,6 +136,8 @@ fn main() -> ExitCode {
         Command::SpannerWaits(waits) => waits.run(),
         Command::SundrDetection(detection) => detection.run(),
         Command::SwimDetection(detection) => detection.run(),
+        Command::NewSystem(tidy) => tidy.run(),
+        Command::Test(tidy) => tidy.run(),
         Command::Tidy(tidy) => tidy.run(),
         Command::TransportThroughput(throughput) => throughput.run(),
         Command::TwopcCosts(costs) => costs.run(),

@@ -9,6 +9,7 @@ use clap::ValueEnum;
 use crate::bench::target_directory;
 use crate::ci::now;
 use crate::root;
+use crate::workspace::{Package, Workspace};
 
 /// Package the crates, install the command from the package and from git, and use the crates in a new project
 #[derive(clap::Args)]
@@ -21,7 +22,7 @@ pub(crate) struct Packages {
 enum Part {
     /// `cargo package`, and `cargo install` of what it packaged
     Package,
-    /// `cargo install --git`
+    /// `cargo install --git`, without the built-in systems
     Git,
     /// `cargo add --git` in a new project, whose test must compile without a warning and pass
     Project,
@@ -49,7 +50,7 @@ impl Packages {
             let start = now();
             match part {
                 Part::Package => install_from_package(&folder)?,
-                Part::Git => install(&folder, &["--git".to_owned(), address(), "stormglass".to_owned()])?,
+                Part::Git => install_from_git(&folder)?,
                 Part::Project => use_in_a_project(&folder)?,
             }
             println!("\n{part:?} took {:.0} s", start.elapsed().as_secs_f64());
@@ -64,41 +65,65 @@ fn address() -> String {
     format!("file://{}", root().display())
 }
 
-/// Packages all crates, and installs the command from the contents of the packages alone.
+/// Packages all libraries. They are on no registry, so they find each other through patches.
+pub(crate) fn package(workspace: &Workspace) -> Result<(), String> {
+    let mut command = Command::new(env!("CARGO"));
+    command.args(["package", "--workspace", "--no-verify", "--allow-dirty", "--quiet"]);
+    command.args(patches(workspace, |package| root().join(package.folder())));
+    let status = command.env("CARGO_TARGET_DIR", target()).current_dir(root()).status();
+    if status.is_ok_and(|status| status.success()) { Ok(()) } else { Err("`cargo package` fails".to_owned()) }
+}
+
+/// Returns the arguments with which cargo finds each library in a folder.
+fn patches(workspace: &Workspace, folder: impl Fn(&Package) -> PathBuf) -> Vec<String> {
+    let libraries =
+        workspace.packages.iter().filter(|package| package.is_library() && package.name != "stormglass");
+    libraries
+        .map(|package| format!("--config=patch.crates-io.{}.path={:?}", package.name, folder(package)))
+        .collect()
+}
+
+/// Packages all crates, and installs the whole command from the contents of the packages alone.
 fn install_from_package(folder: &Path) -> Result<(), String> {
     let packages = empty(folder.join("packages"))?;
-    cargo(root(), &["package", "--workspace", "--no-verify", "--allow-dirty"])?;
-    let mut options = Vec::new();
-    for name in ["stormglass", "stormglass-checker", "stormglass-sim", "stormglass-systems"] {
-        let package = format!("{name}-{}", env!("CARGO_PKG_VERSION"));
-        let archive = target().join("package").join(format!("{package}.crate"));
+    let workspace = Workspace::read()?;
+    package(&workspace)?;
+    let unpacked = |name: &str| packages.join(format!("{name}-{}", env!("CARGO_PKG_VERSION")));
+    for Package { name, .. } in workspace.packages.iter().filter(|package| package.is_library()) {
+        let archive = target().join("package").join(format!("{name}-{}.crate", env!("CARGO_PKG_VERSION")));
         run(Command::new("tar").arg("xzf").arg(&archive).arg("-C").arg(&packages))?;
-        let unpacked = packages.join(package);
-        for licence in ["LICENSE-MIT", "LICENSE-APACHE", "README.md"] {
-            if !unpacked.join(licence).is_file() {
+        for licence in ["LICENSE-MIT", "LICENSE-APACHE"] {
+            if !unpacked(name).join(licence).is_file() {
                 return Err(format!("{name}: the package has no {licence}"));
             }
         }
-        match name {
-            "stormglass" => options.extend(["--path".to_owned(), unpacked.display().to_string()]),
-            // The crates are on no registry.
-            _ => options.extend([
-                "--config".to_owned(),
-                format!("patch.crates-io.{name}.path={:?}", unpacked.display().to_string()),
-            ]),
-        }
     }
-    install(folder, &options)
+    let mut options = patches(&workspace, |package| unpacked(&package.name));
+    options.push(format!("--path={}", unpacked("stormglass").display()));
+    run(install(folder, &options)?.arg("demo"))
 }
 
-/// Installs the command into an empty folder, and runs its demonstration there.
-fn install(folder: &Path, options: &[String]) -> Result<(), String> {
+/// Installs the command without systems from git, and checks a history with it.
+fn install_from_git(folder: &Path) -> Result<(), String> {
+    let options = ["--git", &address(), "stormglass", "--no-default-features"].map(str::to_owned);
+    let history = root().join("docs/examples/stale_read.jsonl");
+    let status = install(folder, &options)?.arg("check").arg(history).args(["--model", "kv"]).status();
+    match status.map(|status| status.code()) {
+        Ok(Some(1)) => Ok(()),
+        other => Err(format!("the installed command does not find the stale read: {other:?}")),
+    }
+}
+
+/// Installs the command into an empty folder, and returns it.
+fn install(folder: &Path, options: &[String]) -> Result<Command, String> {
     let installed = empty(folder.join("installed"))?;
     let target = installed.display().to_string();
     let mut arguments = vec!["install", "--debug", "--locked", "--no-track", "--root", &target];
     arguments.extend(options.iter().map(String::as_str));
     cargo(&installed, &arguments)?;
-    run(Command::new(installed.join("bin/stormglass")).arg("demo").current_dir(&installed))
+    let mut command = Command::new(installed.join("bin/stormglass"));
+    command.current_dir(installed);
+    Ok(command)
 }
 
 /// Adds the crates to a new project as the README says, and runs a test there.

@@ -1,15 +1,25 @@
 //! Existing services in simulated worlds, under message loss, partitions, crashes and power losses. Each test has a
 //! mistake that it catches.
 
+#![cfg_attr(not(feature = "all"), expect(dead_code, reason = "what the other tests share"))]
+
+#[cfg(feature = "all")]
 mod bank;
+#[cfg(feature = "all")]
 mod faults;
 mod guide;
+#[cfg(feature = "all")]
 mod health;
+#[cfg(feature = "all")]
 mod members;
 mod notes;
+#[cfg(feature = "all")]
 mod redis;
+#[cfg(feature = "all")]
 mod repeats;
+#[cfg(feature = "all")]
 mod visitors;
+#[cfg(feature = "all")]
 mod words;
 
 use std::time::Duration;

@@ -1,109 +1,135 @@
-//! `cargo xtask api`: public items of the last release must stay.
+//! `cargo xtask api`: public items of all releases must stay.
 
+mod crates;
 mod items;
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::PathBuf;
-use std::process::Command;
+use std::path::{Path, PathBuf};
+
+use crates::Crates;
 
 use crate::bench::target_directory;
+use crate::ci::Step;
 use crate::{program, root};
 
-/// The library crates, dependencies first.
+/// The crates that users depend on. The others are reached through their re-exports.
 const CRATES: [&str; 4] = ["stormglass-sim", "stormglass-checker", "stormglass-systems", "stormglass"];
 
-/// Check that every public item of the last release still exists
+/// A rustdoc that writes JSON.
+const RUSTDOC: &str = "xtask/api/rustdoc";
+
+/// Check that every released public item still exists
 #[derive(clap::Args)]
 pub(crate) struct Api {
-    /// Write the lists of public items from the present code: part of a release
+    /// Add the present public items to the lists: part of a release
     #[arg(long)]
     release: bool,
+    /// Take the items from rustdoc's JSON files in this folder, such as those of another checkout
+    #[arg(long, value_name = "DIR", requires = "release")]
+    from: Option<PathBuf>,
 }
 
 impl Api {
     pub(crate) fn run(&self) -> Result<(), String> {
-        if self.release { write_lists() } else { check() }
+        if let Some(folder) = &self.from {
+            return extend_lists(folder);
+        }
+        describe(!self.release).run()?;
+        if self.release { extend_lists(&descriptions()) } else { compare() }
     }
 }
 
-/// Returns an error that names the released items that are missing.
-pub(crate) fn check() -> Result<(), String> {
-    describe(&["--document-hidden-items"])?;
-    let mut missing = Vec::new();
+/// Returns the step in which rustdoc checks the documentation and describes the crates as JSON. A former name may be a
+/// hidden item. The crates of stories have no public documentation, and are left out.
+pub(crate) fn describe(with_hidden: bool) -> Step {
+    let hidden = if with_hidden { " --document-hidden-items" } else { "" };
+    let packages =
+        "--workspace --exclude stormglass-stories-* --no-default-features --features stormglass-systems/all";
+    Step::new(format!("doc --quiet --no-deps --lib {packages}"))
+        .with("RUSTDOCFLAGS", format!("-D warnings -Z unstable-options --output-format json{hidden}"))
+        .with("RUSTDOC", root().join(RUSTDOC).display().to_string())
+}
+
+/// Returns an error that names the released items that the result of [`describe`] lacks.
+pub(crate) fn compare() -> Result<(), String> {
+    let crates = Crates::read(&descriptions())?;
+    let (mut count, mut missing) = (0, Vec::new());
     for package in CRATES {
-        let list = list_of(package);
-        let released = fs::read_to_string(&list).map_err(|error| format!("{}: {error}", list.display()))?;
-        let present = public_items(package)?;
-        missing.extend(items::from_text(&released).difference(&present).cloned());
+        let released = released(package)?;
+        count += released.len();
+        missing.extend(released.difference(&public_items(&crates, package)?).cloned());
     }
     if missing.is_empty() {
+        println!("  all {count} released public items exist");
         return Ok(());
     }
     Err(format!(
         "{}\n\n{} released public items are missing or take another number of arguments.\n\
-         Keep the old name beside the new one: #[deprecated(since = \"…\", note = \"renamed to `New`\")]",
+         Keep the old name as an alias: #[deprecated(since = \"…\", note = \"renamed to `New`\")]",
         missing.join("\n"),
         missing.len()
     ))
 }
 
-fn write_lists() -> Result<(), String> {
-    describe(&[])?;
+fn extend_lists(folder: &Path) -> Result<(), String> {
+    let crates = Crates::read(folder)?;
     for package in CRATES {
-        let items = public_items(package)?;
+        let mut items = released(package)?;
+        items.extend(public_items(&crates, package)?);
         program::write(&list_of(package), &items::to_text(&items))?;
         println!("{package}: {} public items", items.len());
     }
     Ok(())
 }
 
+fn descriptions() -> PathBuf {
+    target_directory().join("doc")
+}
+
 fn list_of(package: &str) -> PathBuf {
     root().join("xtask/api").join(package).with_extension("txt")
 }
 
-/// Lets rustdoc describe the library crates as JSON. A former name may be a hidden item.
-fn describe(options: &[&str]) -> Result<(), String> {
-    let options =
-        [&["-Z unstable-options --output-format json --cap-lints allow"], options].concat().join(" ");
-    let status = Command::new(env!("CARGO"))
-        .args(["doc", "--quiet", "--workspace", "--no-deps", "--lib", "--all-features"])
-        .env("RUSTDOCFLAGS", options)
-        .env("RUSTDOC", root().join("xtask/api/rustdoc"))
-        .current_dir(root())
-        .status();
-    match status.is_ok_and(|status| status.success()) {
-        true => Ok(()),
-        false => Err("rustdoc does not describe the crates".to_owned()),
-    }
+fn released(package: &str) -> Result<BTreeSet<String>, String> {
+    let list = list_of(package);
+    let text = fs::read_to_string(&list).map_err(|error| format!("{}: {error}", list.display()))?;
+    Ok(items::from_text(&text))
 }
 
-/// Returns the public items of a package from its description.
-fn public_items(package: &str) -> Result<BTreeSet<String>, String> {
-    let file = target_directory().join("doc").join(package.replace('-', "_")).with_extension("json");
-    let text = fs::read(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-    let description =
-        serde_json::from_slice(&text).map_err(|error| format!("{}: {error}", file.display()))?;
-    items::of(&description)
+fn public_items(crates: &Crates, package: &str) -> Result<BTreeSet<String>, String> {
+    items::of(crates, &package.replace('-', "_"))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::process::Command;
+
     use super::*;
 
-    /// Returns the items of a crate with the given source.
+    /// Returns the items of a crate with the given source, which depends on a crate with the source [`RELEASED`].
     fn items(name: &str, source: &str) -> BTreeSet<String> {
         let folder = target_directory().join("tmp").join(name);
         fs::create_dir_all(&folder).unwrap();
-        let file = folder.join("lib.rs");
-        fs::write(&file, source).unwrap();
-        let status = Command::new(root().join("xtask/api/rustdoc"))
-            .args(["--crate-name", "lib", "--edition", "2024", "-Z", "unstable-options"])
-            .args(["--output-format", "json", "--out-dir"])
-            .args([&folder, &file])
-            .status();
-        assert!(status.unwrap().success());
-        items::of(&serde_json::from_slice(&fs::read(folder.join("lib.json")).unwrap()).unwrap()).unwrap()
+        let run = |program: PathBuf, line: &str| {
+            let mut command = Command::new(program);
+            command.args(line.split(' ')).args(["--edition", "2024", "--cap-lints", "allow"]);
+            assert!(command.current_dir(&folder).status().unwrap().success());
+        };
+        fs::write(folder.join("stormglass_part.rs"), RELEASED).unwrap();
+        fs::write(folder.join("stormglass_lib.rs"), source).unwrap();
+        run("rustc".into(), "stormglass_part.rs --crate-type lib --emit metadata");
+        let json = "-Z unstable-options --output-format json --out-dir .";
+        run(root().join(RUSTDOC), &format!("stormglass_part.rs {json}"));
+        run(
+            root().join(RUSTDOC),
+            &format!("stormglass_lib.rs {json} --extern stormglass_part=libstormglass_part.rmeta"),
+        );
+        items::of(&Crates::read(&folder).unwrap(), "stormglass_lib")
+            .unwrap()
+            .iter()
+            .map(|item| item.replace("stormglass_", ""))
+            .collect()
     }
 
     const RELEASED: &str = "
@@ -140,5 +166,22 @@ mod tests {
         let missing: Vec<&String> =
             released.difference(&changed).filter(|item| !item.starts_with("lib::inner")).collect();
         assert_eq!(missing, ["lib::Kind+Clone", "lib::Kind::Two", "lib::Old::call/2"]);
+    }
+
+    #[test]
+    fn items_of_another_crate_are_followed() {
+        let own = items("own", &format!("pub mod part {{ {} }}", RELEASED.replace("pub use super::*;", "")));
+        for (name, source) in [
+            ("whole", "pub use stormglass_part as part;"),
+            ("glob", "pub mod part { pub use stormglass_part::*; }"),
+            (
+                "alias",
+                "pub mod part { pub use stormglass_part::{Kind, Speak, inner}; pub type Old = stormglass_part::Old; }",
+            ),
+        ] {
+            let moved = items(name, source);
+            assert_eq!(Vec::from_iter(own.difference(&moved)), Vec::<&String>::new(), "{source}");
+        }
+        assert!(own.contains("lib::part::Old::call/2"));
     }
 }

@@ -1,0 +1,159 @@
+//! `cargo xtask ci`: what CI runs.
+//!
+//! All steps use the dev profile, so that dependencies are compiled only twice: checked, for clippy and the docs, and
+//! built, for the tests.
+
+mod scope;
+mod step;
+
+use std::env;
+
+use scope::Scope;
+pub(crate) use step::Step;
+use step::timed;
+
+use crate::workspace::Workspace;
+use crate::{api, conformance, packages, tidy};
+
+/// A variable that is set for the tests, so that a test that starts CI does not start itself.
+const RUNNING: &str = "STORMGLASS_CI_RUNNING";
+
+/// The variable that restricts the tests of the command to some systems.
+pub(crate) const SYSTEMS: &str = "STORMGLASS_SYSTEMS";
+
+/// The names under which the tests of the pages look for a browser.
+const BROWSERS: [&str; 4] = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"];
+
+/// Run every check of CI, cheapest first, up to the first failure
+#[derive(clap::Args)]
+pub(crate) struct Ci {
+    /// Only this part
+    part: Option<Part>,
+    /// Only what the changes since this commit can affect, uncommitted ones included
+    #[arg(long, value_name = "REF")]
+    since: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Part {
+    /// The rules that the compiler and clippy do not check
+    Tidy,
+    /// Formatting and clippy
+    Lint,
+    /// The API documentation has no warnings, and every released item is in it
+    #[value(alias = "docs")]
+    Api,
+    /// The packages, and the lock files of the separate workspaces
+    Packages,
+    /// Every test, the smaller builds of the command, and the results for recorded histories
+    Test,
+    /// The tests of an axum service in `services/`
+    Services,
+}
+
+impl Ci {
+    pub(crate) fn run(&self) -> Result<(), String> {
+        if env::var_os(RUNNING).is_some() {
+            return Err("`cargo xtask ci` was started from one of its own steps".to_owned());
+        }
+        let scope = self.since.as_deref().map_or(Ok(Scope::ALL), Scope::since)?;
+        let start = now();
+        let mut skipped = Vec::new();
+        for part in <Part as clap::ValueEnum>::value_variants() {
+            if self.part.is_none_or(|only| only == *part) {
+                self.run_part(*part, &scope, &mut skipped)?;
+            }
+        }
+        println!("\nthe checks passed in {:.0} s", start.elapsed().as_secs_f64());
+        for check in skipped {
+            println!("SKIPPED: {check}");
+        }
+        Ok(())
+    }
+
+    fn run_part(&self, part: Part, scope: &Scope, skipped: &mut Vec<&str>) -> Result<(), String> {
+        match (part, scope.selection()) {
+            (Part::Tidy, _) => timed("cargo xtask tidy", tidy::check),
+            (Part::Lint, Some(packages)) => {
+                Step::new("fmt --all -- --check").run()?;
+                self.build(format!("clippy {packages} --all-targets -- -D warnings")).run()
+            }
+            (Part::Api, _) if scope.has("stormglass") => {
+                self.build_of(api::describe(true)).run()?;
+                timed("compare with the released items", api::compare)
+            }
+            (Part::Packages, _) if scope.packages.is_none() => {
+                timed("cargo package", || packages::package(&Workspace::read()?))?;
+                // `cargo update --workspace` in its folder fixes a lock file that no longer fits the manifests.
+                ["fuzz", "services", "sim/benches/log"].iter().try_for_each(|folder| {
+                    Step::new(format!(
+                        "update --workspace --locked --quiet --manifest-path {folder}/Cargo.toml"
+                    ))
+                    .run()
+                })
+            }
+            (Part::Test, Some(packages)) => self.test(&packages, scope, skipped),
+            (Part::Services, _) if scope.services => {
+                let quick = "--config profile.dev.package.\"*\".opt-level=0";
+                self.build(format!(
+                    "test --manifest-path services/Cargo.toml --no-default-features --tests {quick}"
+                ))
+                .run()
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn test(&self, packages: &str, scope: &Scope, skipped: &mut Vec<&str>) -> Result<(), String> {
+        // A fixed seed for the property tests, so that only the change can fail them. Four threads, since tests with
+        // real servers mostly wait.
+        let tests = self.build(format!("test {packages}")).with(RUNNING, "1");
+        let mut tests = tests.with("PROPTEST_RNG_SEED", "1").with("RUST_TEST_THREADS", "4");
+        if let Some(systems) = &scope.systems {
+            tests = tests.with(SYSTEMS, Vec::from_iter(systems.clone()).join(","));
+        }
+        tests.run()?;
+        if scope.has("stormglass") {
+            // The README's command, and that of `cargo demo`. With the same packages, nothing else is built again.
+            for features in ["--no-default-features", "--no-default-features --features stormglass/kv"] {
+                self.build(format!("test {packages} --test builds {features}")).run()?;
+            }
+            if !has_browser() {
+                skipped.push("the tests of the pages in a browser, since no Chromium is installed");
+            }
+        }
+        if scope.has("stormglass-checker") {
+            timed("cargo xtask conformance", conformance::beside_the_repository)?;
+            if env::var_os("STORMGLASS_HISTORIES").is_none() {
+                skipped.push("the recorded histories, since STORMGLASS_HISTORIES names no folder");
+            }
+        }
+        Ok(())
+    }
+
+    fn build(&self, arguments: String) -> Step {
+        self.build_of(Step::new(arguments))
+    }
+
+    /// A whole run builds everything once, which is quickest without debug information and incremental state. With
+    /// `--since`, the builds of everyday work are reused.
+    fn build_of(&self, step: Step) -> Step {
+        if self.since.is_some() {
+            return step;
+        }
+        step.with("CARGO_INCREMENTAL", "0")
+            .with("CARGO_PROFILE_DEV_DEBUG", "0")
+            .with("CARGO_PROFILE_DEV_CODEGEN_UNITS", "2")
+    }
+}
+
+fn has_browser() -> bool {
+    let path = env::var_os("PATH").unwrap_or_default();
+    env::var_os("STORMGLASS_BROWSER").is_some()
+        || env::split_paths(&path).any(|folder| BROWSERS.iter().any(|name| folder.join(name).is_file()))
+}
+
+#[expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the steps take real time")]
+pub(crate) fn now() -> std::time::Instant {
+    std::time::Instant::now()
+}
