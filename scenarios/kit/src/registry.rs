@@ -129,7 +129,7 @@ impl System {
         self
     }
 
-    /// Returns its stories, without the bugs that [`stories`](crate::stories) adds.
+    /// Returns its stories, without the bugs that [`stories`] adds.
     pub fn stories(&self) -> Vec<Story> {
         (self.stories)()
     }

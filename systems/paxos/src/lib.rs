@@ -20,7 +20,7 @@
 //! # A service on the log
 //!
 //! [`server::run`] takes any [`StateMachine`](stormglass_base::rsm::StateMachine). Its request handlers use [`PaxosLog`], which
-//! is a [`Log`](stormglass_base::rsm::Log) as that of Raft is. [`store`] puts the key/value store of `kvraft` on it.
+//! is a [`Log`](stormglass_base::rsm::Log) as that of Raft is. The crate `stormglass-kvpaxos` puts the key/value store of `kvraft` on it.
 //!
 //! # Where to read what
 //!

@@ -6,7 +6,7 @@
 //! The servers elect a leader, which orders all commands in its log and replicates them. A command that a
 //! majority of servers has on disk is committed and will not be lost. Every server applies the committed
 //! commands in order to a [state machine](server::StateMachine). The smallest example of one is
-//! [`list`](crate::list).
+//! [`list`].
 //!
 //! # Where to start reading
 //!
@@ -23,7 +23,7 @@
 //! | A snapshot equals the state after the entries that it replaces. | [`protocol`], snapshots; [`storage`] | I9 |
 //! | Successive configurations have no disjoint majorities. | [`protocol`], membership | I10 |
 //! | A read reflects everything that was committed when it began. | [`protocol`], reads | I11 |
-//! | Acknowledged commands are committed, and clients see a linearizable list. | [`server`], [`list`](crate::list) | I12, linearizable |
+//! | Acknowledged commands are committed, and clients see a linearizable list. | [`server`], [`list`] | I12, linearizable |
 //!
 //! # Beyond the paper
 //!

@@ -1,7 +1,7 @@
 //! The parts that all replicated services share. Their log is kept by `raft` or by
 //! `paxos`.
 //!
-//! A service consists of a [`StateMachine`](crate::rsm::StateMachine) and a few request types. Its clients have to
+//! A service consists of a [`StateMachine`] and a few request types. Its clients have to
 //! find the leader, and each of their writes must be executed once, however often it is sent and to whichever server.
 //!
 //! | file | content |

@@ -1,6 +1,6 @@
 //! The log on disk, from which a restarted server reads its data.
 //!
-//! The log is one file of [records](crate::storage::records). Records are appended and synced before any reply that
+//! The log is one file of [`records`]. Records are appended and synced before any reply that
 //! depends on them. When the file has grown to a multiple of the space that its contents need, a shorter one is
 //! written next to it and renamed over it.
 //!
