@@ -187,7 +187,8 @@ impl Disk {
         self.recorder.note("read_dir", &normalized, (0, 0), result, |entries| entries.len() as u64)
     }
 
-    fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
+    /// Returns the names in a directory, without an event or a fault.
+    pub(crate) fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         let names = &self.tree.dir(self.tree.lookup(path)?)?.names;
         let entry = |(name, ino): (&Rc<str>, &Ino)| DirEntry {
             name: name.to_string(),

@@ -3,8 +3,7 @@
 use std::backtrace::Backtrace;
 
 use crate::engine::property::found;
-use crate::engine::report;
-use crate::engine::{CONTEXT, ThreadContext};
+use crate::engine::{CONTEXT, ThreadContext, real_files, report};
 use crate::guard::{self, Hooks};
 use crate::outcome::{Finding, FindingKind};
 use crate::random::DecisionKind;
@@ -12,6 +11,7 @@ use crate::random::DecisionKind;
 /// Installs the hooks, once per process.
 pub(crate) fn install() {
     guard::install(Hooks { monotonic_now, wall_now, fill_random, host_name, refused });
+    guard::changes::decide_with(real_files::permission);
     guard::progress::report_with(report::with_running_step);
 }
 

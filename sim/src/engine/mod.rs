@@ -14,6 +14,7 @@ pub(crate) mod lifecycle;
 pub(crate) mod node_disk;
 pub(crate) mod panics;
 pub(crate) mod property;
+pub(crate) mod real_files;
 pub(crate) mod report;
 mod state;
 pub(crate) mod stream;

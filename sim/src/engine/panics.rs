@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::backtrace::Backtrace;
 use std::cell::RefCell;
-use std::sync::Once;
+use std::sync::OnceLock;
 
 use crate::engine::is_simulated;
 use crate::guard;
@@ -21,18 +21,15 @@ thread_local! {
 /// Sets the panic hook, once per process. It records panics in a world and passes others to the previous
 /// hook.
 pub(crate) fn install() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
-        guard::exclude_forks_in_panics();
-        let previous = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |info| {
-            if !is_simulated() {
-                return previous(info);
-            }
-            let location = info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string);
-            let backtrace = guard::without_forks(|| Backtrace::force_capture().to_string());
-            NOTE.with(|note| note.replace(Some(Note { location, backtrace })));
-        }));
+    static PREVIOUS: OnceLock<guard::Hook> = OnceLock::new();
+    guard::exclude_forks_in_panics();
+    guard::wrap_panic_hook(&PREVIOUS, |info| {
+        if !is_simulated() {
+            return PREVIOUS.wait()(info);
+        }
+        let location = info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string);
+        let backtrace = guard::without_forks(|| Backtrace::force_capture().to_string());
+        NOTE.with(|note| note.replace(Some(Note { location, backtrace })));
     });
 }
 

@@ -10,8 +10,9 @@ use super::context::CONTEXT;
 use super::coverage::Coverage;
 use super::crash_point::CrashDecision;
 use super::executor::TaskPanic;
-use super::lifecycle::Node;
+use super::lifecycle::{Factory, Node};
 use super::property::Properties;
+use super::real_files::RealFiles;
 use super::stream::Stream;
 use super::trace::{Trace, code};
 use crate::config::Config;
@@ -81,6 +82,7 @@ pub(crate) struct WorldState {
     named: FxHashMap<String, StreamId>,
     /// The wakers to call once no borrow is held.
     pub(crate) wakers: Vec<std::task::Waker>,
+    pub(crate) real_files: RealFiles,
 }
 
 /// The panic payload that aborts a step which does not yield.
@@ -88,19 +90,11 @@ pub(crate) struct NeverYields;
 
 /// User code left in a world that has ended: closures and wakers with destructors.
 pub(crate) struct UserCode {
-    nodes: Vec<Node>,
+    _factories: Vec<Factory>,
     _watchers: Vec<Watcher>,
     _crash_decision: Option<CrashDecision>,
     _rules: Rules,
     _wakers: Vec<std::task::Waker>,
-}
-
-impl UserCode {
-    /// Drops the user code. Returns the memory of the nodes.
-    pub(crate) fn end(mut self) -> Vec<Node> {
-        self.nodes.clear();
-        self.nodes
-    }
 }
 
 impl WorldState {
@@ -137,6 +131,7 @@ impl WorldState {
             schedule_stream: StreamId::NONE,
             named: FxHashMap::with_hasher(rustc_hash::FxBuildHasher),
             wakers: Vec::new(),
+            real_files: RealFiles::new(),
         }
     }
 
@@ -147,7 +142,7 @@ impl WorldState {
         self.timers.reset(&mut wakers);
         let rules = self.net.end(&mut wakers);
         UserCode {
-            nodes: std::mem::take(&mut self.nodes),
+            _factories: self.nodes.iter_mut().filter_map(|node| node.factory.take()).collect(),
             _watchers: std::mem::take(&mut self.watchers),
             _crash_decision: self.crash_decision.take(),
             _rules: rules,
@@ -183,6 +178,7 @@ impl WorldState {
         self.schedule = config.schedule;
         self.schedule_stream = StreamId::NONE;
         self.named.clear();
+        self.real_files = RealFiles::new();
     }
 
     #[inline]

@@ -2,7 +2,8 @@
 //! meanwhile nothing would release it: the first panic there would wait without end.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
-use std::sync::{Once, PoisonError, RwLock, RwLockWriteGuard};
+use std::panic::PanicHookInfo;
+use std::sync::{OnceLock, PoisonError, RwLock, RwLockWriteGuard};
 
 use super::suspend;
 
@@ -18,10 +19,26 @@ pub(crate) fn without_forks<R>(f: impl FnOnce() -> R) -> R {
 
 /// Lets threads that panic exclude forks from now on. Their panic hook makes a backtrace.
 pub(crate) fn exclude_forks_in_panics() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
+    static PREVIOUS: OnceLock<Hook> = OnceLock::new();
+    wrap_panic_hook(&PREVIOUS, |info| without_forks(|| PREVIOUS.wait()(info)));
+}
+
+/// A panic hook.
+pub(crate) type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
+
+/// Moves the panic hook to `previous` and sets another one, unless that has happened.
+///
+/// The new hook must capture nothing, so that it owns no memory: each process of a world gets a copy, which it frees when it
+/// sets its own hook.
+pub(crate) fn wrap_panic_hook<F>(previous: &OnceLock<Hook>, hook: F)
+where
+    F: Fn(&PanicHookInfo<'_>) + Send + Sync + 'static,
+{
+    const { assert!(size_of::<F>() == 0) };
+    previous.get_or_init(|| {
         let previous = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |info| without_forks(|| previous(info))));
+        std::panic::set_hook(Box::new(hook));
+        previous
     });
 }
 

@@ -28,19 +28,38 @@
 //! std draws the keys of `RandomState` once per thread and increments them for each map. For the same
 //! iteration order in every run, a world needs a thread that no other world has used: [`on_fresh_thread`].
 //!
+//! # This machine
+//! After [`refuse_files`], which the harness `stormglass` calls, and in a world with processes, nodes cannot change this
+//! machine. On x86-64 that includes system calls within libc and in inline assembly: one that would change a file, start a
+//! program, signal another process or open a socket is trapped and refused by name. Without the trap (before Linux 5.11,
+//! under a debugger or valgrind) the program says so once.
+//!
+//! Destructors that run after their node has crashed or the world has ended, also those of thread-local variables, get
+//! `EACCES` without a finding.
+//!
+//! The files of the test itself are those of this machine. But it also drops values that nodes have handed to it, so for files
+//! that it has not created in this world, it gets `EACCES` and a note on the standard error when it
+//!
+//! - removes or renames one, once there is a node;
+//! - creates or changes one that a node has on its disk;
+//! - overwrites one in a folder that a node has, unless the node has other folders in it.
+//!
+//! In [`suspend`], and outside of the world, the test may do anything. So may the destructor of a value that leaves the world.
+//!
 //! # Limits
 //! Linux on x86-64 and aarch64 with a dynamically linked glibc or musl is covered ([`COVERED`]). Elsewhere
 //! the functions here do nothing, and such calls go unnoticed.
 //!
-//! Some calls are not covered on any platform, because they do not pass a libc function that a program can
+//! Some calls are not answered on any platform, because they do not pass a libc function that a program can
 //! define: processor instructions (`rdtsc`, `rdrand`), system calls in inline assembly (the default of
 //! `rustix`), and calls within libc itself.
 //!
 //! Some calls are left as they are: the identity of the process and the thread (`getpid`, `gettid`,
-//! `std::thread::current().id()`), the environment, files, `poll` of files and similar calls, statics, and any order that
+//! `std::thread::current().id()`), the environment, reading files, `poll` of files and similar calls, statics, and any order that
 //! depends on addresses. [Processes](crate::process) have simulated ones.
 
 mod backtraces;
+pub(crate) mod changes;
 #[cfg(all(target_os = "linux", any(target_env = "musl", test)))]
 mod error_texts;
 #[cfg(all(
@@ -67,15 +86,26 @@ mod fresh_thread;
     not(target_feature = "crt-static")
 ))]
 pub(crate) mod interpose;
+mod remains;
+mod standing;
 
 use std::cell::Cell;
 use std::sync::OnceLock;
 
-pub(crate) use backtraces::{exclude_forks_in_panics, without_forks};
+pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
 pub(crate) use fork::progress;
 pub use fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 pub use fork_error::ForkError;
 pub use fresh_thread::on_fresh_thread;
+pub use remains::refuse_files;
+pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
+use standing::{Restored, Standing};
+pub use standing::{enter, inside, is_inside, leave, suspend};
+#[cfg_attr(
+    not(target_os = "linux"),
+    expect(unused_imports, reason = "only processes have other threads")
+)]
+pub(crate) use {remains::join_guarded_world, standing::Carrier};
 
 /// Whether calls to libc are intercepted on the platform for which this was compiled.
 pub const COVERED: bool = cfg!(all(
@@ -103,30 +133,11 @@ pub struct Hooks {
     pub refused: fn(&'static str),
 }
 
-/// The kind of code that a thread is running.
-#[derive(Clone, Copy)]
-enum Standing {
-    /// The simulator, a test, or a program without a simulation.
-    Outside,
-    /// The code of a node.
-    Inside,
-    /// The code of a process, on a thread that belongs to it.
-    Process,
-    /// A new thread that is about to derive the keys of its hash maps from [`HASH_SEED`].
-    Seeding,
-}
-
 thread_local! {
-    // Constant and without a destructor, so that it is a plain load, valid before `main` and while a thread
-    // ends.
-    static STANDING: Cell<Standing> = const { Cell::new(Standing::Outside) };
     static HASH_SEED: Cell<u64> = const { Cell::new(0) };
     /// The nanoseconds of refused waits. The clocks of the running step seem to have advanced by them, because std and
     /// others wait again until the time is over. The run ends after this step.
     static SKIPPED: Cell<u64> = const { Cell::new(0) };
-    static REFUSES_FILES: Cell<bool> = const { Cell::new(false) };
-    /// Whether this thread runs destructors of a node whose disk they cannot reach any more.
-    static IS_DESTROYING: Cell<bool> = const { Cell::new(false) };
 }
 
 static HOOKS: OnceLock<Hooks> = OnceLock::new();
@@ -136,81 +147,4 @@ static HOOKS: OnceLock<Hooks> = OnceLock::new();
 pub fn install(hooks: Hooks) {
     HOOKS.get_or_init(|| hooks);
     SKIPPED.set(0);
-}
-
-/// Refuses to nodes of the world on this thread what would change files of this machine. Other runs see such files, so the harness
-/// `stormglass` gives nodes a disk instead: see [`process::on_threads`](crate::process::on_threads).
-pub fn refuse_files() {
-    REFUSES_FILES.set(true);
-}
-
-/// Calls `f`, in which code of a node cannot change files: those of the node are out of reach, and those of this machine are
-/// not meant.
-#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only nodes on threads need it"))]
-pub(crate) fn without_files<R>(f: impl FnOnce() -> R) -> R {
-    struct Restored(bool);
-    impl Drop for Restored {
-        fn drop(&mut self) {
-            IS_DESTROYING.set(self.0);
-        }
-    }
-    let _restored = Restored(IS_DESTROYING.replace(true));
-    f()
-}
-
-/// Sets the kind of code that this thread is running. Unlike `set`, `try_with` can be inlined, also without link-time
-/// optimisation.
-#[inline]
-fn set_standing(standing: Standing) {
-    _ = STANDING.try_with(|current| current.set(standing));
-}
-
-/// Records that this thread is running node code from here on.
-#[inline]
-pub fn enter() {
-    set_standing(Standing::Inside);
-}
-
-/// Records that this thread is running the simulator or the test from here on.
-#[inline]
-pub fn leave() {
-    set_standing(Standing::Outside);
-}
-
-/// Returns whether this thread is running node code.
-#[inline]
-pub fn is_inside() -> bool {
-    matches!(STANDING.get(), Standing::Inside | Standing::Process)
-}
-
-/// Runs node code. The previous state is restored afterwards, also after a panic.
-#[inline]
-pub fn inside<R>(f: impl FnOnce() -> R) -> R {
-    let _restored = Restored::after(Standing::Inside);
-    f()
-}
-
-/// Runs code of the simulator that is called from node code, such as a panic hook, a backtrace or a log. The
-/// previous state is restored afterwards, also after a panic.
-#[inline]
-pub fn suspend<R>(f: impl FnOnce() -> R) -> R {
-    let _restored = Restored::after(Standing::Outside);
-    f()
-}
-
-/// Restores the previous state of the thread when dropped.
-struct Restored(Standing);
-
-impl Restored {
-    #[inline]
-    fn after(standing: Standing) -> Self {
-        Self(STANDING.try_with(|current| current.replace(standing)).unwrap_or(standing))
-    }
-}
-
-impl Drop for Restored {
-    #[inline]
-    fn drop(&mut self) {
-        set_standing(self.0);
-    }
 }

@@ -20,10 +20,11 @@
 //! provides. The harness `stormglass` does this by itself.
 //!
 //! Static variables that own memory, such as a `Mutex<Vec<_>>`, must be empty when the first process is created: each
-//! process gets a copy, and all copies would own the same memory.
+//! process gets a copy, and all copies would own the same memory. That includes a panic hook that captures values, if the test
+//! sets it after the program's first world has begun. The standard output has no buffer.
 //!
-//! Crates that call the kernel directly are not simulated and may reach real files: let `rustix`, which `tempfile` uses,
-//! go through libc with its feature `use-libc`.
+//! Crates that call the kernel directly are not simulated. They read real files, and a change is [refused](guard#this-machine):
+//! let `rustix`, which `tempfile` uses, go through libc with its feature `use-libc`.
 //!
 //! Other calls that cannot be simulated are refused with a finding that names them.
 

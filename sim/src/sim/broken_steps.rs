@@ -8,6 +8,7 @@ use crate::engine::executor::{self, Panicked, Runnable, TaskKey, TaskPanic};
 use crate::engine::lifecycle::{self, NodeAborts, StopKind};
 use crate::engine::property::found;
 use crate::engine::{NeverYields, ThreadContext, panics, report};
+use crate::guard::Owner;
 use crate::outcome::FindingKind;
 use crate::{NodeId, guard};
 
@@ -45,6 +46,7 @@ pub(super) fn panicked(context: &ThreadContext, payload: Box<dyn Any + Send>) {
     }
     context.fenced.set(false);
     let message = panics::message(&*payload);
+    guard::as_owner(Owner::of(node), || drop(payload));
     let (place, backtrace) =
         note.map_or((String::new(), None), |note| (format!(" ({})", note.location), Some(note.backtrace)));
     let message = format!("{message}{place}");

@@ -13,9 +13,10 @@ use std::time::Duration;
 use crate::config::Config;
 use crate::engine::candidates::Candidates;
 use crate::engine::executor::TaskKey;
-use crate::engine::{CONTEXT, libc_hooks, panics, trace, with_world};
+use crate::engine::{CONTEXT, ThreadContext, libc_hooks, panics, trace, with_world};
+use crate::guard::Owner;
 use crate::net::rpc::forget_connections;
-use crate::outcome::Outcome;
+use crate::outcome::{FindingKind, Outcome};
 use crate::strategy::Strategy;
 use crate::world::{self, World};
 use crate::{NodeId, Seed, guard};
@@ -23,7 +24,7 @@ use broken_steps::panicked;
 use main_loop::drive;
 
 /// A simulated world on this thread. A thread can have one at a time. Dropping it ends the world and runs all
-/// destructors.
+/// destructors. Those of nodes cannot change files of this machine that were there before the world.
 ///
 /// ```
 /// use stormglass_sim::{Seed, Sim, time};
@@ -122,7 +123,11 @@ impl Sim {
             let made = catch_unwind(AssertUnwindSafe(|| guard::inside(|| f(World::here()))));
             let mut value = None;
             match made {
-                Ok(main) => drive(context, pin!(async { value = Some(main.await) }), self.limits),
+                Ok(main) => {
+                    let mut main = pin!(Some(async { value = Some(main.await) }));
+                    drive(context, main.as_mut().as_pin_mut().expect("it is set above"), self.limits);
+                    drop_test(context, &mut || main.set(None));
+                }
                 Err(payload) => panicked(context, payload),
             }
             // Nothing can handle them any more.
@@ -156,6 +161,16 @@ impl Sim {
     }
 }
 
+/// Calls `drop`, which drops the future of the test. If the run has ended early, that still holds values, also those of nodes.
+fn drop_test(context: &ThreadContext, drop: &mut dyn FnMut()) {
+    let before = context.world.borrow().findings.len();
+    guard::as_owner(Owner::Test, drop);
+    // What its destructors were refused is not why the run has ended.
+    let findings = &mut context.world.borrow_mut().findings;
+    let later = findings.split_off(before);
+    findings.extend(later.into_iter().filter(|finding| finding.kind != FindingKind::Refused));
+}
+
 impl Drop for Sim {
     fn drop(&mut self) {
         CONTEXT.with(|context| {
@@ -164,17 +179,17 @@ impl Drop for Sim {
             context.fenced.set(true);
             context.node.set(NodeId::WORLD);
             let tasks = context.executor.borrow_mut().take_all();
-            let dropped = catch_unwind(AssertUnwindSafe(|| guard::inside(|| drop(tasks))));
+            let dropped = catch_unwind(AssertUnwindSafe(|| drop(tasks)));
             let user_code = context.world.borrow_mut().end();
             let candidates = context.candidates.take();
             context.has_strategy.set(false);
-            let dropped = dropped.and_then(|()| {
-                catch_unwind(AssertUnwindSafe(|| {
-                    let nodes = user_code.end();
-                    context.world.borrow_mut().nodes = nodes;
-                    drop(candidates);
-                }))
-            });
+            // The closures of the test may share values with nodes.
+            let drop_closures = || guard::as_owner(Owner::Test, || drop((user_code, candidates)));
+            let dropped = dropped.and(catch_unwind(AssertUnwindSafe(drop_closures)));
+            let mut nodes = std::mem::take(&mut context.world.borrow_mut().nodes);
+            nodes.clear();
+            context.world.borrow_mut().nodes = nodes;
+            guard::end_world();
             forget_connections();
             panics::take();
             context.fenced.set(false);

@@ -9,9 +9,13 @@
 mod calls;
 mod files;
 mod life;
+mod machine;
 mod network;
 mod same_code;
+mod statics;
 mod threads;
+#[cfg(target_arch = "x86_64")]
+mod trap;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

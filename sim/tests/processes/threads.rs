@@ -266,6 +266,23 @@ fn tasks_that_end_with_their_main_function_or_abort_themselves_use_the_disk_of_t
     assert!(result.is_ok(), "{result:?}");
 }
 
+#[test]
+fn a_result_that_its_own_node_drops_uses_the_disk_of_the_node() {
+    let result = run(1, |world| {
+        process::on_threads(async move {
+            let node = world.node("node", || async {
+                std::fs::write("lock", "").unwrap();
+                let task = spawn(async { Removes("lock".into()) });
+                time::sleep(SECOND).await;
+                drop(task);
+            });
+            time::sleep(2 * SECOND).await;
+            assert!(world.disk(node, |disk| disk.content("lock")).is_err());
+        })
+    });
+    assert!(result.is_ok(), "{result:?}");
+}
+
 struct Panics;
 
 impl Drop for Panics {

@@ -27,6 +27,7 @@ use std::pin::Pin;
 
 use crate::NodeId;
 use slot::{NIL, Phase};
+use task::Leftover;
 
 /// The tasks of a node, as a linked list of slots, and those that became ready while the node was paused.
 struct Tasks {
@@ -374,7 +375,8 @@ impl Executor {
     }
 
     /// Takes all tasks out, at the end of the world, for the caller to drop.
-    pub(crate) fn take_all(&mut self) -> Vec<Removed> {
-        self.slots.iter_mut().map(|slot| (slot.task.take(), slot.joiner.take())).collect()
+    pub(crate) fn take_all(&mut self) -> Vec<Leftover> {
+        let leftover = |slot: &mut Slot| Leftover::new(slot.node, (slot.task.take(), slot.joiner.take()));
+        self.slots.iter_mut().map(leftover).collect()
     }
 }

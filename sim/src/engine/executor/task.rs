@@ -14,6 +14,7 @@ use crate::NodeId;
 use crate::engine::lifecycle::NodeStatus;
 use crate::engine::trace::code;
 use crate::engine::{CONTEXT, is_simulated};
+use crate::guard::{self, Owner};
 
 /// A future that keeps its result until it is taken.
 pub(crate) trait Runnable: Future<Output = ()> {
@@ -152,11 +153,32 @@ impl<T: 'static> JoinHandle<T> {
 pub(crate) fn dispose(node: NodeId, (task, joiner): Removed) {
     CONTEXT.with(|context| {
         let caller = context.node.replace(node);
-        crate::guard::inside(|| drop(task));
+        guard::inside(|| drop(task));
         context.node.set(caller);
     });
     if let Some(joiner) = joiner {
         joiner.wake();
+    }
+}
+
+/// A task, or its result, that its node has left behind. Its destructors cannot change files of this machine, whichever code
+/// drops it.
+pub(crate) struct Leftover {
+    owner: Owner,
+    task: Removed,
+}
+
+impl Leftover {
+    pub(super) fn new(node: NodeId, task: Removed) -> Leftover {
+        Leftover { owner: Owner::of(node), task }
+    }
+}
+
+impl Drop for Leftover {
+    fn drop(&mut self) {
+        if let Some(task) = self.task.0.take() {
+            guard::as_owner(self.owner, || drop(task));
+        }
     }
 }
 
@@ -207,7 +229,7 @@ pub(crate) fn detach(key: TaskKey) {
         let mut exec = context.executor.borrow_mut();
         match exec.state(key) {
             None => None,
-            Some(Phase::Done) => exec.remove(key).0,
+            Some(Phase::Done) => Some((exec.slots[key.slot()].node, exec.remove(key), context.node.get())),
             Some(_) => {
                 let slot = &mut exec.slots[key.slot()];
                 slot.detached = true;
@@ -216,5 +238,10 @@ pub(crate) fn detach(key: TaskKey) {
             }
         }
     });
-    drop(result);
+    // The node itself drops the result as any other value.
+    if let Ok(Some((node, task, caller))) = result
+        && node != caller
+    {
+        drop(Leftover::new(node, task));
+    }
 }

@@ -37,6 +37,8 @@ pub fn is_fork() -> bool {
 /// If the fork cannot be created, ends early, or exceeds `limit`.
 pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, ForkError> {
     backtraces::exclude_forks_in_panics();
+    // Before the fork, so that a missing trap is reported once.
+    super::interpose::trap::is_available();
     let page = Page::new()?;
     // Held while forking, so that the fork does not inherit them from another thread. What is in the buffer would be
     // written by both.
@@ -67,6 +69,7 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
             match sent.pop() {
                 Some(RESULT) => Ok(sent),
                 Some(PANIC) => Err(ForkError::Ended(String::from_utf8_lossy(&sent).into_owned())),
+                _ if page.state().has_exited() => Err(ForkError::Ended(progress::EXIT.to_owned())),
                 _ => Err(ForkError::Ended(describe(status))),
             }
         }

@@ -254,16 +254,22 @@ extern "C" fn answer(_: c_int) {
     unsafe { *libc::__errno_location() = errno };
 }
 
-/// Informs the thread that watches this one that a node ends the program, and stops here for good. Returns if there is no
-/// such thread.
+/// The report of [`exit`].
+pub(super) const EXIT: &str = "std::process::exit: a node ends the program";
+
+/// Informs the thread or the parent that watches this thread that a node ends the program, and stops here for good. Returns if
+/// there is neither.
 pub(crate) fn exit() {
-    let is_watched =
-        OWN.try_with(|own| own.get().map(|state| state.has_exited.store(true, Ordering::Release)));
-    if let Ok(Some(())) = is_watched {
+    with_current(|state| {
+        state.has_exited.store(true, Ordering::Release);
+        if super::is_fork() {
+            // SAFETY: ends this fork without destructors.
+            unsafe { libc::_exit(101) };
+        }
         loop {
             std::thread::park();
         }
-    }
+    });
 }
 
 /// Records that a process gets its turn.

@@ -59,7 +59,7 @@ pub fn on_watched_thread<R: Send + 'static>(
         let interval = INTERVAL.min(limit);
         while events.recv_timeout(interval) == Err(mpsc::RecvTimeoutError::Timeout) {
             if watch.state.has_exited() {
-                return Err("std::process::exit: a node ends the program".to_owned());
+                return Err(progress::EXIT.to_owned());
             }
             if let Some(description) = watch.look(interval) {
                 return Err(description);

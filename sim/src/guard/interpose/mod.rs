@@ -5,18 +5,25 @@
 //! original. glibc returns the vDSO's function or its own fast path there, so reading a clock outside of a
 //! world needs no system call.
 //!
-//! Nothing here allocates, locks or keeps state beyond one pointer per function, because malloc, signal
-//! handlers and libraries that start before `main` may call these functions.
+//! Outside of a world nothing here allocates, locks or keeps state beyond one pointer per function, because malloc,
+//! signal handlers and libraries that start before `main` may call these functions.
 #![expect(unsafe_code, reason = "defining functions of libc is foreign code")]
 
+pub(crate) mod files;
 mod machine;
 mod network;
 pub(crate) mod process;
 pub(crate) mod random;
 mod sequence;
+pub(crate) mod signal_stack;
 mod spawn;
 mod syscall;
 pub(crate) mod time;
+#[cfg(target_arch = "x86_64")]
+pub(crate) mod trap;
+#[cfg(not(target_arch = "x86_64"))]
+#[path = "no_trap.rs"]
+pub(crate) mod trap;
 
 use std::ffi::{CStr, c_int, c_void};
 use std::marker::PhantomData;
@@ -24,15 +31,26 @@ use std::mem::transmute_copy;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use super::{HASH_SEED, HOOKS, Hooks, SKIPPED, STANDING, Standing, suspend};
+use super::standing::{STANDING, Standing};
+use super::{HASH_SEED, HOOKS, Hooks, SKIPPED, suspend};
 
 /// Returns the hooks if this thread is running code of a node.
 #[inline]
 pub(crate) fn world() -> Option<&'static Hooks> {
     match STANDING.get() {
         Standing::Inside | Standing::Process => HOOKS.get(),
-        Standing::Outside | Standing::Seeding => None,
+        Standing::Outside | Standing::Seeding | Standing::Ended => None,
     }
+}
+
+/// Returns a value if this thread is running code that must not change this machine: that of a world, also after its end.
+pub(crate) fn confined() -> Option<()> {
+    (world().is_some() || STANDING.get() == Standing::Ended).then_some(())
+}
+
+/// Reports a refused call by [`confined`] code, if its world has not ended.
+pub(crate) fn refuse_confined(what: &'static str) {
+    world().inspect(|hooks| refuse(hooks, what));
 }
 
 /// Reports a refused call. The caller then fails as the real function would.

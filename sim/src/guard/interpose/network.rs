@@ -6,34 +6,34 @@ use std::ffi::{c_char, c_int, c_void};
 use libc::addrinfo;
 
 use super::process::process;
-use super::{fail, interpose, refuse, world};
+use super::{confined, fail, interpose, refuse_confined};
 
 interpose! {
     fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(hooks) = world() => {
+    if let Some(_code) = confined() => {
         if let Some(calls) = process() {
             return (calls.socket)(domain, kind, protocol);
         }
-        refuse(hooks, "std::net (socket): reaches the real network; use sim::net");
+        refuse_confined("std::net (socket): reaches the real network; use sim::net");
         fail(libc::EACCES)
     };
 
     // It would ask the real network. No program in Rust calls it.
     fn gethostbyname(name: *const c_char) -> *mut c_void, absent std::ptr::null_mut();
-    if let Some(hooks) = world() => {
-        refuse(hooks, "gethostbyname: asks the real network; use getaddrinfo");
+    if let Some(_code) = confined() => {
+        refuse_confined("gethostbyname: asks the real network; use getaddrinfo");
         std::ptr::null_mut()
     };
 
     fn getaddrinfo(
         node: *const c_char, service: *const c_char, hints: *const addrinfo, found: *mut *mut addrinfo
     ) -> c_int, absent libc::EAI_FAIL;
-    if let Some(hooks) = world() => {
+    if let Some(_code) = confined() => {
         if let Some(calls) = process() {
             // SAFETY: the caller's own arguments.
             return unsafe { (calls.look_up)(node, service, hints, found) };
         }
-        refuse(hooks, "std::net::ToSocketAddrs (getaddrinfo): asks the real network; use sim::net::lookup_host");
+        refuse_confined("std::net::ToSocketAddrs (getaddrinfo): asks the real network; use sim::net::lookup_host");
         libc::EAI_FAIL
     };
 }

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use libc::{addrinfo, pthread_attr_t, pthread_t};
 
-use super::{STANDING, Standing};
+use crate::guard::standing::{self, STANDING, Standing};
 
 /// The main function of a thread, in C.
 pub(crate) type ThreadMain = extern "C" fn(*mut c_void) -> *mut c_void;
@@ -50,14 +50,14 @@ pub(crate) fn install(calls: ProcessCalls) {
 
 /// Records that this thread runs the code of a process from here on.
 pub(crate) fn enter() {
-    STANDING.set(Standing::Process);
+    standing::replace(Standing::Process);
 }
 
 /// Runs code of the process while the simulator answers one of its calls: a handler of a signal.
 pub(crate) fn run_code<R>(f: impl FnOnce() -> R) -> R {
-    let before = STANDING.replace(Standing::Process);
+    let before = standing::replace(Standing::Process);
     let result = f();
-    STANDING.set(before);
+    standing::replace(before);
     result
 }
 

@@ -5,18 +5,12 @@ use std::slice;
 
 use libc::{mode_t, size_t, ssize_t};
 
+use super::files::{change_by_open, refuses_change};
 use super::process::process;
 use super::{HASH_SEED, HOOKS, Hooks, STANDING, Standing, fail, interpose, refuse, suspend, world};
-use crate::guard::{IS_DESTROYING, REFUSES_FILES};
 
 /// The most bytes that one `getentropy` returns.
 const ENTROPY_LIMIT: size_t = 256;
-
-const FILES: &str = "std::fs (a change of a file or folder): it would be on this machine's disk; use sim::fs";
-
-/// Devices of the machine to which nodes may write.
-pub(crate) const WRITABLE: [&CStr; 6] =
-    [c"/dev/null", c"/dev/zero", c"/dev/full", c"/dev/tty", c"/dev/stdout", c"/dev/stderr"];
 
 const DEVICES: [&CStr; 3] = [c"/dev/urandom", c"/dev/random", c"/dev/hwrng"];
 
@@ -43,12 +37,12 @@ interpose! {
     // function ignores it.
     fn open(path: *const c_char, flags: c_int, mode: mode_t) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's path is null or ends in a zero byte.
-    if let Some(number) = unsafe { answer_open(path, flags) } => number;
+    if let Some(number) = unsafe { answer_open(libc::AT_FDCWD, path, flags) } => number;
 
     #[cfg(target_env = "gnu")]
     fn open64(path: *const c_char, flags: c_int, mode: mode_t) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's path is null or ends in a zero byte.
-    if let Some(number) = unsafe { answer_open(path, flags) } => number;
+    if let Some(number) = unsafe { answer_open(libc::AT_FDCWD, path, flags) } => number;
 }
 
 /// Returns a random number by `getrandom`, which in a world is the node's. libc would draw it by itself.
@@ -91,7 +85,7 @@ pub(super) enum Source {
 /// Returns the source for this thread; `None` outside of a world.
 pub(super) fn source() -> Option<Source> {
     match STANDING.get() {
-        Standing::Outside => None,
+        Standing::Outside | Standing::Ended => None,
         Standing::Inside | Standing::Process => HOOKS.get().map(Source::World),
         Standing::Seeding => Some(Source::Seed(HASH_SEED.get())),
     }
@@ -135,41 +129,17 @@ pub(super) fn split_mix(seed: u64, bytes: &mut [u8]) {
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.
-pub(crate) unsafe fn answer_open(path: *const c_char, flags: c_int) -> Option<c_int> {
+pub(crate) unsafe fn answer_open(folder: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
     if let Some(calls) = process() {
         // SAFETY: the caller's own path.
         return unsafe { (calls.open)(path, flags) };
     }
-    let hooks = world()?;
     // SAFETY: by this function's contract.
-    if unsafe { is_device(path) } {
+    if let Some(hooks) = world().filter(|_| unsafe { is_device(path) }) {
         return Some(refuse_device(hooks));
     }
-    let changes = flags & libc::O_ACCMODE != libc::O_RDONLY || flags & libc::O_CREAT != 0;
     // SAFETY: by this function's contract.
-    (changes && unsafe { refuses_change(path) }).then(|| fail(libc::EACCES))
-}
-
-/// Returns whether a node may not change a file of this machine, and reports the refusal.
-///
-/// # Safety
-/// `path` must be null or end in a zero byte.
-pub(crate) unsafe fn refuses_change(path: *const c_char) -> bool {
-    let refuses = REFUSES_FILES.get() || IS_DESTROYING.get();
-    let Some(hooks) = world().filter(|_| refuses && process().is_none()) else { return false };
-    // The files of the test are those of this machine.
-    let mut name = [0; 5];
-    let is_test = suspend(|| (hooks.host_name)(&mut name)) == name.len() && name == *b"world";
-    // SAFETY: not null, so it ends in a zero byte by this function's contract.
-    let is_writable = !path.is_null() && WRITABLE.contains(&unsafe { CStr::from_ptr(path) });
-    if is_writable || (is_test && !IS_DESTROYING.get()) {
-        return false;
-    }
-    if IS_DESTROYING.get() {
-        return true;
-    }
-    refuse(hooks, FILES);
-    true
+    unsafe { refuses_change(folder, path, change_by_open(path, flags)?) }.then(|| fail(libc::EACCES))
 }
 
 /// # Safety

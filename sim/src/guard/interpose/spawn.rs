@@ -6,7 +6,7 @@ use std::ffi::{c_char, c_int, c_void};
 use libc::{pid_t, posix_spawn_file_actions_t, posix_spawnattr_t, pthread_attr_t, pthread_t};
 
 use super::process::{ThreadMain, process};
-use super::{fail, interpose, refuse, world};
+use super::{confined, fail, interpose, refuse_confined};
 use crate::guard::is_fork;
 
 const THREAD: &str = "std::thread::spawn (pthread_create): a world has one thread; use sim::task::spawn";
@@ -17,12 +17,12 @@ interpose! {
     fn pthread_create(
         thread: *mut pthread_t, attributes: *const pthread_attr_t, main: ThreadMain, argument: *mut c_void
     ) -> c_int, absent libc::ENOSYS;
-    if let Some(hooks) = world() => {
+    if let Some(_code) = confined() => {
         if let (Some(calls), Some(create)) = (process(), NEXT.get()) {
             // SAFETY: the caller's own arguments, and the original function.
             return unsafe { (calls.create_thread)(create, thread, attributes, main, argument) };
         }
-        refuse(hooks, THREAD);
+        refuse_confined(THREAD);
         libc::EAGAIN
     };
 
@@ -32,8 +32,8 @@ interpose! {
     if let Some(_fork) = is_fork().then_some(()) => libc::ENOSYS;
 
     fn fork() -> pid_t, absent fail(libc::ENOSYS);
-    if let Some(hooks) = world() => {
-        refuse(hooks, PROCESS);
+    if let Some(_code) = confined() => {
+        refuse_confined(PROCESS);
         fail(libc::EAGAIN)
     };
 
@@ -41,8 +41,8 @@ interpose! {
         pid: *mut pid_t, path: *const c_char, actions: *const posix_spawn_file_actions_t,
         attributes: *const posix_spawnattr_t, arguments: *const *mut c_char, environment: *const *mut c_char
     ) -> c_int, absent libc::ENOSYS;
-    if let Some(hooks) = world() => {
-        refuse(hooks, PROCESS);
+    if let Some(_code) = confined() => {
+        refuse_confined(PROCESS);
         libc::EAGAIN
     };
 
@@ -50,26 +50,26 @@ interpose! {
         pid: *mut pid_t, file: *const c_char, actions: *const posix_spawn_file_actions_t,
         attributes: *const posix_spawnattr_t, arguments: *const *mut c_char, environment: *const *mut c_char
     ) -> c_int, absent libc::ENOSYS;
-    if let Some(hooks) = world() => {
-        refuse(hooks, PROCESS);
+    if let Some(_code) = confined() => {
+        refuse_confined(PROCESS);
         libc::EAGAIN
     };
 
     fn execve(path: *const c_char, arguments: *const *const c_char, environment: *const *const c_char) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(hooks) = world() => {
-        refuse(hooks, PROCESS);
+    if let Some(_code) = confined() => {
+        refuse_confined(PROCESS);
         fail(libc::EACCES)
     };
 
     fn execv(path: *const c_char, arguments: *const *const c_char) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(hooks) = world() => {
-        refuse(hooks, PROCESS);
+    if let Some(_code) = confined() => {
+        refuse_confined(PROCESS);
         fail(libc::EACCES)
     };
 
     fn execvp(file: *const c_char, arguments: *const *const c_char) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(hooks) = world() => {
-        refuse(hooks, PROCESS);
+    if let Some(_code) = confined() => {
+        refuse_confined(PROCESS);
         fail(libc::EACCES)
     };
 }

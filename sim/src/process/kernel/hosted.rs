@@ -9,19 +9,20 @@ use std::future::Future;
 use std::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::maybe_done;
 use tokio::runtime::{Builder, Handle};
 
+use super::KERNEL;
 use super::life::STACK;
 use super::shared::Shared;
 use super::thread::{self, Thread, Turns};
-use super::{KERNEL, calls};
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::lifecycle::NodeStatus;
 use crate::engine::{CONTEXT, panics};
+use crate::guard::Owner;
 use crate::{NodeId, guard};
 
 /// A task whose steps run on a thread of its own.
@@ -49,8 +50,7 @@ pub(in crate::process) fn on_threads<F>(main: F) -> impl Future<Output = F::Outp
 where
     F: Future<Output: 'static> + 'static,
 {
-    calls::install();
-    LazyLock::force(&KERNEL);
+    super::install();
     CONTEXT.with(|context| context.host.set(Some(host)));
     let mut main = host(NodeId::WORLD, Box::pin(maybe_done(main)));
     async move {
@@ -167,10 +167,8 @@ impl Drop for Hosted {
                 let rest = Box::pin(Hosted { node: self.node, shared, turns });
                 executor::detach(executor::spawn_boxed(self.node, rest, site));
             }
-            // The files of the test are those of this machine.
-            _ if self.node == NodeId::WORLD => drop(task),
             // The threads of a crashed node stay where they are.
-            _ => guard::without_files(|| drop(task)),
+            _ => guard::as_owner(Owner::of(self.node), || drop(task)),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::maybe_done;
@@ -14,7 +14,7 @@ use super::shared::Shared;
 use super::statics::Initial;
 use super::thread::{Thread, Turns};
 use super::waiting::answer;
-use super::{KERNEL, calls, disk, thread};
+use super::{KERNEL, disk, thread};
 use crate::engine::executor::Runnable;
 use crate::engine::lifecycle::{self, NodeAborts, NodeStatus, StopKind};
 use crate::engine::property::found;
@@ -28,9 +28,7 @@ pub(super) const STACK: usize = 8 << 20;
 
 #[track_caller]
 pub(in crate::process) fn add_process(name: &str, main: AnyMain) -> NodeId {
-    calls::install();
-    // Before the variables are copied, of which it is one.
-    LazyLock::force(&KERNEL);
+    super::install();
     world::add_node(name, None, Some(Rc::new(move |node| start(node, main.clone()))))
 }
 

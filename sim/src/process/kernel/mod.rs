@@ -10,6 +10,7 @@ mod calls;
 mod disk;
 mod environment;
 mod epoll;
+mod exit;
 mod file;
 mod futex;
 mod hosted;
@@ -34,7 +35,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::ffi::c_int;
 use std::io;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Once};
 
 use tokio::runtime::Handle;
 
@@ -73,6 +74,9 @@ struct Kernel {
     initial_statics: OnceCell<Initial>,
     /// The static variables of each process.
     statics: RefCell<BTreeMap<NodeId, Arc<Shared<Statics>>>>,
+    listings: calls::Listings,
+    /// The key whose destructor ends the turns of a thread.
+    last_key: libc::pthread_key_t,
     /// The tokio runtimes of nodes that are no processes, by the number of their start.
     runtimes: RefCell<BTreeMap<(NodeId, u64), Handle>>,
 }
@@ -91,9 +95,22 @@ static KERNEL: LazyLock<&'static Shared<Kernel>> = LazyLock::new(|| {
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
         statics: RefCell::default(),
+        listings: RefCell::default(),
+        last_key: thread::create_last_key(),
         runtimes: RefCell::default(),
     })))
 });
+
+/// Prepares this fork for processes. This is before their static variables are copied, so it leaves none that owns memory.
+fn install() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        calls::install();
+        LazyLock::force(&KERNEL);
+        guard::refuse_files();
+        exit::clean_up();
+    });
+}
 
 impl Kernel {
     /// Gives a file a number.

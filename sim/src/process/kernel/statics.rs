@@ -33,7 +33,7 @@ pub(super) struct Statics {
 
 impl Initial {
     pub(super) fn new() -> Initial {
-        let parts = if is_heap_of_libc() { writable_parts() } else { Vec::new() };
+        let parts = if is_heap_of_libc() { writable_parts(Objects::Program) } else { Vec::new() };
         let copy = |&(start, length): &(usize, usize)| {
             // SAFETY: the parts are memory of this program, and no other thread runs.
             unsafe { std::slice::from_raw_parts(start as *const u8, length) }.to_vec()
@@ -99,19 +99,32 @@ fn is_heap_of_libc() -> bool {
     true
 }
 
-/// Returns the writable parts of this program's own file in memory. Its libraries keep their variables in common.
-fn writable_parts() -> Parts {
-    let mut parts = Parts::new();
-    // SAFETY: the function gets the pointer that is passed here.
-    unsafe { libc::dl_iterate_phdr(Some(add_parts), (&raw mut parts).cast()) };
-    parts
+/// Files that are loaded into memory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Objects {
+    /// The program's own file. Its libraries keep their variables in common.
+    Program,
+    All,
 }
 
-/// Adds the writable parts of the first object, which is the program, and ends the iteration.
-unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, parts: *mut c_void) -> c_int {
+/// Returns the writable parts of files in memory.
+pub(super) fn writable_parts(objects: Objects) -> Parts {
+    let mut search = Search { objects, parts: Parts::new() };
+    // SAFETY: the function gets the pointer that is passed here.
+    unsafe { libc::dl_iterate_phdr(Some(add_parts), (&raw mut search).cast()) };
+    search.parts
+}
+
+struct Search {
+    objects: Objects,
+    parts: Parts,
+}
+
+/// Adds the writable parts of an object, of which the first is the program. Returns 1 to end the iteration.
+unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, search: *mut c_void) -> c_int {
     const PAGE: usize = 4096;
     // SAFETY: libc passes a valid description, and the pointer from `writable_parts`.
-    let (info, parts) = unsafe { (&*info, &mut *parts.cast::<Parts>()) };
+    let (info, Search { objects, parts }) = unsafe { (&*info, &mut *search.cast::<Search>()) };
     // SAFETY: libc passes this array with its length.
     let headers = unsafe { std::slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()) };
     let start = |header: &libc::Elf64_Phdr| (info.dlpi_addr + header.p_vaddr) as usize;
@@ -128,5 +141,5 @@ unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, parts: *mut c
             parts.push((from, to - from));
         }
     }
-    1
+    (*objects == Objects::Program).into()
 }

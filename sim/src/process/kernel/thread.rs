@@ -7,8 +7,8 @@ use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_void};
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, Waker};
 
 use futures::future::maybe_done;
@@ -23,7 +23,8 @@ use crate::NodeId;
 use crate::engine::executor::{self, Runnable};
 use crate::engine::{CONTEXT, ContextOfWorld};
 use crate::guard::interpose::process::{CreateThread, ThreadMain, enter};
-use crate::guard::{self, progress};
+use crate::guard::interpose::trap;
+use crate::guard::{self, Carrier, progress};
 use crate::network::Waiters;
 
 /// A thread of a process. It is never freed, because a crash leaves the thread where it is.
@@ -32,6 +33,8 @@ pub(super) struct Thread {
     /// The number that the operating system gave the thread.
     id: AtomicI32,
     context: ContextOfWorld,
+    /// The kernel thread of the world.
+    carrier: Carrier,
     /// The threads that wait for its end.
     joiners: RefCell<Waiters>,
 }
@@ -50,6 +53,7 @@ impl Thread {
             turn: Turn::new(),
             id: AtomicI32::new(0),
             context: ContextOfWorld::here(),
+            carrier: Carrier::here(),
             joiners: RefCell::default(),
         })))
     }
@@ -88,6 +92,13 @@ impl Shared<Thread> {
         self.turn.begin();
         // SAFETY: this thread only runs while the thread of the world is in `Thread::run`.
         unsafe { self.context.adopt() };
+        if self.turn.switches() {
+            // SAFETY: as above.
+            unsafe { self.carrier.enter() };
+        } else {
+            trap::dispatch();
+        }
+        guard::join_guarded_world();
         CURRENT.set(Some(self));
         enter();
     }
@@ -237,18 +248,20 @@ pub(super) fn join(number: pthread_t) {
     }));
 }
 
+/// Creates the key of [`end_after_destructors`].
+pub(super) fn create_last_key() -> pthread_key_t {
+    let mut key = 0;
+    // SAFETY: writes the number of a new key.
+    let code = unsafe { libc::pthread_key_create(&raw mut key, Some(round_ends)) };
+    assert_eq!(code, 0, "libc has no free key for thread-local variables");
+    key
+}
+
 /// Ends the turns of the running thread once the destructors of its thread-local variables have run.
 ///
 /// Those are user code. The destructors of pthread keys run after them, in rounds, as long as a key has a value.
 pub(super) fn end_after_destructors() {
-    static KEY: LazyLock<pthread_key_t> = LazyLock::new(|| {
-        let mut key = 0;
-        // SAFETY: writes the number of a new key.
-        let code = unsafe { libc::pthread_key_create(&raw mut key, Some(round_ends)) };
-        assert_eq!(code, 0, "libc has no free key for thread-local variables");
-        key
-    });
-    let key = *KEY;
+    let key = KERNEL.last_key;
     ROUNDS.set((key, 2));
     // SAFETY: the key exists; the value is never read as a pointer.
     unsafe { libc::pthread_setspecific(key, std::ptr::dangling_mut::<c_void>()) };
@@ -267,7 +280,7 @@ unsafe extern "C" fn round_ends(_: *mut c_void) {
         unsafe { libc::pthread_setspecific(key, std::ptr::dangling_mut::<c_void>()) };
         return;
     }
-    guard::leave();
+    Carrier::leave();
     if let Some(thread) = CURRENT.replace(None) {
         thread.turn.end();
     }

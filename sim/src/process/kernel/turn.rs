@@ -80,6 +80,11 @@ impl Turn {
         self.pause();
     }
 
+    /// Returns whether the thread has its turns on the kernel thread of the world.
+    pub(super) fn switches(&self) -> bool {
+        self.switch.is_allowed
+    }
+
     pub(super) fn has_ended(&self) -> bool {
         self.is(Side::Ended)
     }

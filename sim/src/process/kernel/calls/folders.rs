@@ -11,16 +11,15 @@ use super::{paths, result};
 use crate::fs::{self, DirEntry};
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::kernel::shared::Shared;
 use crate::process::kernel::waiting::{answer, wait};
 use crate::process::kernel::{KERNEL, file};
 
 /// The listings that programs have opened, by the addresses that stand for them. Those of the machine's folders are
 /// elsewhere.
-static LISTINGS: Shared<RefCell<BTreeMap<usize, Listing>>> = Shared::new(RefCell::new(BTreeMap::new()));
+pub(in crate::process::kernel) type Listings = RefCell<BTreeMap<usize, Listing>>;
 
 /// An open directory, and what is left of its entries.
-struct Listing {
+pub(in crate::process::kernel) struct Listing {
     number: c_int,
     entries: Vec<DirEntry>,
     /// The entry that was returned last.
@@ -42,14 +41,14 @@ fn list(number: c_int) -> *mut c_void {
     // SAFETY: zero is valid for all parts.
     let current: Box<dirent> = Box::new(unsafe { std::mem::zeroed() });
     let address = std::ptr::from_ref(&*current) as usize;
-    LISTINGS.borrow_mut().insert(address, Listing { number, entries, current });
+    KERNEL.listings.borrow_mut().insert(address, Listing { number, entries, current });
     address as *mut c_void
 }
 
 /// Calls `f` with a listing. Returns `None` if it is one of the machine's.
 fn with_listing<R>(listing: *mut c_void, f: impl FnOnce(&mut Listing) -> R) -> Option<R> {
     process()?;
-    answer(|| LISTINGS.borrow_mut().get_mut(&(listing as usize)).map(f))
+    answer(|| KERNEL.listings.borrow_mut().get_mut(&(listing as usize)).map(f))
 }
 
 interpose! {
@@ -73,7 +72,7 @@ interpose! {
 
     fn closedir(listing: *mut c_void) -> c_int, absent fail(libc::ENOSYS);
     if let Some(number) = with_listing(listing, |listing| listing.number) => answer(|| {
-        LISTINGS.borrow_mut().remove(&(listing as usize));
+        KERNEL.listings.borrow_mut().remove(&(listing as usize));
         result(KERNEL.close(number).map(|()| 0)) as c_int
     });
 }

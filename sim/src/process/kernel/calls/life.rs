@@ -1,30 +1,36 @@
 //! Calls that end a process, and those that ask for its identity or concern its threads.
 
 use std::ffi::{c_int, c_void};
+use std::io::Write;
 
 use libc::{pid_t, pthread_t};
 
 use crate::engine::CONTEXT;
 use crate::guard::interpose::process::process;
-use crate::guard::interpose::{fail, interpose, world};
+use crate::guard::interpose::{confined, fail, interpose, world};
 use crate::guard::{progress, suspend};
 use crate::process::kernel::waiting::{answer, let_time_pass, wait};
-use crate::process::kernel::{life, thread};
+use crate::process::kernel::{exit, life, thread};
 use crate::task::yield_now;
 use crate::{Ratio, rand};
 
 interpose! {
     // These three never return. A return type makes that a property of the answers, not of the macro.
     fn exit(code: c_int) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_hooks) = world() => {
-        if process().is_none() {
-            leave(NEXT.get());
+    if let Some(_code) = confined().or_else(exit::cleaning) => {
+        if exit::cleaning().is_some() {
+            exit::end_cleaning();
         }
+        suspend(exit::forget_exit);
         end(code)
     };
 
     fn _exit(code: c_int) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_calls) = process() => end(code);
+    if let Some(_code) = confined() => end(code);
+
+    // `std::process::exit` waits here if another thread has begun to exit, such as that of another world.
+    fn pause() -> c_int, absent fail(libc::ENOSYS);
+    if let Some(_hooks) = world().filter(|_| process().is_none()) => end(0);
 
     fn abort() -> c_int, absent fail(libc::ENOSYS);
     if let Some(_calls) = process() => end(ABORTED);
@@ -82,20 +88,27 @@ fn give_way() {
 }
 
 /// Ends a run in which a node that is no process exits. The program must not end as if its tests had passed.
-fn leave(exit: Option<unsafe extern "C" fn(c_int) -> c_int>) {
+fn leave() -> ! {
+    let is_running = world().is_some();
     suspend(|| {
-        progress::exit();
-        eprintln!("a node of a simulated world has called std::process::exit: create it with World::process");
-        if let Some(exit) = exit {
-            // SAFETY: ends this program.
-            unsafe { exit(101) };
+        if is_running {
+            progress::exit();
         }
-    });
+        let message =
+            "a node of a simulated world has called std::process::exit: create it with World::process\n";
+        // A test harness would capture `eprintln!`, and never show it.
+        _ = std::io::stderr().write_all(message.as_bytes());
+        // SAFETY: ends this program. `exit` would run the destructors of the node's thread-local variables.
+        unsafe { libc::_exit(101) }
+    })
 }
 
 /// The exit code that shells show for a process that has called `abort`.
 const ABORTED: c_int = 128 + libc::SIGABRT;
 
 fn end(code: c_int) -> c_int {
+    if process().is_none() {
+        leave();
+    }
     answer(|| life::end((code != 0).then(|| format!("exit code {code}"))))
 }

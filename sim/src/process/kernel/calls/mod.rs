@@ -16,6 +16,8 @@ mod space;
 mod status;
 mod streams;
 
+pub(super) use folders::Listings;
+
 use std::io;
 
 use crate::engine::CONTEXT;

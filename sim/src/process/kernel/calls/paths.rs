@@ -11,8 +11,10 @@ use libc::{AT_FDCWD, mode_t, off_t, size_t, ssize_t};
 use super::result;
 use super::status::{fill, fill_extended};
 use crate::engine::CONTEXT;
+use crate::guard::changes::Change::{self, Add, Remove, Write};
+use crate::guard::interpose::files::{change_by_open, refuses_change};
 use crate::guard::interpose::process::process;
-use crate::guard::interpose::random::{WRITABLE, answer_open, refuses_change};
+use crate::guard::interpose::random::answer_open;
 use crate::guard::interpose::{fail, interpose, refuse, world};
 use crate::process::kernel::file::{File, Kind};
 use crate::process::kernel::waiting::{answer, wait};
@@ -34,18 +36,16 @@ const RANDOM: [&str; 2] = ["/dev/urandom", "/dev/random"];
 /// `path` must be null or end in a zero byte.
 pub(super) unsafe fn open(folder: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
     // SAFETY: by this function's contract.
-    let path = unsafe { text(path) }?;
-    if RANDOM.iter().any(|device| path == Path::new(device)) {
+    let (given, change) = unsafe { (text(path)?, change_by_open(path, flags)) };
+    if RANDOM.iter().any(|device| given == Path::new(device)) {
         return Some(answer(|| KERNEL.open(File::new(Kind::Random, false))));
     }
     if is_test() {
-        return None;
+        // SAFETY: by this function's contract.
+        return unsafe { refuses_change(folder, path, change?) }.then(|| fail(libc::EACCES));
     }
-    let changes = flags & libc::O_ACCMODE != libc::O_RDONLY || flags & (libc::O_CREAT | libc::O_TRUNC) != 0;
-    let Some(path) = resolve(folder, path) else {
-        let is_refused =
-            changes && !WRITABLE.iter().any(|device| path.as_os_str().as_bytes() == device.to_bytes());
-        return is_refused.then(|| refuse_call(MACHINE, libc::EROFS));
+    let Some(path) = resolve(folder, given) else {
+        return change.map(|_| refuse_call(MACHINE, libc::EROFS));
     };
     Some(answer(|| {
         let opened = disk::open(&path, flags).map(|opened| KERNEL.open(File::new(Kind::Disk(opened), false)));
@@ -60,7 +60,7 @@ pub(super) unsafe fn open(folder: c_int, path: *const c_char, flags: c_int) -> O
 /// `path` must be null or end in a zero byte.
 pub(super) unsafe fn open_any(folder: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
     // SAFETY: by this function's contract.
-    unsafe { if process().is_some() { open(folder, path, flags) } else { answer_open(path, flags) } }
+    unsafe { if process().is_some() { open(folder, path, flags) } else { answer_open(folder, path, flags) } }
 }
 
 /// Returns a path on the disk of the running node. `None` if the caller is no process, or the path is one of the
@@ -91,23 +91,37 @@ fn resolve(folder: c_int, path: &Path) -> Option<PathBuf> {
     file(folder)?.on_disk().map(|folder| folder.path.join(path))
 }
 
-/// Returns a path that a process wants to change: one on the disk of the running node, or an error number for the
-/// machine's own files. `None` if the caller is no process.
+/// Returns a path that code of a world wants to change: one on the disk of the running node, or an error number for the
+/// machine's own files. `None` if the call is to go on to libc.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.
-unsafe fn to_change(folder: c_int, path: *const c_char) -> Option<Result<PathBuf, c_int>> {
-    // SAFETY: by this function's contract.
-    if unsafe { refuses_change(path) } {
-        return Some(Err(libc::EACCES));
+unsafe fn to_change(folder: c_int, path: *const c_char, change: Change) -> Option<Target> {
+    if process().is_none() || is_test() {
+        // SAFETY: by this function's contract.
+        return unsafe { refuses_change(folder, path, change) }.then_some(Err(libc::EACCES));
     }
-    process().filter(|_| !is_test())?;
     // SAFETY: by this function's contract.
     let path = unsafe { text(path) }?;
     Some(resolve(folder, path).ok_or_else(|| {
         refuse_call(MACHINE, libc::EROFS);
         libc::EROFS
     }))
+}
+
+/// A path on the disk of a node, or the error number of a call that must not go on.
+type Target = Result<PathBuf, c_int>;
+
+/// Does the same as [`to_change`] for the old and the new name of a file, each with its folder.
+///
+/// # Safety
+/// The paths must be null or end in a zero byte.
+unsafe fn to_rename(from: (c_int, *const c_char), to: (c_int, *const c_char)) -> Option<(Target, Target)> {
+    // SAFETY: by this function's contract.
+    match unsafe { (to_change(from.0, from.1, Remove), to_change(to.0, to.1, Write)) } {
+        (None, None) => None,
+        (from, to) => Some((from.unwrap_or(Err(libc::EACCES)), to.unwrap_or(Err(libc::EACCES)))),
+    }
 }
 
 /// # Safety
@@ -118,10 +132,7 @@ unsafe fn text<'a>(path: *const c_char) -> Option<&'a Path> {
 }
 
 /// Changes something at a path, and returns the result as libc does.
-fn change<F: Future<Output = io::Result<()>>>(
-    path: Result<PathBuf, c_int>,
-    change: impl FnOnce(PathBuf) -> F,
-) -> c_int {
+fn change<F: Future<Output = io::Result<()>>>(path: Target, change: impl FnOnce(PathBuf) -> F) -> c_int {
     match path {
         Ok(path) => answer(|| result(wait(change(path)).map(|()| 0)) as c_int),
         Err(errno) => fail(errno),
@@ -154,70 +165,70 @@ interpose! {
 
     fn mkdir(path: *const c_char, mode: mode_t) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(AT_FDCWD, path) } => change(path, create_dir);
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Add) } => change(path, create_dir);
 
     fn mkdirat(folder: c_int, path: *const c_char, mode: mode_t) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(folder, path) } => change(path, create_dir);
+    if let Some(path) = unsafe { to_change(folder, path, Add) } => change(path, create_dir);
 
     fn truncate(path: *const c_char, length: off_t) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(AT_FDCWD, path) } => change(path, |path| truncate_to(path, length as u64));
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Write) } => change(path, |path| truncate_to(path, length as u64));
 
     fn truncate64(path: *const c_char, length: off_t) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(AT_FDCWD, path) } => change(path, |path| truncate_to(path, length as u64));
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Write) } => change(path, |path| truncate_to(path, length as u64));
 
     fn chown(path: *const c_char, user: c_uint, group: c_uint) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(AT_FDCWD, path) } => change(path, touch);
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Write) } => change(path, touch);
 
     fn utimensat(folder: c_int, path: *const c_char, times: *const c_void, flags: c_int) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(folder, path) } => change(path, touch);
+    if let Some(path) = unsafe { to_change(folder, path, Write) } => change(path, touch);
 
     fn rmdir(path: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(AT_FDCWD, path) } => change(path, fs::remove_dir);
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Remove) } => change(path, fs::remove_dir);
 
     fn unlink(path: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(AT_FDCWD, path) } => change(path, fs::remove_file);
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Remove) } => change(path, fs::remove_file);
 
     fn unlinkat(folder: c_int, path: *const c_char, flags: c_int) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(folder, path) } => match flags & libc::AT_REMOVEDIR {
+    if let Some(path) = unsafe { to_change(folder, path, Remove) } => match flags & libc::AT_REMOVEDIR {
         0 => change(path, fs::remove_file),
         _ => change(path, fs::remove_dir),
     };
 
     fn rename(from: *const c_char, to: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own paths.
-    if let Some(paths) = unsafe { to_change(AT_FDCWD, from).zip(to_change(AT_FDCWD, to)) } => rename_on_disk(paths);
+    if let Some(paths) = unsafe { to_rename((AT_FDCWD, from), (AT_FDCWD, to)) } => rename_on_disk(paths);
 
     fn renameat(from_folder: c_int, from: *const c_char, to_folder: c_int, to: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own paths.
-    if let Some(paths) = unsafe { to_change(from_folder, from).zip(to_change(to_folder, to)) } => rename_on_disk(paths);
+    if let Some(paths) = unsafe { to_rename((from_folder, from), (to_folder, to)) } => rename_on_disk(paths);
 
     // Programs do without the flags if they are not known.
     fn renameat2(from_folder: c_int, from: *const c_char, to_folder: c_int, to: *const c_char, flags: c_uint) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own paths.
-    if let Some(paths) = unsafe { to_change(from_folder, from).zip(to_change(to_folder, to)) } => match flags {
+    if let Some(paths) = unsafe { to_rename((from_folder, from), (to_folder, to)) } => match flags {
         0 => rename_on_disk(paths),
         _ => fail(libc::EINVAL),
     };
 
     fn link(from: *const c_char, to: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(_path) = unsafe { to_change(AT_FDCWD, to) } => refuse_call(LINK, libc::EPERM);
+    if let Some(path) = unsafe { to_change(AT_FDCWD, to, Add) } => refuse_link(&path);
 
     fn linkat(from_folder: c_int, from: *const c_char, folder: c_int, to: *const c_char, flags: c_int) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(_path) = unsafe { to_change(folder, to) } => refuse_call(LINK, libc::EPERM);
+    if let Some(path) = unsafe { to_change(folder, to, Add) } => refuse_link(&path);
 
     fn symlink(target: *const c_char, path: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(_path) = unsafe { to_change(AT_FDCWD, path) } => refuse_call(LINK, libc::EPERM);
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Add) } => refuse_link(&path);
 
     fn chdir(path: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     if let Some(_calls) = process().filter(|_| !is_test()) => refuse_call(FOLDER, libc::EACCES);
@@ -262,7 +273,7 @@ interpose! {
 
     fn chmod(path: *const c_char, mode: mode_t) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path.
-    if let Some(path) = unsafe { to_change(AT_FDCWD, path) } => change(path, touch);
+    if let Some(path) = unsafe { to_change(AT_FDCWD, path, Write) } => change(path, touch);
 
     fn stat(path: *const c_char, status: *mut libc::stat) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path and status.
@@ -298,11 +309,16 @@ interpose! {
     });
 }
 
-fn rename_on_disk((from, to): (Result<PathBuf, c_int>, Result<PathBuf, c_int>)) -> c_int {
+fn rename_on_disk((from, to): (Target, Target)) -> c_int {
     match to {
         Ok(to) => change(from, |from| fs::rename(from, to)),
         Err(errno) => fail(errno),
     }
+}
+
+fn refuse_link(path: &Target) -> c_int {
+    // Code that has no disk has its answer already.
+    if *path == Err(libc::EACCES) { fail(libc::EACCES) } else { refuse_call(LINK, libc::EPERM) }
 }
 
 pub(super) fn refuse_call(what: &'static str, errno: c_int) -> c_int {

@@ -44,8 +44,10 @@ unsafe extern "C" fn close(number: *mut c_void) -> c_int {
 /// `path` and `mode` must end in a zero byte.
 unsafe fn open(path: *const c_char, mode: *const c_char) -> Option<*mut c_void> {
     // SAFETY: by this function's contract.
-    let changes = unsafe { CStr::from_ptr(mode) }.to_bytes().iter().any(|letter| b"wa+".contains(letter));
-    let flags = if changes { libc::O_RDWR } else { libc::O_RDONLY };
+    let letters = unsafe { CStr::from_ptr(mode) }.to_bytes();
+    let changes = letters.iter().any(|letter| b"wa+".contains(letter));
+    let appends = if letters.starts_with(b"a") { libc::O_APPEND } else { 0 };
+    let flags = if changes { libc::O_RDWR | appends } else { libc::O_RDONLY };
     // SAFETY: by this function's contract. A file that is missing is not created.
     let number = unsafe { paths::open_any(libc::AT_FDCWD, path, flags) }?;
     if file(number).is_some_and(|file| matches!(file.kind(), Kind::Random)) {

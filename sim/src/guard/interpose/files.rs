@@ -1,0 +1,76 @@
+//! Calls that would change files of this machine.
+
+use std::ffi::{CStr, OsStr, c_char, c_int};
+use std::fs;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use super::{STANDING, Standing, refuse_confined, suspend};
+use crate::guard::changes::{self, Change, Permission, RealFile};
+
+const FILES: &str = "std::fs (a change of a file or folder): it would be on this machine's disk; use sim::fs";
+const FACTORY: &str = "a change of a file or folder before the main future of a node runs: it would be on this machine's \
+     disk; move the call into the async block";
+
+/// Devices of the machine to which nodes may write.
+const WRITABLE: [&CStr; 6] =
+    [c"/dev/null", c"/dev/zero", c"/dev/full", c"/dev/tty", c"/dev/stdout", c"/dev/stderr"];
+
+/// Returns what `open` does to a file; `None` if it changes nothing.
+///
+/// # Safety
+/// `path` must be null or end in a zero byte.
+pub(crate) unsafe fn change_by_open(path: *const c_char, flags: c_int) -> Option<Change> {
+    let has = |flag| flags & flag == flag;
+    let writes = flags & libc::O_ACCMODE != libc::O_RDONLY;
+    let changes = writes || has(libc::O_CREAT) || has(libc::O_TRUNC);
+    // SAFETY: not null, so it ends in a zero byte by this function's contract.
+    if !changes || path.is_null() || WRITABLE.contains(&unsafe { CStr::from_ptr(path) }) {
+        return None;
+    }
+    let keeps_content = !writes || has(libc::O_APPEND) || has(libc::O_TMPFILE);
+    Some(if keeps_content && !has(libc::O_TRUNC) { Change::Add } else { Change::Write })
+}
+
+/// Decides whether the running code may change a file of this machine. A null or empty path means the open file `folder`.
+///
+/// # Safety
+/// `path` must be null or end in a zero byte.
+pub(super) unsafe fn permission(folder: c_int, path: *const c_char, change: Change) -> Permission {
+    match STANDING.get() {
+        Standing::Outside | Standing::Seeding => Permission::Granted,
+        Standing::Ended => Permission::Denied,
+        Standing::Inside | Standing::Process => suspend(|| {
+            // SAFETY: not null, so it ends in a zero byte by this function's contract.
+            let path = if path.is_null() { c"" } else { unsafe { CStr::from_ptr(path) } };
+            changes::decide(change, &|| locate(folder, Path::new(OsStr::from_bytes(path.to_bytes()))))
+        }),
+    }
+}
+
+/// Returns whether the running code may not change a file of this machine, and reports a refusal.
+///
+/// # Safety
+/// `path` must be null or end in a zero byte.
+pub(crate) unsafe fn refuses_change(folder: c_int, path: *const c_char, change: Change) -> bool {
+    // SAFETY: by this function's contract.
+    let permission = unsafe { permission(folder, path, change) };
+    match permission {
+        Permission::Refused => refuse_confined(FILES),
+        Permission::RefusedOnThreads => refuse_confined(FACTORY),
+        Permission::Granted | Permission::Denied => {}
+    }
+    permission != Permission::Granted
+}
+
+fn locate(folder: c_int, given: &Path) -> RealFile {
+    let base = match folder {
+        _ if given.is_absolute() => PathBuf::new(),
+        libc::AT_FDCWD => std::env::current_dir().unwrap_or_default(),
+        _ => fs::read_link(format!("/proc/self/fd/{folder}")).unwrap_or_default(),
+    };
+    let joined = base.join(given);
+    let without_links = || Some(fs::canonicalize(joined.parent()?).ok()?.join(joined.file_name()?));
+    let path = without_links().or_else(|| fs::canonicalize(&joined).ok()).unwrap_or_else(|| joined.clone());
+    RealFile { path, on_disk: if folder == libc::AT_FDCWD { given.to_owned() } else { joined } }
+}

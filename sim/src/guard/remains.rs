@@ -1,0 +1,93 @@
+//! What the code of a world leaves behind: values and thread-local variables whose destructors run when their node's disk and
+//! network are out of reach. They must not change this machine instead.
+
+use std::cell::Cell;
+
+use super::standing::{self, Standing};
+use crate::NodeId;
+
+/// The code that has created a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Owner {
+    Node,
+    Test,
+}
+
+impl Owner {
+    pub(crate) fn of(node: NodeId) -> Owner {
+        if node == NodeId::WORLD { Owner::Test } else { Owner::Node }
+    }
+}
+
+thread_local! {
+    static REFUSES_FILES: Cell<bool> = const { Cell::new(false) };
+    /// The owner of the value that this thread is dropping.
+    static DROPPED: Cell<Option<Owner>> = const { Cell::new(None) };
+
+    // Thread-local variables are destroyed in the reverse order of their first use. These two are first used before and after
+    // the world, so they enclose those of its code.
+    static BEFORE_WORLD: Becomes = const { Becomes(Standing::Outside) };
+    static AFTER_WORLD: Becomes = const { Becomes(Standing::Ended) };
+}
+
+/// Sets the standing of its thread when dropped.
+struct Becomes(Standing);
+
+impl Drop for Becomes {
+    fn drop(&mut self) {
+        standing::replace(self.0);
+    }
+}
+
+/// Keeps the next world on this thread from changing this machine: its nodes, their destructors, and the destructors of their
+/// thread-local variables when the thread ends. The [module](super) says what the test itself may do.
+///
+/// A node that tries to change a file is refused. The harness `stormglass` then gives nodes a disk instead: see
+/// [`process::on_threads`](crate::process::on_threads).
+pub fn refuse_files() {
+    REFUSES_FILES.set(true);
+    #[cfg(all(
+        target_os = "linux",
+        any(target_arch = "x86_64", target_arch = "aarch64"),
+        any(target_env = "gnu", target_env = "musl"),
+        not(target_feature = "crt-static")
+    ))]
+    super::interpose::trap::arm();
+    _ = BEFORE_WORLD.try_with(|_| ());
+}
+
+/// Returns whether the world of this thread must not change this machine. The threads of processes belong to such a world.
+pub(crate) fn is_guarded() -> bool {
+    REFUSES_FILES.get()
+}
+
+/// Makes this thread, which a world has started for a process, part of a world that must not change this machine.
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only processes have other threads"))]
+pub(crate) fn join_guarded_world() {
+    REFUSES_FILES.set(true);
+}
+
+/// Records that the world of this thread has ended.
+pub(crate) fn end_world() {
+    if is_guarded() {
+        _ = AFTER_WORLD.try_with(|_| ());
+    }
+}
+
+/// Calls `drop` as code of the owner of what it drops, whichever node is running. The value of a node cannot change files of this machine.
+pub(crate) fn as_owner(owner: Owner, drop: impl FnOnce()) {
+    struct Restored(Option<Owner>);
+    impl Drop for Restored {
+        fn drop(&mut self) {
+            DROPPED.set(self.0);
+        }
+    }
+    let _restored = Restored(DROPPED.replace(Some(owner)));
+    // A thread of a process keeps its disk.
+    if standing::is_inside() { drop() } else { standing::inside(drop) }
+}
+
+/// Returns the owner of the value that [`as_owner`] is dropping.
+pub(crate) fn dropped() -> Option<Owner> {
+    DROPPED.get()
+}

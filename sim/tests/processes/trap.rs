@@ -1,0 +1,129 @@
+//! System calls that bypass the simulator: those within libc, and instructions.
+
+use std::ffi::{CString, c_long};
+use std::fs;
+use std::future::pending;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::ptr::{null, null_mut};
+use std::time::Duration;
+
+use stormglass_sim::{World, process, time};
+
+use crate::machine::leaves_folder;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn text(path: PathBuf) -> CString {
+    CString::new(path.into_os_string().into_encoded_bytes()).unwrap()
+}
+
+/// Makes a system call with one argument by an instruction.
+fn instruction(number: c_long, argument: usize) -> c_long {
+    let result;
+    // SAFETY: the callers pass a valid argument.
+    unsafe {
+        std::arch::asm!(
+            "syscall", inlateout("rax") number => result, in("rdi") argument, lateout("rcx") _, lateout("r11") _,
+        );
+    }
+    result
+}
+
+/// Tries to change a folder in each way. Returns how many have failed.
+fn change(folder: &Path) -> usize {
+    let (kept, new) = (text(folder.join("kept")), text(folder.join("new")));
+    let template = text(folder.join("XXXXXX")).into_raw();
+    let command = CString::new(format!("rm '{}'", folder.join("kept").display())).unwrap();
+    // Processes, too, can read this machine's files in this way.
+    let opened = fs::File::open(format!("/proc/self/root{}/kept", folder.display())).unwrap();
+    // SAFETY: valid texts and times.
+    let failed = unsafe {
+        [
+            libc::creat(kept.as_ptr(), 0o600) < 0,
+            libc::mkdtemp(template).is_null(),
+            libc::symlinkat(kept.as_ptr(), libc::AT_FDCWD, new.as_ptr()) < 0,
+            libc::syscall(libc::SYS_utimes, kept.as_ptr(), null::<libc::timeval>()) < 0,
+            opened.set_permissions(fs::Permissions::from_mode(0o400)).is_err(),
+            libc::syscall(libc::SYS_rename, kept.as_ptr(), new.as_ptr()) < 0,
+            libc::system(command.as_ptr()) != 0,
+            instruction(libc::SYS_unlink, kept.as_ptr() as usize) < 0,
+        ]
+    };
+    failed.into_iter().filter(|failed| *failed).count()
+}
+
+const NAMES: [&str; 8] = ["creat", "mkdir", "symlinkat", "utimes", "fchmod", "rename", "clone", "unlink"];
+
+async fn on_a_node(world: World, folder: PathBuf) {
+    let node = world.node("node", pending::<()>);
+    _ = world.spawn_on(node, async move { assert_eq!(change(&folder), NAMES.len()) }).await;
+}
+
+#[test]
+fn a_change_is_refused_by_name_on_each_kind_of_node() {
+    let in_a_process = |world: World, folder: PathBuf| async move {
+        world.process("node", move || std::thread::scope(|scope| drop(scope.spawn(|| change(&folder)))));
+        time::sleep(SECOND).await;
+    };
+    let on_threads = |world, folder| process::on_threads(on_a_node(world, folder));
+    for findings in [leaves_folder(on_a_node), leaves_folder(on_threads), leaves_folder(in_a_process)] {
+        for name in NAMES {
+            assert!(findings.contains(&format!("the system call SYS_{name}")), "{name}: {findings}");
+        }
+        assert!(!findings.contains("assertion"), "{findings}");
+    }
+}
+
+#[test]
+fn destructors_fail_at_the_end_of_a_world_and_of_its_thread() {
+    struct Changes(PathBuf);
+    impl Drop for Changes {
+        fn drop(&mut self) {
+            change(&self.0);
+        }
+    }
+    thread_local! {
+        static LEFT: std::cell::Cell<Option<Changes>> = const { std::cell::Cell::new(None) };
+    }
+    let findings = leaves_folder(|world, folder| async move {
+        world.node("node", move || {
+            LEFT.set(Some(Changes(folder.clone())));
+            let changes = Changes(folder.clone());
+            async move {
+                pending::<()>().await;
+                drop(changes);
+            }
+        });
+        time::sleep(SECOND).await;
+    });
+    assert_eq!(findings, "");
+}
+
+#[test]
+fn an_exit_by_an_instruction_ends_only_the_process() {
+    let findings = leaves_folder(|world, _| async move {
+        world.process("node", || _ = instruction(libc::SYS_exit_group, 3));
+        time::sleep(SECOND).await;
+        assert!(world.errors().concat().contains("exit code 3"));
+    });
+    assert_eq!(findings, "");
+}
+
+#[test]
+fn other_calls_work_also_while_signals_are_blocked() {
+    let findings = leaves_folder(|_, folder| async move {
+        // SAFETY: zero is an empty set.
+        let [mut all, mut blocked]: [libc::sigset_t; 2] = unsafe { std::mem::zeroed() };
+        // SAFETY: valid sets.
+        unsafe {
+            libc::sigfillset(&raw mut all);
+            libc::pthread_sigmask(libc::SIG_BLOCK, &raw const all, null_mut());
+            libc::pthread_sigmask(libc::SIG_BLOCK, null(), &raw mut blocked);
+            assert_eq!(libc::sigismember(&raw const blocked, libc::SIGUSR1), 1);
+        }
+        assert_eq!(fs::read_to_string(folder.join("kept")).unwrap(), "real");
+        assert_eq!(fs::read(folder.join("missing")).unwrap_err().kind(), std::io::ErrorKind::NotFound);
+    });
+    assert_eq!(findings, "");
+}
