@@ -96,3 +96,141 @@ fn a_failure_that_depends_on_earlier_runs_is_reported_as_such() {
     });
     assert!(text.contains("too many runs") && text.contains("This does not repeat"), "{text}");
 }
+
+#[test]
+fn a_panic_that_mentions_std_is_a_failure() {
+    let text = message(|| {
+        check(Seeds::one(1), |_| async {
+            // Holds in a world that is taken to need threads.
+            assert!(std::thread::current().name() == Some("task"), "as in a backtrace: std::thread::spawn");
+        });
+    });
+    assert!(text.contains("as in a backtrace"), "{text}");
+}
+
+/// Tests whose worlds need forks.
+#[cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
+#[expect(clippy::disallowed_methods, reason = "threads and sleeps outside of worlds")]
+mod forks {
+    use std::path::PathBuf;
+    use std::process::{Command, Stdio};
+    use std::thread;
+
+    use stormglass::sim::time::sleep;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Runs the ignored tests with this name in a program of their own, and asserts that it ends and that `count` have passed.
+    fn alone(name: &str, count: usize) {
+        let mut program = Command::new(std::env::current_exe().unwrap())
+            .args([name, "--ignored", "--nocapture", "--test-threads=1"])
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let has_ended = (0..6000).any(|_| {
+            thread::sleep(SECOND / 100);
+            program.try_wait().unwrap().is_some()
+        });
+        _ = program.kill();
+        let output = program.wait_with_output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        assert!(has_ended && output.status.success() && text.contains(&format!(" {count} passed")), "{text}");
+    }
+
+    /// All calls have the same place and the same type of closure.
+    fn check_process(holds: bool) {
+        check(Seeds::one(1), move |world| async move {
+            world.process("node", move || assert!(holds, "a bug"));
+            sleep(SECOND).await;
+        });
+    }
+
+    #[test]
+    #[ignore = "part of another test"]
+    fn twins_first() {
+        check_process(true);
+    }
+
+    #[test]
+    #[ignore = "part of another test"]
+    fn twins_second() {
+        let own = thread::current().name().map(str::to_owned);
+        for name in [None, Some("worker".to_owned()), own] {
+            for holds in [true, false] {
+                let builder = name.iter().cloned().fold(thread::Builder::new(), thread::Builder::name);
+                let result = builder.spawn(move || check_process(holds)).unwrap().join();
+                let message = result.err().map(|panic| *panic.downcast::<String>().unwrap());
+                assert_eq!(message.map(|it| it.contains("a bug")), (!holds).then_some(true), "{name:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_call_on_another_thread_gets_its_own_result() {
+        alone("twins_", 2);
+    }
+
+    #[test]
+    fn another_call_does_not_answer_in_the_program_that_is_started_again() {
+        if std::env::var_os("STORMGLASS_CHECK_CALL").is_some() {
+            check(Seeds::one(1), |_| async {});
+        }
+        let text = message(|| {
+            check(Seeds::one(1), |_| async {
+                thread::sleep(SECOND);
+                panic!("a bug");
+            });
+        });
+        assert!(text.contains("a bug"), "{text}");
+    }
+
+    #[test]
+    #[ignore = "part of another test"]
+    fn exiting_nodes() {
+        for has_process in [false, false, true] {
+            check(Seeds::range(0..2), move |world| async move {
+                if has_process {
+                    world.process("other", || ());
+                }
+                let node =
+                    world.node("node", || async { Ok::<_, String>(()).map(|()| std::process::exit(0)) });
+                sleep(SECOND).await;
+                assert!(!world.is_up(node));
+            });
+        }
+    }
+
+    #[test]
+    fn the_test_program_ends_after_a_node_has_exited() {
+        alone("exiting_nodes", 1);
+    }
+
+    #[test]
+    fn an_attempt_that_is_discarded_leaves_real_files() {
+        struct Removes(PathBuf);
+        impl Drop for Removes {
+            fn drop(&mut self) {
+                _ = std::fs::remove_file(&self.0);
+            }
+        }
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let path = file.path().to_owned();
+        check(Seeds::one(1), move |world| {
+            let path = path.clone();
+            async move {
+                let node = world.node("node", std::future::pending::<()>);
+                drop(world.spawn_on(node, async move {
+                    let _removes = Removes(path);
+                    // Only a node on threads may do this.
+                    thread::sleep(SECOND);
+                    std::future::pending::<()>().await;
+                }));
+                sleep(2 * SECOND).await;
+            }
+        });
+        assert!(file.path().exists());
+    }
+}

@@ -19,8 +19,11 @@ pub(crate) fn is_needed(outcome: &Outcome) -> bool {
 
 /// Returns whether a run ended because a node that is no process blocked, or called tokio or std.
 pub(crate) fn needs_threads(outcome: &Outcome) -> bool {
-    let is_such_call = |violation: &Violation| {
-        matches!(violation.oracle.as_str(), "panic" | "refused") && process::needs_threads(&violation.witness)
+    let is_such_call = |violation: &Violation| match violation.oracle.as_str() {
+        "refused" => process::needs_threads(&violation.witness),
+        // Only tokio says so by a panic. Any other one is a failure, whatever its message mentions.
+        "panic" => violation.witness.contains("Tokio") && process::needs_threads(&violation.witness),
+        _ => false,
     };
     outcome.fall.as_ref().is_some_and(is_such_call)
 }
@@ -41,13 +44,16 @@ pub(crate) fn run(
 }
 
 fn run_once(run: impl FnOnce() -> Outcome, lost: impl Fn(Verdict, Violation) -> Outcome) -> Outcome {
-    let lost = |verdict, error: &dyn std::fmt::Display| {
+    let failed = |verdict, error: &dyn std::fmt::Display| {
         lost(verdict, Violation::new("process", "the world runs to its end", error.to_string()))
     };
     match guard::in_fork(STEP, || serde_json::to_vec(&run()).expect("an outcome can be written as JSON")) {
-        Ok(json) => serde_json::from_slice(&json).unwrap_or_else(|error| lost(Verdict::Broken, &error)),
-        Err(error @ ForkError::Hangs(..)) => lost(Verdict::Liveness, &error),
-        Err(error) => lost(Verdict::Broken, &error),
+        Ok(json) => serde_json::from_slice(&json).unwrap_or_else(|error| failed(Verdict::Broken, &error)),
+        Err(error @ ForkError::Hangs(..)) => failed(Verdict::Liveness, &error),
+        Err(ForkError::Ended(how)) if how.starts_with("std::process::exit") => {
+            lost(Verdict::Broken, Violation::new("refused", "the world runs to its end", how))
+        }
+        Err(error) => failed(Verdict::Broken, &error),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Runs a closure with many seeds, in a plain `#[test]`.
 
+mod call;
 mod rerun;
 
 use std::future::Future;
@@ -8,6 +9,7 @@ use std::time::Duration;
 
 use stormglass_sim::{Config, Seed, Sim, World, guard, process};
 
+use self::call::Call;
 use crate::fork;
 use crate::outcome::{Outcome, Verdict, Violation};
 use crate::report::headline;
@@ -34,6 +36,11 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// world is lost after each seed. The same happens if code of the test or of a node calls tokio, blocks, or uses threads,
 /// files or sockets of std: it then does so in the world.
 ///
+/// The test function must therefore make the same calls in the same order each time. On a thread that is neither the test's nor
+/// the main thread, the seeds run in forks of this program instead, whose addresses differ from run to run.
+///
+/// Nodes cannot change this machine, and the test only as [`guard`](guard#this-machine) says.
+///
 /// A failing seed is repeated in a program of its own before it is reported. The message says if the second run differs.
 ///
 /// # Panics
@@ -58,7 +65,11 @@ where
             Outcome::lost("", seed.0, None, Verdict::Liveness, violation)
         })
     };
-    if let Err(message) = rerun::record(|call| check_all(call, seeds.or_from_environment(), &run)) {
+    let call = Call::begin::<F>();
+    let result = rerun::follow_request(&call, &run)
+        .unwrap_or_else(|| check_all(&call, seeds.or_from_environment(), &run));
+    call.end(&result);
+    if let Err(message) = result {
         panic!("{message}");
     }
 }
@@ -67,17 +78,14 @@ where
 type Run<'a> = &'a dyn Fn(Seed, bool) -> Outcome;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
-fn check_all(call: usize, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
-    if rerun::is_asked_for(call) {
-        rerun::answer(run);
-    }
+fn check_all(call: &Call, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
     if rerun::needs_forks() {
-        return rerun::check_again(call, seeds, false);
+        return rerun::check_again(call, seeds, false, run);
     }
     for seed in seeds.iter() {
         let outcome = run(seed, false);
         if fork::is_needed(&outcome) {
-            return rerun::check_again(call, seeds.starting_with(seed), fork::needs_threads(&outcome));
+            return rerun::check_again(call, seeds.starting_with(seed), fork::needs_threads(&outcome), run);
         }
         if outcome.verdict != Verdict::Holds {
             return rerun::confirm(call, seeds, seed, failure_message(&outcome));

@@ -4,20 +4,24 @@
 //! locks while it forks, and other addresses in each run, from which some crates derive random numbers. So the test
 //! starts its own program once more, with fixed addresses and only this test, and reports what that finds. A failure of
 //! any other world is repeated there, too.
+//!
+//! That program finds the call by the name of its thread, which must be the main thread or that of a test. A call on any other
+//! thread could be mistaken for another one, so its seeds run in forks of this program.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::{Seed, guard};
 
+use super::call::Call;
 use super::{Run, failure_message};
 use crate::fork;
 use crate::outcome::{Outcome, Verdict};
 use crate::seeds::Seeds;
 
-/// The variable that says which call of `check` a program is to run.
+/// The variable that marks a program which another one has started. It has the number of the call to run.
 const CALL: &str = "STORMGLASS_CHECK_CALL";
 
 /// The variable with a [`Request`].
@@ -26,8 +30,7 @@ const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
 /// What a program needs to know that runs a call of `check` for another one.
 #[derive(Serialize, Deserialize)]
 struct Request {
-    /// The results of the calls before.
-    earlier: Vec<Option<String>>,
+    call: Call,
     /// The seeds to run: those of [`Seeds::fresh`] are different in each program.
     seeds: Seeds,
     /// Whether the nodes need threads.
@@ -40,39 +43,32 @@ struct Request {
 const BEGIN: &str = "\u{2}stormglass\n";
 const END: &str = "\u{3}stormglass\n";
 
+/// What the other program prints instead of these if it arrives at another call.
+const OTHER_CALL: &str = "\u{4}stormglass\n";
+
+/// What the test harness prints if the name of a thread is that of a test.
+const ONE_TEST: &str = "running 1 test";
+
 thread_local! {
-    /// The results of the calls of `check` on this thread: the message of each that failed.
-    static RESULTS: RefCell<Vec<Option<String>>> = const { RefCell::new(Vec::new()) };
     /// Whether a run on this thread depended on more than its seed.
     static NEEDS_FORKS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Calls `check` with the number of earlier calls on this thread, and keeps its result. A program that is to run a later
-/// call gets the result that this one had.
-pub(super) fn record(check: impl FnOnce(usize) -> Result<(), String>) -> Result<(), String> {
-    let call = RESULTS.with_borrow(Vec::len);
-    let earlier =
-        asked_for().filter(|asked| call < *asked).and_then(|_| request()?.earlier.get(call).cloned());
-    let result = match earlier {
-        Some(message) => message.map_or(Ok(()), Err),
-        None => check(call),
-    };
-    RESULTS.with_borrow_mut(|results| results.push(result.as_ref().err().cloned()));
-    result
-}
-
-/// Returns the call of `check` for which another program has started this one.
-fn asked_for() -> Option<usize> {
-    std::env::var(CALL).ok()?.parse().ok()
-}
-
-fn request() -> Option<Request> {
-    serde_json::from_str(&std::env::var(REQUEST).ok()?).ok()
-}
-
-/// Returns whether another program has started this one for this call.
-pub(super) fn is_asked_for(call: usize) -> bool {
-    asked_for() == Some(call)
+/// In a program that another one has started for a call on this thread: returns the result that an earlier call had there,
+/// and answers at that call, which ends the program. Returns `None` in all other cases.
+pub(super) fn follow_request(call: &Call, run: Run<'_>) -> Option<Result<(), String>> {
+    let request: Request = serde_json::from_str(&std::env::var(REQUEST).ok()?).ok()?;
+    if request.call.thread != call.thread {
+        return None;
+    }
+    if let Some(earlier) = request.call.earlier.get(call.number()) {
+        return Some(earlier.clone().map_or(Ok(()), Err));
+    }
+    if request.call != *call {
+        eprint!("{OTHER_CALL}");
+        std::process::exit(0);
+    }
+    answer(&request, run)
 }
 
 /// Returns whether seeds must run in programs of their own, because an earlier run on this thread depended on more than
@@ -97,28 +93,35 @@ impl Rerun {
     }
 }
 
-/// Starts this test in a new program, which runs these seeds at this call of `check`. `expected` is the message of the
-/// failure that is to be repeated.
-fn run_again(call: usize, seeds: Seeds, on_threads: bool, expected: Option<&str>) -> Result<Rerun, String> {
+impl Request {
+    fn new(call: &Call, seeds: Seeds, on_threads: bool) -> Request {
+        Request { call: call.clone(), seeds, on_threads, expected: None }
+    }
+}
+
+/// Starts this test in a new program, which runs the request. Returns `None` if no such program can find the call.
+fn run_again(request: &Request) -> Result<Option<Rerun>, String> {
+    let call = &request.call;
+    // A program that was started again starts no further one.
+    if !call.is_unambiguous() || std::env::var_os(CALL).is_some() {
+        return Ok(None);
+    }
     let mut command =
         Command::new(std::env::current_exe().map_err(|error| format!("no path of this program: {error}"))?);
-    match test_name() {
-        Some(test) => {
-            command.args([test.as_str(), "--exact", "--include-ignored", "--nocapture", "--test-threads=1"])
-        }
+    match call.test() {
+        Some(test) => command.args([test, "--exact", "--include-ignored", "--nocapture", "--test-threads=1"]),
         None => command.args(std::env::args_os().skip(1)),
     };
-    let request = Request {
-        earlier: RESULTS.with_borrow(Vec::clone),
-        seeds,
-        on_threads,
-        expected: expected.map(str::to_owned),
-    };
-    let request = serde_json::to_string(&request).map_err(|error| error.to_string())?;
-    command.env(CALL, call.to_string()).env(REQUEST, request).stdin(Stdio::null());
+    let request = serde_json::to_string(request).map_err(|error| error.to_string())?;
+    command.env(CALL, call.number().to_string()).env(REQUEST, request).stdin(Stdio::null());
     let output = guard::with_fixed_addresses(|| command.output()).unwrap_or_else(|| command.output());
     let output = output.map_err(|error| format!("cannot start this program once more: {error}"))?;
     let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let is_no_test = call.test().is_some() && !stdout.contains(ONE_TEST);
+    // Another thread of the same name may have arrived meanwhile.
+    if is_no_test || stderr.contains(OTHER_CALL) || !call.is_unambiguous() {
+        return Ok(None);
+    }
     let (errors, result) = between(&stderr);
     let result = match result {
         Some("") => Ok(()),
@@ -130,28 +133,25 @@ fn run_again(call: usize, seeds: Seeds, on_threads: bool, expected: Option<&str>
             ));
         }
     };
-    Ok(Rerun { output: between(&stdout).0.to_owned(), errors: errors.to_owned(), result })
+    Ok(Some(Rerun { output: between(&stdout).0.to_owned(), errors: errors.to_owned(), result }))
 }
 
-/// Returns the name of the running test; `None` in a program that is no test.
-fn test_name() -> Option<String> {
-    std::thread::current().name().filter(|name| *name != "main").map(str::to_owned)
-}
-
-/// Runs a call of `check` in another program instead of this one.
-pub(super) fn check_again(call: usize, seeds: Seeds, on_threads: bool) -> Result<(), String> {
-    run_again(call, seeds, on_threads, None)?.accept()
+/// Runs the seeds of a call in forks: of another program if that can find the call, otherwise of this one.
+pub(super) fn check_again(call: &Call, seeds: Seeds, on_threads: bool, run: Run<'_>) -> Result<(), String> {
+    let request = Request::new(call, seeds, on_threads);
+    run_again(&request)?.map_or_else(|| check_in_forks(&request, run), Rerun::accept)
 }
 
 /// Repeats a seed that has failed, in a program of its own, and returns the failure there. If it holds there, all seeds
 /// run so: then a failure is one that repeats.
-pub(super) fn confirm(call: usize, seeds: Seeds, seed: Seed, message: String) -> Result<(), String> {
-    let repeated = match test_name() {
-        Some(_) => run_again(call, Seeds::one(seed.0), false, Some(&message)),
-        // Another program may do more than this call.
-        None => return Err(message),
-    };
-    let Ok(repeated) = repeated else { return Err(message) };
+pub(super) fn confirm(call: &Call, seeds: Seeds, seed: Seed, message: String) -> Result<(), String> {
+    // A program that is no test may do more than this call.
+    if call.test().is_none() {
+        return Err(message);
+    }
+    let request =
+        Request { expected: Some(message.clone()), ..Request::new(call, Seeds::one(seed.0), false) };
+    let Ok(Some(repeated)) = run_again(&request) else { return Err(message) };
     if repeated.result.as_ref().err() == Some(&message) {
         return Err(message);
     }
@@ -159,8 +159,8 @@ pub(super) fn confirm(call: usize, seeds: Seeds, seed: Seed, message: String) ->
     if repeated.result.is_err() {
         return repeated.accept();
     }
-    match run_again(call, seeds, false, None) {
-        Ok(all) if all.result.is_err() => all.accept(),
+    match run_again(&Request::new(call, seeds, false)) {
+        Ok(Some(all)) if all.result.is_err() => all.accept(),
         _ => Err(format!(
             "{message}\n  This does not repeat: in a program of its own the seed holds. Something outlives a run, such as a \
              static variable or what the test shares with its worlds, or code uses addresses, time or random numbers from \
@@ -170,9 +170,9 @@ pub(super) fn confirm(call: usize, seeds: Seeds, seed: Seed, message: String) ->
 }
 
 /// Repeats a seed that holds, because the failure that it is to replay may need a program of its own.
-pub(super) fn confirm_pass(call: usize, seeds: Seeds) -> Result<(), String> {
-    match test_name().map(|_| run_again(call, seeds, false, None)) {
-        Some(Ok(repeated)) if repeated.result.is_err() => repeated.accept(),
+pub(super) fn confirm_pass(call: &Call, seeds: Seeds) -> Result<(), String> {
+    match call.test().map(|_| run_again(&Request::new(call, seeds, false))) {
+        Some(Ok(Some(repeated))) if repeated.result.is_err() => repeated.accept(),
         Some(Err(error)) => Err(format!(
             "The seed holds here, but the failure may need a program of its own, and the seed could not run there: {error}"
         )),
@@ -187,14 +187,10 @@ fn between(text: &str) -> (&str, Option<&str>) {
 }
 
 /// Runs the call of `check` for which this program was started, reports its result, and ends the program.
-pub(super) fn answer(run: Run<'_>) -> ! {
+fn answer(request: &Request, run: Run<'_>) -> ! {
     print!("{BEGIN}");
     eprint!("{BEGIN}");
-    let result = request().map_or_else(
-        || Err(format!("{REQUEST} is not what another program of this test has set")),
-        |request| check_in_forks(&request, run),
-    );
-    let message = result.err().unwrap_or_default();
+    let message = check_in_forks(request, run).err().unwrap_or_default();
     print!("{END}");
     eprint!("{END}{message}");
     // The program that reads this notices if it is incomplete.

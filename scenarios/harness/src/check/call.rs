@@ -1,0 +1,64 @@
+//! The identity of a call of `check`, by which a program that is started again finds the same call and no other.
+#![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
+
+use std::cell::RefCell;
+use std::panic::Location;
+use std::sync::{Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+/// The name of the thread on which `main` runs.
+const MAIN: &str = "main";
+
+/// The names of the threads that have called `check`, once for each thread.
+static THREADS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+thread_local! {
+    /// The results of the calls of `check` on this thread: the message of each that failed.
+    static RESULTS: RefCell<Vec<Option<String>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// A call of `check`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Call {
+    /// The name of its thread. A test harness names the thread after the test.
+    pub(super) thread: Option<String>,
+    /// The results of the earlier calls on that thread.
+    pub(super) earlier: Vec<Option<String>>,
+    /// Its place in the source, and the type of its closure.
+    pub(super) place: String,
+}
+
+impl Call {
+    /// Begins a call with a closure of the type `F`.
+    #[track_caller]
+    pub(super) fn begin<F>() -> Call {
+        let thread = std::thread::current().name().map(str::to_owned);
+        let earlier = RESULTS.with_borrow(Vec::clone);
+        if earlier.is_empty() {
+            THREADS.lock().unwrap_or_else(PoisonError::into_inner).extend(thread.clone());
+        }
+        Call { thread, earlier, place: format!("{} {}", Location::caller(), std::any::type_name::<F>()) }
+    }
+
+    /// Keeps the result of this call for the later ones on its thread.
+    pub(super) fn end(self, result: &Result<(), String>) {
+        RESULTS.with_borrow_mut(|results| results.push(result.as_ref().err().cloned()));
+    }
+
+    /// Returns the number of earlier calls on the thread.
+    pub(super) fn number(&self) -> usize {
+        self.earlier.len()
+    }
+
+    /// Returns the name of the test that makes the call, if its thread is that of a test; `None` for the main thread.
+    pub(super) fn test(&self) -> Option<&str> {
+        self.thread.as_deref().filter(|name| *name != MAIN)
+    }
+
+    /// Returns whether the name of the thread tells this call from those of all other threads so far.
+    pub(super) fn is_unambiguous(&self) -> bool {
+        let threads = THREADS.lock().unwrap_or_else(PoisonError::into_inner);
+        threads.iter().filter(|name| Some(*name) == self.thread.as_ref()).count() == 1
+    }
+}
