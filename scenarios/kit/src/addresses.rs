@@ -17,6 +17,20 @@ pub fn address(text: &str) -> Result<String, String> {
     }
 }
 
+/// The addresses of one group, for a flag that is repeated for each group.
+#[derive(Clone)]
+pub struct Group(Vec<String>);
+
+/// Parses `host:port,host:port,…`.
+pub fn group(text: &str) -> Result<Group, String> {
+    text.split(',').map(address).collect::<Result<_, _>>().map(Group)
+}
+
+/// Returns the addresses, group by group.
+pub fn by_group(groups: &[Group]) -> Vec<Vec<String>> {
+    groups.iter().map(|group| group.0.clone()).collect()
+}
+
 /// Returns a port of this address that is free now.
 pub fn free_port(ip: IpAddr) -> io::Result<SocketAddr> {
     reserve_port(ip)?.local_addr()

@@ -1,8 +1,10 @@
 //! What the clients of all systems have in common.
 
+use std::fmt;
 use std::time::Duration;
 
 use clap::Args;
+use stormglass_base::retry::Retry;
 use stormglass_harness::internal::{CommandError, CommandResult, duration, print_line, span};
 use stormglass_sim::net::lookup_host;
 
@@ -20,6 +22,28 @@ pub fn print_result(text: &str, code: u8) -> CommandResult {
     Ok(code)
 }
 
+/// The timeout of a client's operations. It is displayed as that time.
+#[derive(Args, Clone, Copy)]
+#[group(skip)]
+pub struct Timeout {
+    /// Time after which an operation is given up
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
+    pub patience: Duration,
+}
+
+impl Timeout {
+    /// Returns the default retries, which end at this timeout.
+    pub fn retry(self) -> Retry {
+        Retry { patience: Some(self.patience), ..Retry::default() }
+    }
+}
+
+impl fmt::Display for Timeout {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", span(self.patience))
+    }
+}
+
 /// The options of a client of one server.
 #[derive(Args)]
 #[group(skip)]
@@ -27,9 +51,9 @@ pub struct OneServer {
     /// Address of the server
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
     pub server: String,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    pub patience: Duration,
+    /// The timeout of an operation.
+    #[command(flatten)]
+    pub timeout: Timeout,
 }
 
 impl OneServer {
@@ -41,9 +65,9 @@ impl OneServer {
 
     /// Reports that no answer came in time; `consequence` says what that means for the operation.
     pub fn no_answer(&self, consequence: &str) -> CommandResult {
-        let (server, patience) = (&self.server, span(self.patience));
+        let OneServer { server, timeout } = self;
         let text =
-            format!("unknown: no answer from {server} in {patience} (--server, --patience); {consequence}");
+            format!("unknown: no answer from {server} in {timeout} (--server, --patience); {consequence}");
         print_result(&text, UNKNOWN)
     }
 }
@@ -55,17 +79,17 @@ pub struct Replicas {
     /// Addresses of the servers
     #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
     pub servers: Vec<String>,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    pub patience: Duration,
+    /// The timeout of an operation.
+    #[command(flatten)]
+    pub timeout: Timeout,
 }
 
 impl Replicas {
     /// Reports that no leader answered in time; `consequence` says what that means for the operation.
     pub fn no_answer(&self, consequence: &str, code: u8) -> CommandResult {
-        let (servers, patience) = (self.servers.join(","), span(self.patience));
+        let (servers, timeout) = (self.servers.join(","), self.timeout);
         let text =
-            format!("no leader of {servers} answered in {patience} (--servers, --patience); {consequence}");
+            format!("no leader of {servers} answered in {timeout} (--servers, --patience); {consequence}");
         print_result(&text, code)
     }
 }

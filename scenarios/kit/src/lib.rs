@@ -11,14 +11,13 @@ pub mod cli;
 pub mod client;
 pub mod data_dir;
 pub mod deployment;
-pub mod durable_server;
 pub mod keys;
 pub mod load;
 pub mod log_output;
-pub mod memory_server;
 pub mod object_client;
 pub mod objects;
 pub mod registry;
+pub mod serve;
 pub mod story;
 pub mod transactions;
 

@@ -9,9 +9,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
+use stormglass_base::objects::spec;
 use stormglass_base::probe::{Ghost, Probe};
 use stormglass_checker::format::fields::Lines;
 use stormglass_checker::format::jsonl::{self, OperationOf};
+use stormglass_checker::models::kv::Kv;
 use stormglass_harness::internal::{
     CommandError, Stopwatch, command_line, duration, is_stdout, output_file, print_line, span, write_output,
 };
@@ -75,11 +77,28 @@ impl LoadCommand {
         new_worker: impl Fn(u64, &Rc<[String]>, Probe<G>) -> W,
     ) -> Result<(u64, Probe<G>), CommandError> {
         let (keys, subject) = self.keys.draw();
-        let clock = Stopwatch::start();
-        let probe = Probe::new(move || clock.elapsed());
+        let probe = recorder();
         let answered = self.load.run(&subject, |client| new_worker(client, &keys, probe.clone())).await?;
         Ok((answered, probe))
     }
+
+    /// Runs clients that get, put and append, and writes their history. Returns how many operations were answered.
+    pub async fn run_plain<G, C>(&self, new_clerk: impl Fn(Probe<G>) -> C) -> Result<u64, CommandError>
+    where
+        G: Ghost<Op = spec::Op, Outcome = Option<String>>,
+        C: PlainClerk,
+    {
+        let worker = |number, keys: &_, probe| PlainWorker::new(new_clerk(probe), number, keys);
+        let (answered, probe) = self.run(worker).await?;
+        self.load.write::<Kv>("kv", &spec::checkable(&probe.history()))?;
+        Ok(answered)
+    }
+}
+
+/// Returns a probe that records a history by this machine's clock.
+pub fn recorder<G: Ghost>() -> Probe<G> {
+    let clock = Stopwatch::start();
+    Probe::new(move || clock.elapsed())
 }
 
 /// Returns a name that no other load has.
@@ -246,8 +265,10 @@ pub trait PlainClerk: 'static {
     /// Replaces the value of a key.
     fn set(&mut self, key: &str, value: &str) -> impl Future<Output = bool>;
 
-    /// Appends to the value of a key.
-    fn add(&mut self, key: &str, value: &str) -> impl Future<Output = bool>;
+    /// Appends to the value of a key. A store that cannot do this sets the value.
+    fn add(&mut self, key: &str, value: &str) -> impl Future<Output = bool> {
+        self.set(key, value)
+    }
 
     /// Compares and sets. A store that cannot do this sets the value.
     fn swap(&mut self, key: &str, _from: Option<&str>, to: &str) -> impl Future<Output = bool> {

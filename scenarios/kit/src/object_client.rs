@@ -1,22 +1,20 @@
-//! `stormglass client NAME` for the systems with replicated objects.
+//! `stormglass client NAME` for the stores with get, put and append.
 
 use clap::Args;
-use stormglass_base::objects::spec::{self, Op};
-use stormglass_base::objects::{self, Change};
+use stormglass_base::objects;
+use stormglass_base::objects::spec::Op;
 use stormglass_base::probe::{Ghost, Probe};
-use stormglass_base::retry::Retry;
-use stormglass_checker::models::kv::Kv;
 use stormglass_harness::internal::CommandResult;
 use stormglass_sim::real;
 
 use crate::Execute;
 use crate::client::{NO, Replicas, UNKNOWN, print_result};
 use crate::keys::PlainCommand;
-use crate::load::{LoadCommand, PlainWorker};
+use crate::load::{LoadCommand, PlainClerk};
 
 /// An observer that records the operations of clients, and nothing else.
 #[derive(Default)]
-struct HistoryOnly;
+pub struct HistoryOnly;
 
 impl Ghost for HistoryOnly {
     type Observation = ();
@@ -26,7 +24,65 @@ impl Ghost for HistoryOnly {
     fn returned(_: &Op, _: &Option<String>) {}
 }
 
-/// Reads and changes objects.
+/// The options with which the clients of a store are created, and the words in which they report.
+pub trait Options {
+    /// The observer that records the history.
+    type Ghost: Ghost<Op = Op, Outcome = Option<String>>;
+    /// The client of the store.
+    type Clerk: PlainClerk;
+
+    /// What is printed for a key that does not exist.
+    const MISSING: &str = "no key";
+    /// What a read without an answer means.
+    const UNREAD: &str = "nothing was read";
+    /// What a write without an answer means.
+    const UNWRITTEN: &str;
+
+    /// Creates a client.
+    fn clerk(&self, probe: Probe<Self::Ghost>) -> Self::Clerk;
+
+    /// Reports that no answer came in time; `consequence` says what that means.
+    fn no_answer(&self, consequence: &str) -> CommandResult;
+
+    /// Executes a command.
+    async fn run(&self, command: &PlainCommand) -> CommandResult {
+        match command {
+            PlainCommand::Get { key } => self.get(key).await,
+            PlainCommand::Put { key, value } => self.put(key, value).await,
+            PlainCommand::Append { key, value } => {
+                self.written(self.clerk(Probe::disabled()).add(key, value).await)
+            }
+            PlainCommand::Load(load) => self.load(load).await,
+        }
+    }
+
+    /// Prints the value of a key.
+    async fn get(&self, key: &str) -> CommandResult {
+        match self.clerk(Probe::disabled()).value(key).await {
+            Some(Some(value)) => print_result(&value, 0),
+            Some(None) => print_result(Self::MISSING, NO),
+            None => self.no_answer(Self::UNREAD),
+        }
+    }
+
+    /// Sets the value of a key.
+    async fn put(&self, key: &str, value: &str) -> CommandResult {
+        self.written(self.clerk(Probe::disabled()).set(key, value).await)
+    }
+
+    /// Prints the outcome of a write.
+    fn written(&self, is_answered: bool) -> CommandResult {
+        if is_answered { print_result("done", 0) } else { self.no_answer(Self::UNWRITTEN) }
+    }
+
+    /// Runs a load, and writes its history.
+    async fn load(&self, command: &LoadCommand) -> CommandResult {
+        let answered = command.run_plain(|probe| self.clerk(probe)).await?;
+        if answered > 0 { Ok(0) } else { self.no_answer("nothing was measured") }
+    }
+}
+
+/// Reads and changes replicated objects.
 #[derive(Args)]
 pub struct ObjectClient {
     #[command(flatten)]
@@ -37,38 +93,22 @@ pub struct ObjectClient {
 
 impl Execute for ObjectClient {
     fn execute(self) -> CommandResult {
-        real::block_on(async {
-            match &self.command {
-                PlainCommand::Get { key } => match self.client(Probe::disabled()).get(key).await {
-                    Ok(Some(value)) => print_result(&value, 0),
-                    Ok(None) => print_result("no key", NO),
-                    Err(_) => self.replicas.no_answer("unknown: nothing was read", UNKNOWN),
-                },
-                PlainCommand::Put { key, value } => self.update(key, Change::Put(value.clone())).await,
-                PlainCommand::Append { key, value } => self.update(key, Change::Append(value.clone())).await,
-                PlainCommand::Load(load) => self.load(load).await,
-            }
-        })?
+        real::block_on(self.run(&self.command))?
     }
 }
 
-impl ObjectClient {
-    fn client(&self, probe: Probe<HistoryOnly>) -> objects::Client<HistoryOnly> {
-        let retry = Retry { patience: Some(self.replicas.patience), ..Retry::default() };
-        objects::Client::new(self.replicas.servers.clone(), retry, probe)
+impl Options for ObjectClient {
+    type Ghost = HistoryOnly;
+    type Clerk = objects::Client<HistoryOnly>;
+
+    const UNREAD: &str = "unknown: nothing was read";
+    const UNWRITTEN: &str = "unknown: perhaps done, or will be";
+
+    fn clerk(&self, probe: Probe<HistoryOnly>) -> Self::Clerk {
+        objects::Client::new(self.replicas.servers.clone(), self.replicas.timeout.retry(), probe)
     }
 
-    async fn update(&self, key: &str, change: Change) -> CommandResult {
-        match self.client(Probe::disabled()).update(key, change).await {
-            Ok(()) => print_result("done", 0),
-            Err(_) => self.replicas.no_answer("unknown: perhaps done, or will be", UNKNOWN),
-        }
-    }
-
-    async fn load(&self, command: &LoadCommand) -> CommandResult {
-        let (answered, probe) =
-            command.run(|number, keys, probe| PlainWorker::new(self.client(probe), number, keys)).await?;
-        command.load.write::<Kv>("kv", &spec::checkable(&probe.history()))?;
-        if answered > 0 { Ok(0) } else { self.replicas.no_answer("nothing was measured", UNKNOWN) }
+    fn no_answer(&self, consequence: &str) -> CommandResult {
+        self.replicas.no_answer(consequence, UNKNOWN)
     }
 }

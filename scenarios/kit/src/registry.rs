@@ -7,10 +7,12 @@ use clap::{ArgMatches, Args};
 use stormglass_base::bugs::Known;
 use stormglass_base::probe::Ghost;
 use stormglass_base::server_config::ServerConfig;
+use stormglass_base::server_error::ServerError;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{CommandError, CommandResult};
 
-use crate::{Deployment, memory_server};
+use crate::Deployment;
+use crate::serve::Listen;
 
 /// The entry of one system. A new system is a function `system()` in its crate of stories that returns one:
 ///
@@ -99,7 +101,12 @@ impl System {
         F: Future<Output = io::Result<()>> + 'static,
     {
         let name = self.name;
-        let execute = move |serve: memory_server::Serve| serve.run(name, run);
+        let execute = move |listen: Listen| {
+            listen.run(name, async |address| {
+                let ended = run(ServerConfig { address: address.clone(), ..ServerConfig::default() }).await;
+                ended.map_err(|source| ServerError::Port { address, source })
+            })
+        };
         let mut system = self.bugs::<B>();
         system.roles.push(Program::new("server", summary, execute));
         system

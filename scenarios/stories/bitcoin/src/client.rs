@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use stormglass_base::retry::Retry;
 use stormglass_bitcoin::protocol::Rules;
 use stormglass_bitcoin::spec::Probe;
 use stormglass_bitcoin::wallet::{PayError, Wallet};
@@ -85,7 +84,7 @@ impl Execute for Client {
 
 impl Client {
     fn wallet(&self, key: &SecretKey, nodes: &[String]) -> Wallet {
-        let retry = Retry { patience: Some(self.nodes.patience), ..Retry::default() };
+        let retry = self.nodes.timeout.retry();
         let (nodes, key) = (nodes.to_vec(), key.clone());
         Wallet::new(nodes, Rules::real(), key, self.confirmations, retry, Probe::disabled())
     }

@@ -11,7 +11,7 @@ use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
 use stormglass_kit::client::print_result;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 use stormglass_signature::{PublicKey, SecretKey};
 
 #[derive(Args)]

@@ -2,21 +2,17 @@
 
 use clap::Args;
 use stormglass_chain::{master, server};
-use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::{ListMember, Place, check_index};
 
 #[derive(Args)]
 pub(crate) struct Server {
     #[command(flatten)]
     place: Place,
-    /// Index of this server in --servers, from 0
-    #[arg(long, value_name = "N")]
-    index: u32,
-    /// Addresses of all servers, in the same order for each
-    #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
-    servers: Vec<String>,
+    #[command(flatten)]
+    member: ListMember,
     /// Address of the master
     #[arg(long, value_name = "ADDR", value_parser = address)]
     master: String,
@@ -36,23 +32,12 @@ pub(crate) struct Master {
 
 impl Execute for Server {
     fn execute(self) -> CommandResult {
-        let Server { place, index, servers, master, craq } = self;
-        if index as usize >= servers.len() {
-            let text =
-                format!("--index {index}: --servers names {}, the first of which has index 0", servers.len());
-            return Err(CommandError::usage(text));
-        }
+        let Server { place, member: ListMember { index, servers }, master, craq } = self;
+        check_index(index, "--servers", &servers)?;
         let mark = format!("Server {index} of `stormglass serve chain` keeps its data here.\n");
+        let config = server::Config { index, servers, master, is_apportioned: craq, ..Default::default() };
         place.run("chain", &mark, |address, directory| {
-            server::run(server::Config {
-                address,
-                directory,
-                index,
-                servers,
-                master,
-                is_apportioned: craq,
-                ..Default::default()
-            })
+            server::run(server::Config { address, directory, ..config })
         })
     }
 }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use clap::Args;
-use stormglass_base::retry::{Retry, Unanswered};
+use stormglass_base::retry::Unanswered;
 use stormglass_base::transactions::{Ending, Op, Transact};
 use stormglass_chardonnay::client;
 use stormglass_chardonnay::spec::{Ghost, Probe};
-use stormglass_harness::internal::{CommandError, CommandResult, duration, span};
+use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, print_result};
+use stormglass_kit::client::{NO, Timeout, print_result};
 use stormglass_kit::transactions::{Command, Options, committed};
 use stormglass_sim::real;
 
@@ -24,9 +24,8 @@ pub(crate) struct Client {
     /// with the empty key: `=host:port,…`
     #[arg(long = "range", value_name = "KEY=ADDR,…", required = true, value_parser = range)]
     ranges: Vec<Range>,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     #[command(subcommand)]
     command: Command,
 }
@@ -60,7 +59,7 @@ impl Client {
     fn new_client(&self, probe: Probe) -> client::Client {
         let Services { epochs, store } = self.services.clone();
         let ranges = self.ranges.iter().map(|Range(start, servers)| (start.clone(), servers.clone()));
-        let retry = Retry { patience: Some(self.patience), ..Retry::default() };
+        let retry = self.timeout.retry();
         client::Client::new(client::Config {
             retry,
             probe,
@@ -75,8 +74,7 @@ impl Client {
         match ending {
             Ok(Ending::Committed { reads }) => print_result(&committed(steps, reads.unwrap_or_default()), 0),
             Ok(Ending::Aborted) => {
-                let text =
-                    format!("aborted, without an effect: it could not commit in {}", span(self.patience));
+                let text = format!("aborted, without an effect: it could not commit in {}", self.timeout);
                 print_result(&text, NO)
             }
             Err(Unanswered) => self.no_answer(1, "perhaps committed, now or later"),
@@ -93,7 +91,7 @@ impl Options for Client {
     }
 
     fn silence(&self, _: usize) -> String {
-        format!("in {} (--epochs, --store, --range, --patience)", span(self.patience))
+        format!("in {} (--epochs, --store, --range, --patience)", self.timeout)
     }
 
     async fn run(&self, command: &Command) -> CommandResult {

@@ -1,16 +1,14 @@
 //! `stormglass client dfs`: reads and changes files.
 
 use clap::{Args, Subcommand, ValueEnum};
-use stormglass_base::retry::Retry;
-use stormglass_checker::models::kv::Kv;
 use stormglass_dfs::bugs::Bugs;
 use stormglass_dfs::client::{self, Caching};
 use stormglass_dfs::message::Action;
-use stormglass_dfs::spec::{self, Probe};
+use stormglass_dfs::spec::Probe;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::client::{NO, OneServer, print_result};
-use stormglass_kit::load::{LoadCommand, PlainClerk, PlainWorker};
+use stormglass_kit::load::{LoadCommand, PlainClerk};
 use stormglass_sim::real;
 
 #[derive(Args)]
@@ -93,7 +91,7 @@ impl Execute for Client {
 
 impl Client {
     fn client(&self, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.server.patience), ..Retry::default() };
+        let retry = self.server.timeout.retry();
         let caching = match self.caching {
             Choice::Promises => Caching::Promises,
             Choice::Asks => Caching::Asks,
@@ -110,10 +108,7 @@ impl Client {
     }
 
     async fn load(&self, command: &LoadCommand) -> CommandResult {
-        let (answered, probe) = command
-            .run(|number, keys, probe| PlainWorker::new(Loaded(self.client(probe)), number, keys))
-            .await?;
-        command.load.write::<Kv>("kv", &spec::checkable(&probe.history()))?;
+        let answered = command.run_plain(|probe| Loaded(self.client(probe))).await?;
         if answered > 0 { Ok(0) } else { self.server.no_answer("nothing was measured") }
     }
 }
@@ -127,11 +122,6 @@ impl PlainClerk for Loaded {
     }
 
     async fn set(&mut self, key: &str, value: &str) -> bool {
-        self.0.write(key, value).await.is_ok()
-    }
-
-    /// Replaces the content: a file is written as a whole.
-    async fn add(&mut self, key: &str, value: &str) -> bool {
         self.0.write(key, value).await.is_ok()
     }
 }

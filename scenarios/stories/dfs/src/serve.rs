@@ -4,7 +4,7 @@ use clap::Args;
 use stormglass_dfs::server;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 
 #[derive(Args)]
 pub(crate) struct Server {

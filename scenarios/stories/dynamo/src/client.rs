@@ -5,7 +5,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use stormglass_base::retry::Retry;
 use stormglass_checker::models::set::Set;
 use stormglass_dynamo::client;
 use stormglass_dynamo::message::{Description, Version};
@@ -13,7 +12,7 @@ use stormglass_dynamo::spec::{self, Op, Probe};
 use stormglass_harness::internal::{CommandResult, print_line};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, Replicas, UNKNOWN, print_result};
+use stormglass_kit::client::{NO, Replicas, Timeout, UNKNOWN, print_result};
 use stormglass_kit::load::{LoadCommand, Worker};
 use stormglass_sim::rand::below;
 use stormglass_sim::real;
@@ -123,8 +122,7 @@ impl Client {
     }
 
     fn client(&self, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.nodes.patience), ..Retry::default() };
-        client::Client::new(self.nodes.servers.clone(), retry, probe)
+        client::Client::new(self.nodes.servers.clone(), self.nodes.timeout.retry(), probe)
     }
 
     fn no_answer(&self, consequence: &str) -> CommandResult {
@@ -137,7 +135,7 @@ impl Client {
 
     /// Asks the first node that answers for all changes, so that they have one order.
     async fn set_members(&self, nodes: &[String], are_members: bool) -> CommandResult {
-        let Replicas { servers, patience } = &self.nodes;
+        let Replicas { servers, timeout: Timeout { patience } } = &self.nodes;
         for node in nodes {
             let mut is_done = false;
             for server in servers {
@@ -153,7 +151,7 @@ impl Client {
     async fn print_status(&self) -> CommandResult {
         let mut code = UNKNOWN;
         for server in &self.nodes.servers {
-            match client::describe(server, self.nodes.patience).await {
+            match client::describe(server, self.nodes.timeout.patience).await {
                 Ok(description) => {
                     print_line(&line(server, &description))?;
                     code = 0;
@@ -204,7 +202,7 @@ impl Client {
         let ticket = probe.call(0, || Op::Items(cart.to_owned()));
         let mut items = BTreeSet::new();
         for server in &self.nodes.servers {
-            let retry = Retry { patience: Some(self.nodes.patience), ..Retry::default() };
+            let retry = self.nodes.timeout.retry();
             let mut client = client::Client::new(vec![server.clone()], retry, Probe::disabled());
             // Without an answer the cart is not checked.
             let Ok(found) = client.get(cart).await else { return };

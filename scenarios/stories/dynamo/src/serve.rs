@@ -5,7 +5,7 @@ use stormglass_dynamo::node;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 
 #[derive(Args)]
 pub(crate) struct Node {

@@ -2,18 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use stormglass_base::retry::Retry;
 use stormglass_checker::transactions::jsonl;
 use stormglass_dynamodb::client;
 use stormglass_dynamodb::message::{Change, ItemWrite, Outcome};
 use stormglass_dynamodb::spec::{self, Probe};
-use stormglass_harness::internal::{CommandError, CommandResult, duration, span};
+use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, UNKNOWN, print_result};
+use stormglass_kit::client::{NO, Timeout, UNKNOWN, print_result};
 use stormglass_kit::load::{LoadCommand, Worker};
 use stormglass_sim::rand::below;
 use stormglass_sim::real;
@@ -23,9 +21,8 @@ pub(crate) struct Client {
     /// Addresses of the request routers; a client uses the next one when one does not answer
     #[arg(long, value_name = "ADDR,…", default_value = "127.0.0.1:7000", value_delimiter = ',', value_parser = address)]
     routers: Vec<String>,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     #[command(subcommand)]
     command: Command,
 }
@@ -107,8 +104,8 @@ impl Write {
 
 impl Execute for Client {
     fn execute(self) -> CommandResult {
-        let Client { routers, patience, command } = self;
-        let client = Clients { routers, patience };
+        let Client { routers, timeout, command } = self;
+        let client = Clients { routers, timeout };
         match command {
             Command::Get { keys, eventual } if eventual && keys.len() > 1 => {
                 Err(CommandError::usage(format!("--eventual: reads one item, not {}", keys.len())))
@@ -126,13 +123,13 @@ impl Execute for Client {
 /// The options that all clients share.
 struct Clients {
     routers: Vec<String>,
-    patience: Duration,
+    timeout: Timeout,
 }
 
 impl Clients {
     /// Creates a client that prefers one of the routers.
     fn client(&self, number: u64, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.patience), ..Retry::default() };
+        let retry = self.timeout.retry();
         let mut routers = self.routers.clone();
         routers.rotate_left(number as usize % self.routers.len());
         client::Client::new(routers, retry, probe)
@@ -165,7 +162,7 @@ impl Clients {
     }
 
     fn no_answer(&self, is_throttled: bool, consequence: &str) -> CommandResult {
-        let (routers, patience) = (self.routers.join(","), span(self.patience));
+        let (routers, patience) = (self.routers.join(","), self.timeout);
         if is_throttled {
             let text = format!(
                 "throttled for {patience}: the table has too little throughput; nothing was read or written"

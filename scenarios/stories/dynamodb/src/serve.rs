@@ -7,12 +7,11 @@ use std::time::Duration;
 use clap::Args;
 use stormglass_dynamodb::protocol::{Rate, initial};
 use stormglass_dynamodb::{admission_control, auto_admin, metadata, router, storage};
-use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
-use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::ensure_free;
+use stormglass_kit::addresses::{Group, address, by_group, group};
+use stormglass_kit::serve::{Listen, ensure_free, port_error, until_ctrl_c};
 use stormglass_raft::server::{Config, run};
-use stormglass_sim::{real, select, signal};
 use stormglass_stories_raft::Member;
 
 #[derive(Args)]
@@ -41,31 +40,14 @@ struct Groups {
     #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
     metadata: Vec<String>,
     /// Addresses of one storage group; repeated for each group, in the order of their numbers
-    #[arg(long, value_name = "ADDR,…", required = true, value_parser = servers)]
-    storage: Vec<Servers>,
-}
-
-/// The addresses of one group.
-#[derive(Clone)]
-struct Servers(Vec<String>);
-
-/// Parses addresses that are separated by commas.
-fn servers(text: &str) -> Result<Servers, String> {
-    text.split(',').map(address).collect::<Result<_, _>>().map(Servers)
-}
-
-impl Groups {
-    /// Returns the addresses of the storage groups.
-    fn storage(&self) -> Vec<Vec<String>> {
-        self.storage.iter().map(|servers| servers.0.clone()).collect()
-    }
+    #[arg(long, value_name = "ADDR,…", required = true, value_parser = group)]
+    storage: Vec<Group>,
 }
 
 #[derive(Args)]
 pub(crate) struct Router {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
     /// Number of this router, from 1; no other router has it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     index: u32,
@@ -78,9 +60,8 @@ pub(crate) struct Router {
 
 #[derive(Args)]
 pub(crate) struct Admission {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
     /// Provisioned throughput of the table, in consistent reads or writes per second; a write of a transaction counts twice
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
     units: u32,
@@ -115,23 +96,17 @@ impl Execute for Metadata {
 
 impl Execute for Router {
     fn execute(self) -> CommandResult {
-        let Router { listen, index, groups, admission } = self;
-        let storage = groups.storage();
-        let config = router::Config {
-            address: listen.clone(),
-            index,
-            metadata: groups.metadata,
-            storage,
-            admission,
-            ..Default::default()
-        };
-        run_in_memory(&listen, router::run(config))
+        let Router { listen, index, groups: Groups { metadata, storage }, admission } = self;
+        let config = router::Config { index, metadata, admission, ..Default::default() };
+        let config =
+            router::Config { address: listen.address.clone(), storage: by_group(&storage), ..config };
+        run_in_memory(&listen.address, router::run(config))
     }
 }
 
 impl Execute for Admission {
     fn execute(self) -> CommandResult {
-        let Admission { listen, units } = self;
+        let Admission { listen: Listen { address: listen }, units } = self;
         let provisioned = Rate { tokens: 2 * u64::from(units), burst: 1 };
         let config = admission_control::Config { address: listen.clone(), provisioned, ..Default::default() };
         run_in_memory(&listen, admission_control::run(config))
@@ -141,7 +116,7 @@ impl Execute for Admission {
 impl Execute for AutoAdmin {
     fn execute(self) -> CommandResult {
         let AutoAdmin { groups, split_above } = self;
-        let (storage, every) = (groups.storage(), Duration::from_secs(1));
+        let (storage, every) = (by_group(&groups.storage), Duration::from_secs(1));
         anstream::eprintln!("stormglass: watching {} storage groups; Ctrl-C ends it", storage.len());
         let config = auto_admin::Config {
             metadata: groups.metadata,
@@ -150,12 +125,7 @@ impl Execute for AutoAdmin {
             split_above: 2 * u64::from(split_above),
             ..Default::default()
         };
-        real::block_on(async {
-            select! {
-                never = auto_admin::run(config) => match never {},
-                _ = signal::ctrl_c() => {}
-            }
-        })?;
+        until_ctrl_c(auto_admin::run(config))?;
         Ok(0)
     }
 }
@@ -164,12 +134,6 @@ impl Execute for AutoAdmin {
 fn run_in_memory(listen: &str, server: impl Future<Output = io::Result<()>>) -> CommandResult {
     ensure_free(listen)?;
     anstream::eprintln!("stormglass: serving dynamodb at {listen}; Ctrl-C ends it");
-    let served = real::block_on(async {
-        select! {
-            ended = server => ended,
-            _ = signal::ctrl_c() => Ok(()),
-        }
-    })?;
-    served.map_err(|error| CommandError::usage(format!("--listen {listen}: {error}")))?;
+    until_ctrl_c(server)?.transpose().map_err(|error| port_error(listen, &error))?;
     Ok(0)
 }

@@ -1,14 +1,12 @@
 //! `stormglass client farm`: runs transactions.
 
-use std::time::Duration;
-
 use clap::Args;
-use stormglass_base::retry::Retry;
 use stormglass_farm::client;
 use stormglass_farm::spec::{Ghost, Probe};
-use stormglass_harness::internal::{CommandResult, duration, span};
+use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
+use stormglass_kit::client::Timeout;
 use stormglass_kit::transactions::{Command, Options};
 use stormglass_sim::real;
 
@@ -17,9 +15,8 @@ pub(crate) struct Client {
     /// Addresses of the machines; a transaction goes to one of them
     #[arg(long, value_name = "ADDR,…", default_value = "127.0.0.1:7000", value_delimiter = ',', value_parser = address)]
     machines: Vec<String>,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     #[command(subcommand)]
     command: Command,
 }
@@ -35,11 +32,10 @@ impl Options for Client {
     type Client = client::Client;
 
     fn client(&self, _: u64, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.patience), ..Retry::default() };
-        client::Client::new(self.machines.clone(), retry, probe)
+        client::Client::new(self.machines.clone(), self.timeout.retry(), probe)
     }
 
     fn silence(&self, _: usize) -> String {
-        format!("from {} in {} (--machines, --patience)", self.machines.join(","), span(self.patience))
+        format!("from {} in {} (--machines, --patience)", self.machines.join(","), self.timeout)
     }
 }

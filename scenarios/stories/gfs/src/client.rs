@@ -4,15 +4,14 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use clap::{Args, Subcommand};
-use stormglass_base::retry::Retry;
 use stormglass_checker::models::kv::Kv;
 use stormglass_gfs::client::{self, Error};
 use stormglass_gfs::message::Opened;
 use stormglass_gfs::spec::{self, Probe};
-use stormglass_harness::internal::{CommandError, CommandResult, Stopwatch};
+use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::client::{NO, OneServer, print_result};
-use stormglass_kit::load::{Load, Worker, unique_name};
+use stormglass_kit::load::{Load, Worker, recorder, unique_name};
 use stormglass_sim::rand::below;
 use stormglass_sim::real;
 
@@ -80,8 +79,7 @@ impl Execute for Client {
 
 impl Client {
     fn client(&self, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.master.patience), ..Retry::default() };
-        client::Client::new(self.master.server.clone(), retry, probe)
+        client::Client::new(self.master.server.clone(), self.master.timeout.retry(), probe)
     }
 
     /// Runs a command on one file. Returns `false` if there is one that must not be.
@@ -117,8 +115,7 @@ impl Client {
             open(&mut client, &path).await
         };
         let Ok(file) = created.await else { return self.master.no_answer("nothing was measured") };
-        let clock = Stopwatch::start();
-        let probe = Probe::new(move || clock.elapsed());
+        let probe = recorder();
         let offsets = Rc::default();
         let new_worker = |number| {
             let (client, offsets) = (self.client(probe.clone()), Rc::clone(&offsets));

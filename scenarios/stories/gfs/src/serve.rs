@@ -8,7 +8,7 @@ use stormglass_gfs::{chunkserver, master};
 use stormglass_harness::internal::{CommandResult, duration};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 
 #[derive(Args)]
 pub(crate) struct Master {

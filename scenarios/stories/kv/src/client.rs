@@ -5,9 +5,8 @@ use std::time::{Duration, SystemTime};
 
 use clap::{Args, Subcommand};
 use futures::{FutureExt, poll};
-use stormglass_base::retry::Retry;
 use stormglass_checker::models::versioned_kv::VersionedKv;
-use stormglass_harness::internal::{CommandError, CommandResult, print_line, span};
+use stormglass_harness::internal::{CommandError, CommandResult, print_line};
 use stormglass_kit::Execute;
 use stormglass_kit::client::{NO, OneServer, UNKNOWN, print_result};
 use stormglass_kit::load::{LoadCommand, VersionedClerk, VersionedWorker};
@@ -73,7 +72,7 @@ impl Execute for Client {
 
 impl Client {
     fn clerk(&self, probe: Probe) -> Clerk {
-        let retry = Retry { patience: Some(self.target.patience), ..Retry::default() };
+        let retry = self.target.timeout.retry();
         Clerk::new(self.target.server.clone(), client::Config { retry, probe, ..client::Config::default() })
     }
 
@@ -104,8 +103,8 @@ impl Client {
 
     async fn lock(&self, clerk: Clerk, name: &str, hold: Duration) -> CommandResult {
         let lock = Lock::new(clerk, name, lock::Config::default());
-        let Ok(grant) = timeout(self.target.patience, lock.acquire()).await else {
-            let (server, patience) = (&self.target.server, span(self.target.patience));
+        let Ok(grant) = timeout(self.target.timeout.patience, lock.acquire()).await else {
+            let (server, patience) = (&self.target.server, self.target.timeout);
             let text = format!(
                 "unknown: the lock was not acquired in {patience} (--server {server}, --patience); \
                  the last attempt may have taken it, and then it is never released"
@@ -121,7 +120,7 @@ impl Client {
             _ = interrupted => {}
         }
         let until = since_1970()?;
-        if timeout(self.target.patience, lock.release(grant)).await.is_err() {
+        if timeout(self.target.timeout.patience, lock.release(grant)).await.is_err() {
             return self.target.no_answer(&format!("held until {until}, perhaps longer"));
         }
         print_result(&format!("released, held until {until}"), 0)

@@ -3,21 +3,21 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 
 use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
-use stormglass_kit::addresses::address;
+use stormglass_kit::Execute;
 use stormglass_kit::data_dir::{Owner, own};
-use stormglass_kit::{Execute, durable_server};
+use stormglass_kit::serve::{Listen, ensure_free, run};
 use stormglass_kv::log;
 use stormglass_kv::protocol::wal;
 use stormglass_kv::server::{self, Storage};
 
 #[derive(Args)]
 pub(crate) struct Serve {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
     /// Write each change to a log before it is acknowledged, so that it survives a crash
     #[arg(long)]
     durable: bool,
@@ -28,7 +28,8 @@ pub(crate) struct Serve {
 
 impl Execute for Serve {
     fn execute(self) -> CommandResult {
-        durable_server::ensure_free(&self.listen)?;
+        let listen = self.listen.address;
+        ensure_free(&listen)?;
         let defaults = log::Config::default();
         let directory = self.data.or_else(|| self.durable.then_some(defaults.directory));
         let _owned = directory.as_deref().map(open_directory).transpose()?;
@@ -38,8 +39,8 @@ impl Execute for Serve {
         let storage = directory.map_or(Storage::Volatile, |directory| {
             Storage::Durable(log::Config { directory, ..log::Config::default() })
         });
-        let config = server::Config { address: self.listen.clone(), storage, ..server::Config::default() };
-        durable_server::run("kv", &self.listen, &kept, server::run(config))
+        let config = server::Config { address: listen.clone(), storage, ..server::Config::default() };
+        run("kv", &listen, &kept, pin!(server::run(config)))
     }
 }
 

@@ -52,7 +52,7 @@ impl Client {
 
     /// Prints the result of an operation. `consequence` says what it means if there is none in time.
     async fn print(&self, operation: impl Future<Output = String>, consequence: &str) -> CommandResult {
-        match timeout(self.target.patience, operation).await {
+        match timeout(self.target.timeout.patience, operation).await {
             Ok(text) => print_result(&text, 0),
             Err(_) => self.target.no_answer(consequence),
         }
@@ -66,7 +66,7 @@ impl Client {
                 Clerk::new(server.clone(), config)
             };
             let (clerk, keys) = (new_clerk(), keys.clone());
-            KeyWorker { clerk, new_clerk, patience: self.target.patience, client, keys, written: 0 }
+            KeyWorker { clerk, new_clerk, patience: self.target.timeout.patience, client, keys, written: 0 }
         };
         let (answered, probe) = command.run(worker).await?;
         command.load.write::<Kv>(MODEL, &spec::checkable(&probe.history()))?;

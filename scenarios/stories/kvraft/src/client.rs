@@ -1,12 +1,11 @@
 //! `stormglass client kvraft`: reads and writes keys.
 
 use clap::{Args, Subcommand, ValueEnum};
-use stormglass_base::retry::Retry;
-use stormglass_harness::internal::{CommandResult, Stopwatch, print_line};
+use stormglass_harness::internal::{CommandResult, print_line};
 use stormglass_kit::Execute;
 use stormglass_kit::client::{NO, Replicas, UNKNOWN, print_result};
 use stormglass_kit::keys::{KeyCommand, KeyLoad, cas_refusal};
-use stormglass_kit::load::{PlainClerk, VersionedClerk};
+use stormglass_kit::load::{PlainClerk, VersionedClerk, recorder};
 use stormglass_kvraft::client::{self, Clerk, WriteError};
 use stormglass_kvraft::message::{Page, ReadPath};
 use stormglass_kvraft::protocol::PutError;
@@ -66,7 +65,7 @@ impl Execute for Client {
 
 impl Client {
     fn clerk(&self, probe: Probe) -> Clerk {
-        let retry = Retry { patience: Some(self.replicas.patience), ..Retry::default() };
+        let retry = self.replicas.timeout.retry();
         let reads = match self.reads {
             Reads::Log => ReadPath::Log,
             Reads::Quorum => ReadPath::Quorum,
@@ -135,8 +134,7 @@ impl Client {
     }
 
     async fn load(&self, load: &KeyLoad) -> CommandResult {
-        let clock = Stopwatch::start();
-        let probe = Probe::new(move || clock.elapsed());
+        let probe = recorder();
         let versioned = || spec::versions(&probe.history());
         let plain = || spec::classic(&probe.history());
         let answered = load.run(|| Loaded(self.clerk(probe.clone())), versioned, plain).await?;

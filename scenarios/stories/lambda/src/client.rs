@@ -4,20 +4,17 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use stormglass_base::retry::Retry;
-use stormglass_checker::models::kv::Kv;
-use stormglass_harness::internal::{CommandError, CommandResult, duration, print_line, span};
+use stormglass_harness::internal::{CommandError, CommandResult, print_line};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, UNKNOWN, print_result};
-use stormglass_kit::load::{LoadCommand, PlainClerk, PlainWorker};
+use stormglass_kit::client::{NO, Timeout, UNKNOWN, print_result};
+use stormglass_kit::load::{LoadCommand, PlainClerk};
 use stormglass_lambda::client;
 use stormglass_lambda::message::{Failure, Tiers};
 use stormglass_lambda::protocol::image::Layer;
-use stormglass_lambda::spec::{self, Probe};
+use stormglass_lambda::spec::Probe;
 use stormglass_sim::rand::below;
 use stormglass_sim::real;
 
@@ -29,9 +26,8 @@ pub(crate) struct Client {
     /// Addresses of the workers
     #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
     workers: Vec<String>,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     /// Length of the chunks of images that are uploaded
     #[arg(long, value_name = "BYTES", default_value_t = 512 << 10, value_parser = clap::value_parser!(u32).range(1..=32 << 20))]
     chunk: u32,
@@ -72,7 +68,7 @@ impl Execute for Client {
 
 impl Client {
     fn client(&self, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.patience), ..Retry::default() };
+        let retry = self.timeout.retry();
         // This key protects nothing: all users of this command have it.
         let config = client::Config::new(self.origin.clone(), self.workers.clone(), [0; 32]);
         client::Client::new(client::Config { chunk: self.chunk, retry, probe, ..config })
@@ -114,15 +110,12 @@ impl Client {
     }
 
     async fn load(&self, command: &LoadCommand) -> CommandResult {
-        let (answered, probe) = command
-            .run(|number, keys, probe| PlainWorker::new(Loaded(self.client(probe)), number, keys))
-            .await?;
-        command.load.write::<Kv>("kv", &spec::checkable(&probe.history()))?;
+        let answered = command.run_plain(|probe| Loaded(self.client(probe))).await?;
         if answered > 0 { Ok(0) } else { self.no_answer("nothing was measured") }
     }
 
     fn no_answer(&self, consequence: &str) -> CommandResult {
-        let (origin, workers, patience) = (&self.origin, self.workers.join(","), span(self.patience));
+        let (origin, workers, patience) = (&self.origin, self.workers.join(","), self.timeout);
         let text = format!(
             "unknown: {origin} (--origin) or {workers} (--workers) did not answer in {patience} (--patience); \
              {consequence}"
@@ -155,11 +148,6 @@ impl PlainClerk for Loaded {
     }
 
     async fn set(&mut self, key: &str, value: &str) -> bool {
-        self.0.put(key, value).await.is_ok()
-    }
-
-    /// Uploads an image with this value: an image cannot be appended to.
-    async fn add(&mut self, key: &str, value: &str) -> bool {
         self.0.put(key, value).await.is_ok()
     }
 }

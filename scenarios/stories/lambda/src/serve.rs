@@ -6,7 +6,7 @@ use clap::Args;
 use stormglass_harness::internal::{CommandResult, duration};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::{self, Place};
+use stormglass_kit::serve::{Listen, Place};
 use stormglass_lambda::{cache, origin, worker};
 
 #[derive(Args)]
@@ -23,16 +23,14 @@ pub(crate) struct Origin {
 
 #[derive(Args)]
 pub(crate) struct Cache {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
 }
 
 #[derive(Args)]
 pub(crate) struct Worker {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
     /// Address of the origin
     #[arg(long, value_name = "ADDR", value_parser = address)]
     origin: String,
@@ -53,18 +51,15 @@ impl Execute for Origin {
 
 impl Execute for Cache {
     fn execute(self) -> CommandResult {
-        let Cache { listen } = self;
-        durable_server::ensure_free(&listen)?;
-        let config = cache::Config { address: listen.clone(), ..Default::default() };
-        durable_server::run("lambda", &listen, "in memory", cache::run(config))
+        self.listen.run("lambda", |address| cache::run(cache::Config { address, ..Default::default() }))
     }
 }
 
 impl Execute for Worker {
     fn execute(self) -> CommandResult {
         let Worker { listen, origin, caches } = self;
-        durable_server::ensure_free(&listen)?;
-        let config = worker::Config { address: listen.clone(), origin, caches, ..Default::default() };
-        durable_server::run("lambda", &listen, "in memory", worker::run(config))
+        listen.run("lambda", |address| {
+            worker::run(worker::Config { address, origin, caches, ..Default::default() })
+        })
     }
 }

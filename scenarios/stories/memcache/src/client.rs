@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use stormglass_base::retry::Retry;
-use stormglass_checker::models::kv::Kv;
-use stormglass_harness::internal::{CommandResult, duration, span};
+use stormglass_harness::internal::{CommandResult, duration};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, UNKNOWN, print_result};
-use stormglass_kit::load::{LoadCommand, PlainClerk, PlainWorker};
-use stormglass_memcache::spec::{self, Probe};
+use stormglass_kit::client::{Timeout, UNKNOWN, print_result};
+use stormglass_kit::load::{LoadCommand, PlainClerk};
+use stormglass_kit::object_client::Options;
+use stormglass_memcache::spec::{Ghost, Probe};
 use stormglass_memcache::web_server::{Config, WebServer};
 use stormglass_sim::real;
 
@@ -40,9 +40,8 @@ pub(crate) struct Client {
     /// Time after which a row in the gutter is read again
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     gutter_time: Duration,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     #[command(subcommand)]
     command: Command,
 }
@@ -69,26 +68,24 @@ impl Execute for Client {
     fn execute(self) -> CommandResult {
         real::block_on(async {
             match &self.command {
-                Command::Get { key } => match self.web_server(Probe::disabled()).get(key).await {
-                    Ok(Some(value)) => print_result(&value, 0),
-                    Ok(None) => print_result("no value", NO),
-                    Err(_) => self.no_answer("nothing was read"),
-                },
-                Command::Put { key, value } => match self.web_server(Probe::disabled()).put(key, value).await
-                {
-                    Ok(()) => print_result("done", 0),
-                    Err(_) => self.no_answer("perhaps written, or will be"),
-                },
+                Command::Get { key } => self.get(key).await,
+                Command::Put { key, value } => self.put(key, value).await,
                 Command::Load(load) => self.load(load).await,
             }
         })?
     }
 }
 
-impl Client {
-    fn web_server(&self, probe: Probe) -> WebServer {
+impl Options for Client {
+    type Ghost = Ghost;
+    type Clerk = Loaded;
+
+    const MISSING: &str = "no value";
+    const UNWRITTEN: &str = "perhaps written, or will be";
+
+    fn clerk(&self, probe: Probe) -> Loaded {
         let config = Config::default();
-        WebServer::new(Config {
+        Loaded(WebServer::new(Config {
             cluster: self.cluster.clone(),
             gutter: self.gutter.clone(),
             warm: self.warm.clone(),
@@ -97,30 +94,22 @@ impl Client {
             replica: self.replica.clone(),
             reply: self.reply,
             gutter_time: self.gutter_time,
-            retry: Retry { patience: Some(self.patience), ..config.retry },
+            retry: Retry { patience: Some(self.timeout.patience), ..config.retry },
             probe,
             ..config
-        })
-    }
-
-    async fn load(&self, command: &LoadCommand) -> CommandResult {
-        let (answered, probe) = command
-            .run(|number, keys, probe| PlainWorker::new(Loaded(self.web_server(probe)), number, keys))
-            .await?;
-        command.load.write::<Kv>("kv", &spec::checkable(&probe.history()))?;
-        if answered > 0 { Ok(0) } else { self.no_answer("nothing was measured") }
+        }))
     }
 
     fn no_answer(&self, consequence: &str) -> CommandResult {
-        let (master, patience) = (&self.master, span(self.patience));
+        let (master, patience) = (&self.master, self.timeout);
         let text =
             format!("unknown: no answer from {master} in {patience} (--master, --patience); {consequence}");
         print_result(&text, UNKNOWN)
     }
 }
 
-/// A client under load.
-struct Loaded(WebServer);
+/// A client, as the shared commands and the load use it.
+pub(crate) struct Loaded(WebServer);
 
 impl PlainClerk for Loaded {
     async fn value(&mut self, key: &str) -> Option<Option<String>> {
@@ -128,11 +117,6 @@ impl PlainClerk for Loaded {
     }
 
     async fn set(&mut self, key: &str, value: &str) -> bool {
-        self.0.put(key, value).await.is_ok()
-    }
-
-    /// Writes the value: rows cannot be appended to.
-    async fn add(&mut self, key: &str, value: &str) -> bool {
         self.0.put(key, value).await.is_ok()
     }
 }

@@ -3,18 +3,17 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use stormglass_harness::internal::{CommandError, CommandResult, duration};
+use stormglass_harness::internal::{CommandResult, duration};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::{self, Place};
+use stormglass_kit::serve::{Listen, Place, check_index};
 use stormglass_mutex::protocol::Algorithm;
 use stormglass_mutex::{member, resource};
 
 #[derive(Args)]
 pub(crate) struct Member {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
     /// Index of this member in --members, from 0
     #[arg(long, value_name = "N")]
     index: u32,
@@ -59,21 +58,9 @@ pub(crate) struct Resource {
 impl Execute for Member {
     fn execute(self) -> CommandResult {
         let Member { listen, index, members, algorithm, lease } = self;
-        if index as usize >= members.len() {
-            let text =
-                format!("--index {index}: --members names {}, the first of which has index 0", members.len());
-            return Err(CommandError::usage(text));
-        }
-        durable_server::ensure_free(&listen)?;
-        let config = member::Config {
-            address: listen.clone(),
-            member: index,
-            members,
-            algorithm: algorithm.into(),
-            lease,
-            ..Default::default()
-        };
-        durable_server::run("mutex", &listen, "in memory", member::run(config))
+        check_index(index, "--members", &members)?;
+        let config = member::Config { members, algorithm: algorithm.into(), lease, ..Default::default() };
+        listen.run("mutex", |address| member::run(member::Config { address, member: index, ..config }))
     }
 }
 

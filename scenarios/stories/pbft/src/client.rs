@@ -3,17 +3,16 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use stormglass_base::retry::Retry;
-use stormglass_checker::models::kv::Kv;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
-use stormglass_kit::client::{NO, Replicas, UNKNOWN, print_result};
+use stormglass_kit::client::{Replicas, UNKNOWN};
 use stormglass_kit::keys::PlainCommand;
-use stormglass_kit::load::{PlainClerk, PlainWorker};
+use stormglass_kit::load::PlainClerk;
+use stormglass_kit::object_client::Options;
 use stormglass_pbft::client;
 use stormglass_pbft::message::Change;
 use stormglass_pbft::protocol::Settings;
-use stormglass_pbft::spec::{self, Probe};
+use stormglass_pbft::spec::{Ghost, Probe};
 use stormglass_signature::SecretKey;
 use stormglass_sim::real;
 
@@ -32,47 +31,37 @@ pub(crate) struct Client {
 
 impl Execute for Client {
     fn execute(self) -> CommandResult {
-        let settings = read_settings(&self.keys, self.replicas.servers.len())?;
-        let client = |probe| self.client(&settings, probe);
-        real::block_on(async {
-            let update = async |key: &str, change| match client(Probe::disabled()).update(key, change).await {
-                Ok(()) => print_result("done", 0),
-                Err(_) => self.replicas.no_answer("unknown: perhaps done, or will be", UNKNOWN),
-            };
-            match &self.command {
-                PlainCommand::Get { key } => match client(Probe::disabled()).get(key).await {
-                    Ok(Some(value)) => print_result(&value, 0),
-                    Ok(None) => print_result("no key", NO),
-                    Err(_) => self.replicas.no_answer("unknown: nothing was read", UNKNOWN),
-                },
-                PlainCommand::Put { key, value } => update(key, Change::Put(value.clone())).await,
-                PlainCommand::Append { key, value } => update(key, Change::Append(value.clone())).await,
-                PlainCommand::Load(load) => {
-                    let worker =
-                        |number, keys: &_, probe| PlainWorker::new(Loaded(client(probe)), number, keys);
-                    let (answered, probe) = load.run(worker).await?;
-                    load.load.write::<Kv>("kv", &spec::checkable(&probe.history()))?;
-                    if answered > 0 {
-                        Ok(0)
-                    } else {
-                        self.replicas.no_answer("nothing was measured", UNKNOWN)
-                    }
-                }
-            }
-        })?
+        let Client { replicas, keys, command } = self;
+        let settings = read_settings(&keys, replicas.servers.len())?;
+        real::block_on(Group { replicas, settings }.run(&command))?
     }
 }
 
-impl Client {
+/// The replicas with their keys.
+struct Group {
+    replicas: Replicas,
+    settings: Settings,
+}
+
+impl Options for Group {
+    type Ghost = Ghost;
+    type Clerk = Loaded;
+
+    const UNREAD: &str = "unknown: nothing was read";
+    const UNWRITTEN: &str = "unknown: perhaps done, or will be";
+
     /// Creates a client with a new key.
-    fn client(&self, settings: &Settings, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.replicas.patience), ..Retry::default() };
-        let servers = self.replicas.servers.clone();
-        client::Client::new(servers, settings.clone(), SecretKey::generate(), retry, probe)
+    fn clerk(&self, probe: Probe) -> Loaded {
+        let (servers, retry) = (self.replicas.servers.clone(), self.replicas.timeout.retry());
+        Loaded(client::Client::new(servers, self.settings.clone(), SecretKey::generate(), retry, probe))
+    }
+
+    fn no_answer(&self, consequence: &str) -> CommandResult {
+        self.replicas.no_answer(consequence, UNKNOWN)
     }
 }
 
-/// A client under load.
+/// A client, as the shared commands and the load use it.
 pub(crate) struct Loaded(pub(crate) client::Client);
 
 impl PlainClerk for Loaded {

@@ -8,7 +8,7 @@ use stormglass_key_files::{read_keys, read_secret, write_new_keys};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
 use stormglass_kit::data_dir::Owner;
-use stormglass_kit::durable_server::run_in;
+use stormglass_kit::serve::run_in;
 use stormglass_pbft::protocol::Settings;
 use stormglass_pbft::server;
 
@@ -52,9 +52,10 @@ impl Execute for Replica {
         }
         let mark = format!("Replica {index} of `stormglass serve pbft` keeps its data here.\n");
         let listen = servers[index as usize].clone();
-        let config =
-            server::Config { directory: data.clone(), ..server::Config::new(servers, index, key, settings) };
-        run_in(&data, &Owner { system: "pbft", mark: &mark }, &listen, server::run(config))
+        let config = server::Config::new(servers, index, key, settings);
+        run_in(&data, &Owner { system: "pbft", mark: &mark }, &listen, |_, directory| {
+            server::run(server::Config { directory, ..config })
+        })
     }
 }
 

@@ -1,17 +1,16 @@
 //! `stormglass client quorum`: reads and writes registers, and replaces their replicas.
 
 use clap::{Args, Subcommand};
-use stormglass_base::retry::Retry;
-use stormglass_checker::models::kv::Kv;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, OneServer, UNKNOWN, print_result};
-use stormglass_kit::load::{LoadCommand, PlainClerk, PlainWorker};
+use stormglass_kit::client::{OneServer, UNKNOWN, print_result};
+use stormglass_kit::load::{LoadCommand, PlainClerk};
+use stormglass_kit::object_client::Options;
 use stormglass_quorum::bugs::Bugs;
 use stormglass_quorum::client;
 use stormglass_quorum::configurations::Configurations;
-use stormglass_quorum::spec::{self, Probe};
+use stormglass_quorum::spec::{Ghost, Probe};
 use stormglass_sim::real;
 
 #[derive(Args)]
@@ -51,18 +50,11 @@ impl Execute for Client {
     fn execute(self) -> CommandResult {
         real::block_on(async {
             match &self.command {
-                Command::Get { key } => match self.client(Probe::disabled()).get(key).await {
-                    Ok(Some(value)) => print_result(&value, 0),
-                    Ok(None) => print_result("no value", NO),
-                    Err(_) => self.store.no_answer("nothing was read"),
-                },
-                Command::Put { key, value } => match self.client(Probe::disabled()).put(key, value).await {
-                    Ok(()) => print_result("done", 0),
-                    Err(_) => self.store.no_answer("perhaps written, or will be"),
-                },
+                Command::Get { key } => self.get(key).await,
+                Command::Put { key, value } => self.put(key, value).await,
                 Command::Replace { replicas } => {
                     let configurations = Configurations::new(&self.store.server);
-                    if configurations.replace(replicas, self.store.patience).await {
+                    if configurations.replace(replicas, self.store.timeout.patience).await {
                         return print_result("done", 0);
                     }
                     print_result("unknown: the replicas are perhaps replaced, or will be", UNKNOWN)
@@ -73,23 +65,25 @@ impl Execute for Client {
     }
 }
 
-impl Client {
-    fn client(&self, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.store.patience), ..Retry::default() };
-        client::Client::new(Configurations::new(&self.store.server), retry, Bugs::NONE, probe)
+impl Options for Client {
+    type Ghost = Ghost;
+    type Clerk = Loaded;
+
+    const MISSING: &str = "no value";
+    const UNWRITTEN: &str = "perhaps written, or will be";
+
+    fn clerk(&self, probe: Probe) -> Loaded {
+        let configurations = Configurations::new(&self.store.server);
+        Loaded(client::Client::new(configurations, self.store.timeout.retry(), Bugs::NONE, probe))
     }
 
-    async fn load(&self, command: &LoadCommand) -> CommandResult {
-        let (answered, probe) = command
-            .run(|number, keys, probe| PlainWorker::new(Loaded(self.client(probe)), number, keys))
-            .await?;
-        command.load.write::<Kv>("kv", &spec::checkable(&probe.history()))?;
-        if answered > 0 { Ok(0) } else { self.store.no_answer("nothing was measured") }
+    fn no_answer(&self, consequence: &str) -> CommandResult {
+        self.store.no_answer(consequence)
     }
 }
 
-/// A client under load.
-struct Loaded(client::Client);
+/// A client, as the shared commands and the load use it.
+pub(crate) struct Loaded(client::Client);
 
 impl PlainClerk for Loaded {
     async fn value(&mut self, key: &str) -> Option<Option<String>> {
@@ -97,11 +91,6 @@ impl PlainClerk for Loaded {
     }
 
     async fn set(&mut self, key: &str, value: &str) -> bool {
-        self.0.put(key, value).await.is_ok()
-    }
-
-    /// Writes the value: registers cannot be appended to.
-    async fn add(&mut self, key: &str, value: &str) -> bool {
         self.0.put(key, value).await.is_ok()
     }
 }

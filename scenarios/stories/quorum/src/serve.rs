@@ -4,7 +4,7 @@ use clap::Args;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 use stormglass_quorum::replica;
 
 #[derive(Args)]
@@ -22,13 +22,10 @@ pub(crate) struct Replica {
 impl Execute for Replica {
     fn execute(self) -> CommandResult {
         let Replica { place, name, peers } = self;
-        place.run(
-            "quorum",
-            "A replica of `stormglass serve quorum` keeps its data here.\n",
-            |address, directory| {
-                let name = name.unwrap_or_else(|| address.clone());
-                replica::run(replica::Config { address, name, peers, directory, ..Default::default() })
-            },
-        )
+        let mark = "A replica of `stormglass serve quorum` keeps its data here.\n";
+        place.run("quorum", mark, |address, directory| {
+            let name = name.unwrap_or_else(|| address.clone());
+            replica::run(replica::Config { address, name, peers, directory, ..Default::default() })
+        })
     }
 }

@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use stormglass_base::probe::Operation;
-use stormglass_base::retry::Retry;
 use stormglass_checker::models::append_list::AppendList;
-use stormglass_harness::internal::{CommandResult, Stopwatch, print_line};
+use stormglass_harness::internal::{CommandResult, print_line};
 use stormglass_kit::Execute;
 use stormglass_kit::client::{NO, Replicas, UNKNOWN, print_result};
-use stormglass_kit::load::{self, Load, Worker};
+use stormglass_kit::load::{self, Load, Worker, recorder};
 use stormglass_raft::admin::{self, Inspect, Order, OrderError};
 use stormglass_raft::list::client::{self, AppendError, Clerk};
 use stormglass_raft::message::{Configuration, ServerId};
@@ -109,7 +108,7 @@ impl Execute for Client {
 
 impl Client {
     fn clerk(&self, lease: bool, probe: Probe) -> Clerk {
-        let retry = Retry { patience: Some(self.replicas.patience), ..Retry::default() };
+        let retry = self.replicas.timeout.retry();
         Clerk::new(self.replicas.servers.clone(), client::Config { retry, lease, probe })
     }
 
@@ -131,8 +130,7 @@ impl Client {
 
     async fn load(&self, reads: Ratio, load: &Load) -> CommandResult {
         let name = load::unique_name();
-        let clock = Stopwatch::start();
-        let probe = Probe::new(move || clock.elapsed());
+        let probe = recorder();
         let clerk = || self.clerk(false, probe.clone());
         let worker =
             |client| Appender { clerk: clerk(), name: format!("{name}-{client}"), written: 0, reads };
@@ -146,7 +144,7 @@ impl Client {
         let ask = |server: &'_ String| {
             let server = server.clone();
             async move {
-                rpc::call(&server, &Inspect, self.replicas.patience.min(Duration::from_secs(1)))
+                rpc::call(&server, &Inspect, self.replicas.timeout.patience.min(Duration::from_secs(1)))
                     .await
                     .ok()
                     .flatten()
@@ -200,7 +198,7 @@ impl Client {
     }
 
     async fn order(&self, order: &Order) -> CommandResult {
-        match admin::order(&self.replicas.servers, order, self.replicas.patience).await {
+        match admin::order(&self.replicas.servers, order, self.replicas.timeout.patience).await {
             Ok(0) => print_result("done", 0),
             Ok(index) => print_result(&format!("done, as of entry {index}"), 0),
             Err(OrderError::NoLeader) => self.replicas.no_answer("certainly nothing was done", NO),
@@ -213,7 +211,7 @@ impl Client {
         let mut code = 0;
         for server in &self.replicas.servers {
             let one = std::slice::from_ref(server);
-            match admin::order(one, &Order::Snapshot, self.replicas.patience).await {
+            match admin::order(one, &Order::Snapshot, self.replicas.timeout.patience).await {
                 Ok(index) => print_line(&format!("{server}\tsnapshot {index}"))?,
                 Err(error) => {
                     let text =

@@ -1,8 +1,6 @@
 //! `stormglass serve raft`, and the options of every service that Raft replicates.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
@@ -11,12 +9,12 @@ use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::addresses::{address, addresses, peer};
 use stormglass_kit::data_dir::{Owner, own};
+use stormglass_kit::serve::{ensure_free, port_error, until_ctrl_c};
 use stormglass_kit::{Execute, log_output};
 use stormglass_raft::message::{Configuration, ServerId};
 use stormglass_raft::server::{self, Error, ProposalQueue, SnapshotPolicy, StateMachine};
 use stormglass_raft::storage::{self, StorageError};
 use stormglass_raft::{admin, list, protocol};
-use stormglass_sim::real;
 
 #[derive(Args)]
 pub(crate) struct Serve {
@@ -90,9 +88,7 @@ impl Member {
         let Some(listen) = self.listen.clone().or(own_address) else {
             return Err(CommandError::usage(format!("--id {}: --peers does not name it", self.id)));
         };
-        let taken = |error: io::Error| CommandError::usage(format!("--listen {listen}: {error}"));
-        // Fails before any data is touched. The server binds again.
-        drop(TcpListener::bind(&listen).map_err(taken)?);
+        ensure_free(&listen)?;
         let voters: Vec<String> = initial.voters.iter().map(u64::to_string).collect();
         let founded = if self.join { "to join".into() } else { format!("founded by {}", voters.join(",")) };
         let mark =
@@ -105,15 +101,9 @@ impl Member {
         );
         let config = self.config(listen.clone(), peers, initial, make);
         log_output::print_warnings();
-        let served = real::block_on(async {
-            stormglass_sim::select! {
-                ended = run(config) => ended,
-                _ = stormglass_sim::signal::ctrl_c() => Ok(()),
-            }
-        })?;
-        match served {
+        match until_ctrl_c(run(config))?.unwrap_or(Ok(())) {
             Ok(()) => Ok(0),
-            Err(Error::Port { source, .. }) => Err(taken(source)),
+            Err(Error::Port { source, .. }) => Err(port_error(&listen, &source)),
             Err(Error::Storage(error @ StorageError::Damaged { .. })) => {
                 Err(CommandError::usage(format!("--data {}: {error}", self.data.display())))
             }

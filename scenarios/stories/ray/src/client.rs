@@ -9,7 +9,7 @@ use stormglass_harness::internal::{CommandError, CommandResult, duration, span};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
 use stormglass_kit::client::{UNKNOWN, print_result};
-use stormglass_kit::durable_server::ensure_free;
+use stormglass_kit::serve::ensure_free;
 use stormglass_ray::driver::Driver;
 use stormglass_ray::programs::{self, Program};
 use stormglass_ray::worker;

@@ -2,15 +2,15 @@
 
 use clap::Args;
 use stormglass_harness::internal::CommandResult;
+use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::{Execute, durable_server};
+use stormglass_kit::serve::Listen;
 use stormglass_ray::{control_store, programs, worker};
 
 #[derive(Args)]
 pub(crate) struct Control {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
 }
 
 #[derive(Args)]
@@ -28,19 +28,16 @@ pub(crate) struct Worker {
 
 impl Execute for Control {
     fn execute(self) -> CommandResult {
-        let Control { listen } = self;
-        durable_server::ensure_free(&listen)?;
-        let config = control_store::Config { address: listen.clone(), ..Default::default() };
-        durable_server::run("ray", &listen, "in memory", control_store::run(config))
+        self.listen
+            .run("ray", |address| control_store::run(control_store::Config { address, ..Default::default() }))
     }
 }
 
 impl Execute for Worker {
     fn execute(self) -> CommandResult {
         let Worker { listen, control, slots } = self;
-        durable_server::ensure_free(&listen)?;
         let config = worker::Config::new(listen.clone(), control, programs::functions());
-        let config = worker::Config { address: listen.clone(), slots: slots as usize, ..config };
-        durable_server::run("ray", &listen, "in memory", worker::run(config))
+        Listen { address: listen }
+            .run("ray", |address| worker::run(worker::Config { address, slots: slots as usize, ..config }))
     }
 }

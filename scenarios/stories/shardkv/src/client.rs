@@ -1,16 +1,15 @@
 //! `stormglass client shardkv`: reads and writes keys, and changes the groups and their shards.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use stormglass_base::retry::Retry;
-use stormglass_harness::internal::{CommandError, CommandResult, Stopwatch, duration, span};
+use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, UNKNOWN, print_result};
+use stormglass_kit::client::{NO, Timeout, UNKNOWN, print_result};
 use stormglass_kit::keys::{KeyCommand, KeyLoad, cas_refusal};
-use stormglass_kit::load::{PlainClerk, VersionedClerk};
+use stormglass_kit::load::{PlainClerk, VersionedClerk, recorder};
 use stormglass_shardkv::client::{self, Clerk, ControllerClient, ControllerError, Directory, WriteError};
 use stormglass_shardkv::message::{Config, Gid, Num, Shard, Version};
 use stormglass_shardkv::protocol::PutError;
@@ -24,9 +23,8 @@ pub(crate) struct Client {
     /// Addresses of the controller's servers
     #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
     controller: Vec<String>,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     #[command(subcommand)]
     command: Command,
 }
@@ -84,7 +82,7 @@ impl Execute for Client {
 
 impl Client {
     fn retry(&self) -> Retry {
-        Retry { patience: Some(self.patience), ..client::Config::default().retry }
+        Retry { patience: Some(self.timeout.patience), ..client::Config::default().retry }
     }
 
     fn decrees(&self) -> ControllerClient {
@@ -108,7 +106,7 @@ impl Client {
     }
 
     fn no_answer(&self, reason: &str, consequence: &str, code: u8) -> CommandResult {
-        let patience = span(self.patience);
+        let patience = self.timeout;
         print_result(
             &format!("no answer in {patience} (--patience): {reason} (--controller); {consequence}"),
             code,
@@ -213,8 +211,7 @@ impl Client {
     }
 
     async fn load(&self, load: &KeyLoad) -> CommandResult {
-        let clock = Stopwatch::start();
-        let probe = Probe::new(move || clock.elapsed());
+        let probe = recorder();
         let versioned = || spec::versioned(&probe.history());
         let plain = || spec::unversioned(&probe.history());
         let answered = load.run(|| Loaded(self.clerk(probe.clone())), versioned, plain).await?;

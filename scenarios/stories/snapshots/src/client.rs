@@ -1,16 +1,13 @@
 //! `stormglass client snapshots`: sends money, writes on the notice board, and takes snapshots.
 
-use std::time::Duration;
-
 use clap::{Args, Subcommand};
 use stormglass_base::objects::{Change, Update};
-use stormglass_base::retry::Retry;
 use stormglass_checker::models::kv::Kv;
-use stormglass_harness::internal::{CommandError, CommandResult, Stopwatch, duration, print_line, span};
+use stormglass_harness::internal::{CommandError, CommandResult, print_line};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::client::{NO, UNKNOWN, print_result};
-use stormglass_kit::load::{Load, Worker};
+use stormglass_kit::client::{NO, Timeout, UNKNOWN, print_result};
+use stormglass_kit::load::{Load, Worker, recorder};
 use stormglass_sim::rand::below;
 use stormglass_sim::real;
 use stormglass_snapshots::client::{self, TOTAL, total};
@@ -22,9 +19,8 @@ pub(crate) struct Client {
     /// Addresses of the branches
     #[arg(long, value_name = "ADDR,…", required = true, value_delimiter = ',', value_parser = address)]
     branches: Vec<String>,
-    /// Time after which a request is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     #[command(subcommand)]
     command: Command,
 }
@@ -112,14 +108,12 @@ impl Client {
     }
 
     fn client(&self, probe: Probe) -> client::Client {
-        let retry = Retry { patience: Some(self.patience), ..Retry::default() };
-        client::Client::new(self.branches.clone(), retry, probe)
+        client::Client::new(self.branches.clone(), self.timeout.retry(), probe)
     }
 
     /// The first snapshot counts as what the bank has, and all others must have the same.
     async fn load(&self, load: &Load) -> CommandResult {
-        let clock = Stopwatch::start();
-        let probe = Probe::new(move || clock.elapsed());
+        let probe = recorder();
         let Ok(first) = self.client(Probe::disabled()).snapshot(0).await else {
             return self.no_answer("nothing was measured");
         };
@@ -135,7 +129,7 @@ impl Client {
     }
 
     fn no_answer(&self, consequence: &str) -> CommandResult {
-        let (branches, patience) = (self.branches.join(","), span(self.patience));
+        let (branches, patience) = (self.branches.join(","), self.timeout);
         let text = format!(
             "unknown: {branches} did not answer in {patience} (--branches, --patience); {consequence}"
         );

@@ -1,16 +1,16 @@
 //! `stormglass serve snapshots`: a branch.
 
 use clap::Args;
-use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::CommandResult;
+use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::{Execute, durable_server};
+use stormglass_kit::serve::{Listen, check_index};
 use stormglass_snapshots::branch;
 
 #[derive(Args)]
 pub(crate) struct Branch {
-    /// Address to listen on
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7000", value_parser = address)]
-    listen: String,
+    #[command(flatten)]
+    listen: Listen,
     /// Index of this branch in --branches, from 0
     #[arg(long, value_name = "N")]
     index: u32,
@@ -25,21 +25,9 @@ pub(crate) struct Branch {
 impl Execute for Branch {
     fn execute(self) -> CommandResult {
         let Branch { listen, index, branches, opening } = self;
-        if index as usize >= branches.len() {
-            let text = format!(
-                "--index {index}: --branches names {}, the first of which has index 0",
-                branches.len()
-            );
-            return Err(CommandError::usage(text));
-        }
-        durable_server::ensure_free(&listen)?;
-        let config = branch::Config {
-            address: listen.clone(),
-            branch: index,
-            branches,
-            opening,
-            ..Default::default()
-        };
-        durable_server::run("snapshots", &listen, "in memory", branch::run(config))
+        check_index(index, "--branches", &branches)?;
+        listen.run("snapshots", |address| {
+            branch::run(branch::Config { address, branch: index, branches, opening, ..Default::default() })
+        })
     }
 }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use stormglass_base::retry::Retry;
-use stormglass_harness::internal::{CommandResult, duration, span};
+use stormglass_harness::internal::{CommandResult, duration};
 use stormglass_kit::Execute;
-use stormglass_kit::client::print_result;
+use stormglass_kit::addresses::by_group;
+use stormglass_kit::client::{Timeout, print_result};
 use stormglass_kit::transactions::{self, Options};
 use stormglass_sim::real;
 use stormglass_spanner::client;
@@ -18,9 +19,8 @@ use crate::Universe;
 pub(crate) struct Client {
     #[command(flatten)]
     universe: Universe,
-    /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
-    patience: Duration,
+    #[command(flatten)]
+    timeout: Timeout,
     #[command(subcommand)]
     command: Command,
 }
@@ -67,13 +67,13 @@ impl Options for Client {
     type Client = client::Client;
 
     fn client(&self, _: u64, probe: Probe) -> client::Client {
-        let config = client::Config::new(self.universe.groups());
-        let retry = Retry { patience: Some(self.patience), ..config.retry };
+        let config = client::Config::new(by_group(&self.universe.groups));
+        let retry = Retry { patience: Some(self.timeout.patience), ..config.retry };
         client::Client::new(client::Config { retry, uncertainty: self.universe.uncertainty, probe, ..config })
     }
 
     fn silence(&self, _: usize) -> String {
-        let patience = span(self.patience);
+        let patience = self.timeout;
         format!("in {patience} (--servers, --patience, or a clock outside of --uncertainty)")
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 use stormglass_harness::internal::duration;
-use stormglass_kit::addresses::address;
+use stormglass_kit::addresses::{Group, group};
 use stormglass_kit::{Deployment, System};
 use stormglass_spanner::bugs::Bug;
 
@@ -29,26 +29,11 @@ pub fn system() -> System {
 struct Universe {
     /// Addresses of the servers of one group; repeat it for each group. Servers and clients need the same lists in the same
     /// order: it decides which keys each group has
-    #[arg(long = "servers", value_name = "ADDR,…", required = true, value_parser = servers)]
-    groups: Vec<Servers>,
+    #[arg(long = "servers", value_name = "ADDR,…", required = true, value_parser = group)]
+    groups: Vec<Group>,
     /// Bound of the error of all clocks, the same for all servers and clients; something else must keep them within it
     #[arg(long, value_name = "TIME", default_value = "4ms", value_parser = duration)]
     uncertainty: Duration,
-}
-
-/// The addresses of the servers of one group.
-#[derive(Clone)]
-struct Servers(Vec<String>);
-
-fn servers(text: &str) -> Result<Servers, String> {
-    text.split(',').map(address).collect::<Result<_, _>>().map(Servers)
-}
-
-impl Universe {
-    /// Returns the addresses of the servers, by group.
-    fn groups(&self) -> Vec<Vec<String>> {
-        self.groups.iter().map(|Servers(servers)| servers.clone()).collect()
-    }
 }
 
 /// Two groups of three servers.

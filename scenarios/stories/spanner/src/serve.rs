@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
-use stormglass_kit::addresses::address;
+use stormglass_kit::Execute;
+use stormglass_kit::addresses::{address, by_group};
 use stormglass_kit::data_dir::Owner;
-use stormglass_kit::{Execute, durable_server};
+use stormglass_kit::serve::run_in;
 use stormglass_paxos::message::ServerId;
 use stormglass_spanner::server::{Config, run};
 
@@ -34,7 +35,7 @@ pub(crate) struct Serve {
 impl Execute for Serve {
     fn execute(self) -> CommandResult {
         let Serve { group, id, universe, listen, data } = self;
-        let groups = universe.groups();
+        let groups = by_group(&universe.groups);
         let Some(servers) = groups.get(group as usize) else {
             return Err(CommandError::usage(format!(
                 "--group {group}: there are {} --servers",
@@ -54,7 +55,10 @@ impl Execute for Serve {
         let listen = listen.unwrap_or(own);
         let mut config = Config::new(group, id, groups);
         config.uncertainty = universe.uncertainty;
-        (config.paxos.address, config.paxos.directory) = (listen.clone(), data.clone());
-        durable_server::run_in(&data, &Owner { system: "spanner", mark: &mark }, &listen, run(config))
+        run_in(&data, &Owner { system: "spanner", mark: &mark }, &listen, |address, directory| {
+            config.paxos.address = address;
+            config.paxos.directory = directory;
+            run(config)
+        })
     }
 }

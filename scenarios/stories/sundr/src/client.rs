@@ -5,7 +5,6 @@ use std::fs::File as LockedFile;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use stormglass_base::retry::Retry;
 use stormglass_checker::models::kv::Kv;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_key_files::read_secret;
@@ -117,7 +116,7 @@ impl Client {
         let directory = self.data.join(format!("user-{user}"));
         let mark = format!("User {user} of `stormglass client sundr` keeps its last operation here.\n");
         let lock = own(&directory, &Owner { system: "sundr", mark: &mark })?;
-        let retry = Retry { patience: Some(self.server.patience), ..Retry::default() };
+        let retry = self.server.timeout.retry();
         let config = Config::new(&self.server.server, user, key, settings.clone());
         Ok(Clerk { config: Config { directory, retry, ..config }, client: None, _lock: lock })
     }
@@ -166,11 +165,6 @@ impl PlainClerk for Clerk {
 
     async fn set(&mut self, key: &str, value: &str) -> bool {
         self.put(&shared(key), value).await.is_ok()
-    }
-
-    /// A file can only be replaced.
-    async fn add(&mut self, key: &str, value: &str) -> bool {
-        self.set(key, value).await
     }
 }
 

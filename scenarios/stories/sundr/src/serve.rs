@@ -7,7 +7,7 @@ use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_key_files::{read_keys, write_new_keys};
 use stormglass_kit::Execute;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 use stormglass_sundr::bugs::Bugs;
 use stormglass_sundr::protocol::Settings;
 use stormglass_sundr::server;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use stormglass_harness::internal::{CommandResult, print_line};
 use stormglass_kit::Execute;
-use stormglass_kit::client::{Replicas, UNKNOWN, print_result};
+use stormglass_kit::client::{Replicas, Timeout, UNKNOWN, print_result};
 use stormglass_sim::real;
 use stormglass_sim::time::{Instant, sleep};
 use stormglass_swim::client;
@@ -57,7 +57,7 @@ impl Execute for Client {
 
 impl Client {
     async fn print_members(&self) -> CommandResult {
-        let Replicas { servers, patience } = &self.members;
+        let Replicas { servers, timeout: Timeout { patience } } = &self.members;
         for server in servers {
             if let Ok(members) = client::members(server, *patience).await {
                 members.iter().try_for_each(|update| print_line(&line(update)))?;
@@ -68,7 +68,7 @@ impl Client {
     }
 
     async fn leave(&self) -> CommandResult {
-        let Replicas { servers, patience } = &self.members;
+        let Replicas { servers, timeout: Timeout { patience } } = &self.members;
         let mut code = 0;
         for server in servers {
             match client::leave(server, *patience).await {

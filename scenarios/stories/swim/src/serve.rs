@@ -4,7 +4,7 @@ use clap::Args;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 use stormglass_swim::member;
 
 #[derive(Args)]

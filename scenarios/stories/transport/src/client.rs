@@ -89,7 +89,7 @@ impl Client {
 
     /// Prints the reply. `consequence` says what it means if there is none in time.
     async fn call(&self, request: Request, consequence: &str) -> CommandResult {
-        match timeout(self.target.patience, self.client(Probe::disabled()).call(request)).await {
+        match timeout(self.target.timeout.patience, self.client(Probe::disabled()).call(request)).await {
             Ok(Ok(total)) => print_result(&total.to_string(), 0),
             Ok(Err(error @ CallError::TooLong(_))) => Err(CommandError::usage(error.to_string())),
             Ok(Err(unknown)) => print_result(&format!("unknown: {unknown}"), UNKNOWN),
@@ -100,7 +100,7 @@ impl Client {
     async fn load(&self, command: &LoadCommand) -> CommandResult {
         let worker = |_, counters: &Rc<[String]>, probe| CounterWorker {
             client: self.client(probe),
-            patience: self.target.patience,
+            patience: self.target.timeout.patience,
             counters: counters.clone(),
         };
         let (answered, probe) = command.run(worker).await?;

@@ -4,7 +4,7 @@ use clap::Args;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::durable_server::Place;
+use stormglass_kit::serve::Place;
 use stormglass_twopc::{coordinator, participant};
 
 #[derive(Args)]
@@ -36,14 +36,9 @@ impl Execute for Coordinator {
             "Coordinator {index} of `stormglass serve twopc` keeps its decisions here.\nParticipants: {}\n",
             participants.len()
         );
+        let config = coordinator::Config { index, participants, ..Default::default() };
         place.run("twopc", &mark, |address, directory| {
-            coordinator::run(coordinator::Config {
-                address,
-                directory,
-                index,
-                participants,
-                ..Default::default()
-            })
+            coordinator::run(coordinator::Config { address, directory, ..config })
         })
     }
 }
@@ -51,17 +46,10 @@ impl Execute for Coordinator {
 impl Execute for Participant {
     fn execute(self) -> CommandResult {
         let Participant { place, coordinators } = self;
-        place.run(
-            "twopc",
-            "A participant of `stormglass serve twopc` keeps its data here.\n",
-            |address, directory| {
-                participant::run(participant::Config {
-                    address,
-                    directory,
-                    coordinators,
-                    ..Default::default()
-                })
-            },
-        )
+        let mark = "A participant of `stormglass serve twopc` keeps its data here.\n";
+        let config = participant::Config { coordinators, ..Default::default() };
+        place.run("twopc", mark, |address, directory| {
+            participant::run(participant::Config { address, directory, ..config })
+        })
     }
 }

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use stormglass_checker::models::versioned_kv::VersionedKv;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
-use stormglass_kit::client::{NO, Replicas, UNKNOWN, print_result};
+use stormglass_kit::client::{NO, Replicas, Timeout, UNKNOWN, print_result};
 use stormglass_kit::load::{LoadCommand, VersionedClerk, VersionedWorker};
 use stormglass_sim::real;
 use stormglass_sim::time::timeout;
@@ -94,7 +94,7 @@ impl Execute for Client {
 
 impl Client {
     fn clerk(&self, probe: Probe) -> Clerk {
-        let Replicas { servers, patience } = &self.replicas;
+        let Replicas { servers, timeout: Timeout { patience } } = &self.replicas;
         Clerk { client: client::Client::new(servers.clone(), SESSION, probe), patience: *patience }
     }
 

@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
 use stormglass_kit::data_dir::Owner;
-use stormglass_kit::{Execute, durable_server};
+use stormglass_kit::serve::run_in;
 use stormglass_zookeeper::server::{self, Config};
 
 #[derive(Args)]
@@ -30,7 +31,8 @@ impl Execute for Serve {
             return Err(CommandError::usage(format!("--id {id}: --servers names {count}, counted from 0")));
         };
         let mark = format!("Server {id} of {count} of `stormglass serve zookeeper` keeps its data here.\n");
-        let server = server::run(Config { servers, id, directory: data.clone(), ..Config::default() });
-        durable_server::run_in(&data, &Owner { system: "zookeeper", mark: &mark }, &listen, server)
+        run_in(&data, &Owner { system: "zookeeper", mark: &mark }, &listen, |_, directory| {
+            server::run(Config { servers, id, directory, ..Config::default() })
+        })
     }
 }
