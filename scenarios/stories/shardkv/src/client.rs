@@ -159,9 +159,11 @@ impl Client {
             let Ok(config) = decrees.query(Some(0)).await else {
                 return self.no_controller("certainly nothing was done", NO).await;
             };
-            let controller = (self.controller.as_slice(), config.shards.len());
+            let (controller, shards) = (&self.controller, config.shards.len());
             for (gid, servers) in groups {
-                if let Some(reason) = diagnosis::objection(*gid, servers, controller, self.retry()).await {
+                if let Some(reason) =
+                    diagnosis::objection(*gid, servers, controller, shards, self.retry()).await
+                {
                     let text = format!("refused: group {gid} at {reason} (--unchecked adds it all the same)");
                     return print_result(&text, NO);
                 }

@@ -84,7 +84,8 @@ async fn identity(servers: &[String]) -> Option<Identity> {
 pub(crate) async fn objection(
     gid: Gid,
     servers: &[String],
-    controller: (&[String], usize),
+    controller: &[String],
+    shards: usize,
     retry: Retry,
 ) -> Option<String> {
     let (mut listed, mut members) = (BTreeSet::new(), Vec::new());
@@ -92,7 +93,7 @@ pub(crate) async fn objection(
         let Some(found) = identify(server, retry).await else {
             return Some(format!("{server}: no server of a group answers"));
         };
-        if let Some(reason) = mismatch(gid, controller, &found) {
+        if let Some(reason) = mismatch(gid, controller, shards, &found) {
             return Some(format!("{server}: {reason}"));
         }
         if !listed.insert(found.server) {
@@ -105,7 +106,7 @@ pub(crate) async fn objection(
 }
 
 /// Returns what is wrong with a server that is to join as one of group `gid`.
-fn mismatch(gid: Gid, (controller, shards): (&[String], usize), found: &Identity) -> Option<String> {
+fn mismatch(gid: Gid, controller: &[String], shards: usize, found: &Identity) -> Option<String> {
     let its_controller = found.controller.join(",");
     if found.gid != gid {
         Some(format!("this is a server of group {}", found.gid))

@@ -1,6 +1,7 @@
 //! Commands and reads in the background of a story, network topologies, and random choices of servers.
 
 use std::cell::Cell;
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -29,15 +30,15 @@ pub const fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// Returns settings of a link on which some messages are late, between `slow.0` and `slow.1` milliseconds,
+/// Returns settings of a link on which some messages are late, by `slow` milliseconds,
 /// and overtaken by others.
-pub(crate) fn late(slow: (u64, u64), share: u64) -> LinkConfig {
+pub(crate) fn late(slow: RangeInclusive<u64>, share: u64) -> LinkConfig {
     LinkConfig {
         reorder: Ratio::percent(20),
         duplicate: Ratio::percent(20),
         ..LinkConfig::with_latency(Latency::TwoHumped {
             fast: (millis(1), millis(8)),
-            slow: (millis(slow.0), millis(slow.1)),
+            slow: (millis(*slow.start()), millis(*slow.end())),
             slow_share: Ratio::percent(share),
         })
     }

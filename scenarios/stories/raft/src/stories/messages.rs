@@ -34,7 +34,7 @@ async fn reordered(stage: Stage) {
     plan.patience = millis(1500);
     let cluster = RaftCluster::new(&stage, plan);
     let stream = cluster.stream();
-    cluster.world.links(late((40, 400), 25));
+    cluster.world.links(late(40..=400, 25));
     let work = cluster.proposals(millis(6));
     for _ in 0..4 {
         sleep(about(stream, millis(400))).await;

@@ -39,7 +39,7 @@ async fn returns(stage: Stage) {
     let cluster = RaftCluster::new(&stage, Plan::of(&stage, 5));
     let stream = cluster.stream();
     if stream.below(2) == 0 {
-        cluster.world.links(late((30, 250), 20));
+        cluster.world.links(late(30..=250, 20));
     }
     let work = (cluster.proposals(millis(12)), cluster.reads(ReadProof::Quorum, millis(6)));
     for _ in 0..5 {

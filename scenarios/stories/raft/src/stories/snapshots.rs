@@ -41,7 +41,7 @@ async fn lagging(stage: Stage) {
     let stream = cluster.stream();
     let half = (cluster.servers.len() - 1) / 2;
     if stream.below(4) > 0 {
-        cluster.world.links(late((20, 300), 20));
+        cluster.world.links(late(20..=300, 20));
     }
     let work = cluster.proposals(millis(10));
     for _ in 0..5 {

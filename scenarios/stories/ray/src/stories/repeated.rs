@@ -167,7 +167,10 @@ impl Round<'_> {
         let known = world.now() + KNOWN;
         self.strike(victim).await;
 
-        join_all(tasks.iter().enumerate().map(|(index, task)| self.read_again(index, task))).await;
+        join_all(
+            tasks.iter().enumerate().map(|(index, (object, name))| self.read_again(index, object, name)),
+        )
+        .await;
         let victim_name = world.name(self.cluster.workers[victim]);
         self.check_calls(&victim_name);
         self.check_kept(&kept, &victim_name, known).await;
@@ -234,7 +237,7 @@ impl Round<'_> {
     }
 
     /// Reads a value. For every second one, another worker does so.
-    async fn read_again(&self, index: usize, (object, name): &(Object, String)) {
+    async fn read_again(&self, index: usize, object: &Object, name: &str) {
         let (world, is_passed) = (self.cluster.stage.world(), index % 2 == 1);
         let start = world.now();
         if is_passed {

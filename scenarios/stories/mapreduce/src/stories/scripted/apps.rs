@@ -210,10 +210,10 @@ pub(super) fn combiners() -> Story {
             let mut words = [3, 8, 9, 20].map(|length| lines(world, 300, length)).concat();
             words.extend(TWINS.iter().flat_map(|word| word.bytes().chain(*b"\n")));
             words.extend(TWIN_LENGTHS.iter().flat_map(|n| "sill".bytes().cycle().take(*n).chain(*b"\n")));
-            combine(&coordinator, ("wc", &WordCount), words.repeat(2)).await;
+            combine(&coordinator, "wc", &WordCount, words.repeat(2)).await;
         }
         if stage.step_enabled("growing values") {
-            combine(&coordinator, ("initials", &Initials), lines(world, 300, 5)).await;
+            combine(&coordinator, "initials", &Initials, lines(world, 300, 5)).await;
         }
         if stage.step_enabled("odd pairs") {
             let (content, fan_in) = (odd_pairs(world), world.stream("limits").below(4) as usize);
@@ -231,7 +231,7 @@ pub(super) fn combiners() -> Story {
     })
 }
 
-async fn combine(coordinator: &FakeCoordinator, (name, app): (&str, &dyn Application), content: Vec<u8>) {
+async fn combine(coordinator: &FakeCoordinator, name: &str, app: &dyn Application, content: Vec<u8>) {
     coordinator.begin(&coordinator.config(), name, 1).await;
     let output = coordinator.assign_map(0, &content);
     let mut counters = coordinator.completion().await;

@@ -32,8 +32,8 @@ pub(super) fn story() -> Story {
         for fan_in in stage.each("shuffle", [64, 3]) {
             meter.shuffle(fan_in).await;
         }
-        for size in stage.each("turns", [(2500, 3), (150, 1000)]) {
-            meter.take_turns(size).await;
+        for (count, length) in stage.each("turns", [(2500, 3), (150, 1000)]) {
+            meter.take_turns(count, length).await;
         }
         for chunk in stage.each("splits", [meter.draw(50, 200), 1 << 20]) {
             meter.read_splits(chunk).await;
@@ -203,7 +203,7 @@ impl Meter {
     }
 
     /// A task that computes without a pause can be neither cancelled nor interrupted.
-    async fn take_turns(&self, (count, length): (usize, usize)) {
+    async fn take_turns(&self, count: usize, length: usize) {
         let coordinator = &self.coordinator;
         self.begin(&coordinator.config()).await;
         let check = || {

@@ -14,16 +14,16 @@ pub(super) async fn story(stage: Stage) {
     let (drift, batch) = (draw.below(400_000) as u32, 2 + draw.below(4) as usize);
     let bound = [0, 1_000_000, u32::MAX][draw.below(3) as usize];
     let noop = |config: &mut Config<Tape>| config.protocol.noop = draw.below(3) > 0;
-    play(&stage, ("early", 3), noop, early).await;
-    play(&stage, ("deposed", 3), |_| {}, deposed).await;
-    play(&stage, ("rounds", 3), |_| {}, rounds).await;
-    play(&stage, ("frozen", 3), |config| config.protocol.drift_ppm = bound, frozen).await;
-    play(&stage, ("lease", 3), |config| config.protocol.drift_ppm = drift, lease).await;
+    play(&stage, "early", 3, noop, early).await;
+    play(&stage, "deposed", 3, |_| {}, deposed).await;
+    play(&stage, "rounds", 3, |_| {}, rounds).await;
+    play(&stage, "frozen", 3, |config| config.protocol.drift_ppm = bound, frozen).await;
+    play(&stage, "lease", 3, |config| config.protocol.drift_ppm = drift, lease).await;
     let voters = 4 + draw.below(4);
-    play(&stage, ("minority", voters), |config| config.protocol.check_quorum = false, minority).await;
-    play(&stage, ("transfer", 3), |_| {}, transfer).await;
-    play(&stage, ("joint", 3), |_| {}, joint).await;
-    play(&stage, ("learner", 3), |config| config.protocol.batch_entries = batch, learner).await;
+    play(&stage, "minority", voters, |config| config.protocol.check_quorum = false, minority).await;
+    play(&stage, "transfer", 3, |_| {}, transfer).await;
+    play(&stage, "joint", 3, |_| {}, joint).await;
+    play(&stage, "learner", 3, |config| config.protocol.batch_entries = batch, learner).await;
 }
 
 fn followers_answer(script: &Script, answers: Answers) {

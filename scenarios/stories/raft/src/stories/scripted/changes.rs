@@ -16,7 +16,7 @@ pub(super) async fn story(stage: Stage) {
     for name in ["one", "two", "three", "four"] {
         let voters = 1 + stage.world().stream("size").below(5);
         let with_learner = |config: &mut Config<Tape>| config.initial.learners = [voters + 1].into();
-        play(&stage, (name, voters), with_learner, change).await;
+        play(&stage, name, voters, with_learner, change).await;
     }
 }
 

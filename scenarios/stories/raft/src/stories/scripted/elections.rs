@@ -14,19 +14,19 @@ use super::peers::{Answers, SERVER, Sent, describe};
 use super::script::{ELECTION, HEARTBEAT, HOP, MOMENT, Script, append, log, members, play, punctual};
 
 pub(super) async fn voter(stage: Stage) {
-    play(&stage, ("ballots", 5), punctual, ballots).await;
-    play(&stage, ("patience", 3), punctual, patience).await;
+    play(&stage, "ballots", 5, punctual, ballots).await;
+    play(&stage, "patience", 3, punctual, patience).await;
 }
 
 pub(super) async fn candidate(stage: Stage) {
-    play(&stage, ("campaign", 5), punctual, campaign).await;
-    play(&stage, ("rivals", 3), punctual, rivals).await;
-    play(&stage, ("deposed", 3), |_| {}, deposed).await;
-    play(&stage, ("removed", 3), punctual, removed).await;
-    play(&stage, ("successor", 5), |_| {}, successor).await;
+    play(&stage, "campaign", 5, punctual, campaign).await;
+    play(&stage, "rivals", 3, punctual, rivals).await;
+    play(&stage, "deposed", 3, |_| {}, deposed).await;
+    play(&stage, "removed", 3, punctual, removed).await;
+    play(&stage, "successor", 5, |_| {}, successor).await;
     let draw = stage.world().stream("size");
-    play(&stage, ("few", 2 + draw.below(6)), |_| {}, majority).await;
-    play(&stage, ("many", 14 + draw.below(8)), |_| {}, majority).await;
+    play(&stage, "few", 2 + draw.below(6), |_| {}, majority).await;
+    play(&stage, "many", 14 + draw.below(8), |_| {}, majority).await;
 }
 
 /// Returns the request of a candidate whose log ends with entry 1 of term 1.

@@ -14,12 +14,12 @@ use super::peers::Sent;
 use super::script::{ELECTION, MOMENT, Script, append, log, members, play};
 
 pub(super) async fn story(stage: Stage) {
-    play(&stage, ("conflicts", 3), |_| {}, conflicts).await;
-    play(&stage, ("malformed", 3), |_| {}, malformed).await;
-    play(&stage, ("rollback", 3), |_| {}, rollback).await;
-    play(&stage, ("joiner", 3), |config| config.initial = Configuration::default(), joiner).await;
-    play(&stage, ("senders", 3), |_| {}, senders).await;
-    play(&stage, ("overtaken", 3), |_| {}, overtaken).await;
+    play(&stage, "conflicts", 3, |_| {}, conflicts).await;
+    play(&stage, "malformed", 3, |_| {}, malformed).await;
+    play(&stage, "rollback", 3, |_| {}, rollback).await;
+    play(&stage, "joiner", 3, |config| config.initial = Configuration::default(), joiner).await;
+    play(&stage, "senders", 3, |_| {}, senders).await;
+    play(&stage, "overtaken", 3, |_| {}, overtaken).await;
 }
 
 /// Returns the state after these entries.
@@ -46,7 +46,7 @@ pub(super) fn chunk(
 }
 
 /// Checks the extent of snapshot and log, and the configuration.
-async fn has(script: &Script, (snapshot, last): (Index, Index), config: &Configuration, claim: &str) {
+async fn has(script: &Script, snapshot: Index, last: Index, config: &Configuration, claim: &str) {
     let Status { snapshot: found, first_index, last_index, configuration, .. } = script.status().await;
     script.claim(
         (found, first_index, last_index, &configuration) == (snapshot, snapshot + 1, last, config),
@@ -104,17 +104,17 @@ async fn rollback(script: &Script) {
     script.feed(2, append(1, &entries, 0, committed)).await;
     _ = script.queue.snapshot_now().await;
     sleep(MOMENT).await;
-    has(script, (committed, 5), &lost, "a snapshot replaces the applied entries, and no others").await;
+    has(script, committed, 5, &lost, "a snapshot replaces the applied entries, and no others").await;
 
     let mut entries = log(&[1, 1, 1, 2, 2, 2]);
     script.feed(3, append(2, &entries[..4], 3, 3)).await;
-    has(script, (committed, 4), &founders, "a configuration ends when its entry is overwritten").await;
+    has(script, committed, 4, &founders, "a configuration ends when its entry is overwritten").await;
 
     entries[4].payload = Payload::Config(kept.clone());
     script.feed(3, append(2, &entries, 4, 5)).await;
     _ = script.queue.snapshot_now().await;
     script.restart().await;
-    has(script, (5, 6), &kept, "a snapshot holds the configuration of its last entry").await;
+    has(script, 5, 6, &kept, "a snapshot holds the configuration of its last entry").await;
 }
 
 /// A server that was added later gets a snapshot of entries that it has, between chunks that are late.
@@ -125,7 +125,7 @@ async fn joiner(script: &Script) {
     script.feed(2, append(1, &entries[..8], 0, 2)).await;
     _ = script.queue.snapshot_now().await;
     sleep(MOMENT).await;
-    has(script, (0, 8), &joined, "a server makes no snapshot whose configuration it does not know").await;
+    has(script, 0, 8, &joined, "a server makes no snapshot whose configuration it does not know").await;
 
     let part = |last: usize, part| chunk(1, &entries[..last], &founders, part);
     let steps = [
@@ -144,13 +144,13 @@ async fn joiner(script: &Script) {
             .stage
             .claim(reply.next == Some(next), claim, || format!("{reply:?}, instead of offset {next}"));
     }
-    has(script, (5, 8), &joined, "the entries that follow a snapshot are kept").await;
+    has(script, 5, 8, &joined, "the entries that follow a snapshot are kept").await;
     script.feed(2, append(1, &entries, 1 + script.draw.below(4) as usize, 5)).await;
-    has(script, (5, 9), &joined, "a request may begin with entries that a snapshot has replaced").await;
+    has(script, 5, 9, &joined, "a request may begin with entries that a snapshot has replaced").await;
 
     let entries = log(&[1, 1, 1, 1, 1, 1, 2]);
     script.feed(3, append(2, &entries, 6, 7)).await;
-    has(script, (5, 7), &founders, "the configuration of a snapshot returns when later ones are overwritten")
+    has(script, 5, 7, &founders, "the configuration of a snapshot returns when later ones are overwritten")
         .await;
     sleep(MOMENT).await;
     script
@@ -173,7 +173,7 @@ async fn senders(script: &Script) {
         script.none(ELECTION / 3, "a follower that gets chunks does not campaign", Sent::is_ballot).await;
     }
     script.restart().await;
-    has(script, (4, 4), &founders, "a snapshot that was acknowledged is on disk").await;
+    has(script, 4, 4, &founders, "a snapshot that was acknowledged is on disk").await;
 }
 
 /// The leader's snapshot arrives while the server writes an earlier one of its own.
@@ -185,7 +185,7 @@ async fn overtaken(script: &Script) {
     sleep(MOMENT).await;
     script.succeeds(own, "a snapshot that is overtaken is no error").await;
     let claim = "a leader's snapshot replaces an earlier one, and entries that conflict with it";
-    has(script, (6, 6), &founders, claim).await;
+    has(script, 6, 6, &founders, claim).await;
     script.feed(3, append(2, &entries, 6, 7)).await;
     _ = script.queue.snapshot_now().await;
     sleep(MOMENT).await;
@@ -194,6 +194,6 @@ async fn overtaken(script: &Script) {
     let snapshots = names.iter().filter(|name| name.starts_with("snapshot-")).count();
     script.stage.claim(snapshots == 1, "only the latest snapshot stays on disk", || format!("{names:?}"));
     script.restart().await;
-    has(script, (7, 8), &founders, claim).await;
+    has(script, 7, 8, &founders, claim).await;
     script.claim(*script.state.borrow() == state_after(&entries[..7]), claim);
 }

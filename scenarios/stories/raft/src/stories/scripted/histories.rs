@@ -22,8 +22,8 @@ pub(super) async fn story(stage: Stage) {
     let addresses = |config: &mut Config<Tape>| {
         config.peers.extend(VOTERS.map(|id| (id, "veteran-peers:7000".to_owned())));
     };
-    play(&stage, ("leaders", 3), |_| {}, leaders).await;
-    play(&stage, ("veteran", 3), addresses, veteran).await;
+    play(&stage, "leaders", 3, |_| {}, leaders).await;
+    play(&stage, "veteran", 3, addresses, veteran).await;
 }
 
 /// Returns a number that is small, or just below the end of a narrow integer.

@@ -22,15 +22,15 @@ pub(super) async fn story(stage: Stage) {
         (config.protocol.noop, config.protocol.uncommitted) = (false, 1 + draw.below(6) as usize);
         config.apply_pause = HEARTBEAT * draw.below(2) as u32;
     };
-    play(&stage, ("repair", 6), |_| {}, async |script| repair(script, false).await).await;
-    play(&stage, ("compacted", 6), |_| {}, async |script| repair(script, true).await).await;
-    play(&stage, ("pipeline", 3), limits, pipeline).await;
-    play(&stage, ("busy", 3), backlog, busy).await;
-    play(&stage, ("gap", 3), |_| {}, gap).await;
-    play(&stage, ("overtaking", 3), |_| {}, overtaking).await;
-    play(&stage, ("silence", 3), |_| {}, silence).await;
-    play(&stage, ("large", 3), |config| config.protocol.pipeline = 1, large).await;
-    play(&stage, ("earlier-term", 3), |_| {}, earlier_term).await;
+    play(&stage, "repair", 6, |_| {}, async |script| repair(script, false).await).await;
+    play(&stage, "compacted", 6, |_| {}, async |script| repair(script, true).await).await;
+    play(&stage, "pipeline", 3, limits, pipeline).await;
+    play(&stage, "busy", 3, backlog, busy).await;
+    play(&stage, "gap", 3, |_| {}, gap).await;
+    play(&stage, "overtaking", 3, |_| {}, overtaking).await;
+    play(&stage, "silence", 3, |_| {}, silence).await;
+    play(&stage, "large", 3, |config| config.protocol.pipeline = 1, large).await;
+    play(&stage, "earlier-term", 3, |_| {}, earlier_term).await;
 }
 
 /// Each follower's log departs from the leader's in another way, as in Figure 7.

@@ -107,7 +107,8 @@ pub(super) fn punctual(config: &mut server::Config<Tape>) {
 /// which most scenes must not depend are drawn.
 pub(super) async fn play(
     stage: &Stage,
-    (name, voters): (&str, u64),
+    name: &str,
+    voters: u64,
     adjust: impl FnOnce(&mut server::Config<Tape>),
     scene: impl AsyncFnOnce(&Script),
 ) {

@@ -19,12 +19,12 @@ pub(super) async fn story(stage: Stage) {
         small(config);
         config.protocol.noop = false;
     };
-    play(&stage, ("chunks", 3), without_noop, chunks).await;
-    play(&stage, ("empty", 3), small, empty).await;
-    play(&stage, ("slow", 3), small, slow).await;
-    play(&stage, ("again", 3), small, again).await;
-    play(&stage, ("needless", 3), small, needless).await;
-    play(&stage, ("refusals", 3), small, refusals).await;
+    play(&stage, "chunks", 3, without_noop, chunks).await;
+    play(&stage, "empty", 3, small, empty).await;
+    play(&stage, "slow", 3, small, slow).await;
+    play(&stage, "again", 3, small, again).await;
+    play(&stage, "needless", 3, small, needless).await;
+    play(&stage, "refusals", 3, small, refusals).await;
 }
 
 /// Makes the server a leader whose snapshot replaces `entries`. Peer 3 has them, and peer 2 none. The server has made

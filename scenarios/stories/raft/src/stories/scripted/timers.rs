@@ -27,19 +27,19 @@ pub(super) async fn story(stage: Stage) {
         with_learner(config);
         (config.protocol.election, config.patience) = (ELECTION..=ELECTION, ELECTION * 3);
     };
-    play(&stage, ("timeouts", 3), spread, timeouts).await;
-    play(&stage, ("retries", 3), patient, retries).await;
-    play(&stage, ("abandoned", 3), with_learner, abandoned).await;
+    play(&stage, "timeouts", 3, spread, timeouts).await;
+    play(&stage, "retries", 3, patient, retries).await;
+    play(&stage, "abandoned", 3, with_learner, abandoned).await;
     let untouched = |config: &mut Config<Tape>| {
         config.protocol = protocol::Config { bugs: config.protocol.bugs, ..protocol::Config::new(SERVER) };
     };
-    play(&stage, ("defaults", 3), untouched, defaults).await;
+    play(&stage, "defaults", 3, untouched, defaults).await;
     for name in ["promise-one", "promise-two"] {
-        play(&stage, (name, 3), |_| {}, promise).await;
+        play(&stage, name, 3, |_| {}, promise).await;
     }
     // A server may have become a voter without knowing it, so that a candidate needs its vote.
     let unaware = [members(&[2, 3], &[1]), members(&[], &[])][draw.below(2) as usize].clone();
-    play(&stage, ("unaware", 3), |config| config.initial = unaware, promise).await;
+    play(&stage, "unaware", 3, |config| config.initial = unaware, promise).await;
 }
 
 /// The peers refuse all pre-votes, so that the server waits one election timeout after the other.
