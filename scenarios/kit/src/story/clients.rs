@@ -11,8 +11,23 @@ use stormglass_harness::internal::span;
 use stormglass_harness::{Stage, Weather};
 use stormglass_sim::{NodeId, World};
 
-/// What a client does. It is boxed, so that the code that starts it is compiled once, not for each story.
-type Work = Box<dyn FnOnce(ClientHandle) -> LocalBoxFuture<'static, ()>>;
+/// What a client `C` does: an async function, an async closure, or a closure that returns a future.
+// The compiler infers the argument of an async closure from `AsyncFnOnce`, and that of another one from `FnOnce`.
+pub trait Work<C>: FnOnce(C) -> <Self as Work<C>>::Future + AsyncFnOnce(C) + 'static {
+    /// The future that it returns.
+    type Future: Future<Output = ()> + 'static;
+}
+
+impl<C, F, T> Work<C> for F
+where
+    F: FnOnce(C) -> T + AsyncFnOnce(C) + 'static,
+    T: Future<Output = ()> + 'static,
+{
+    type Future = T;
+}
+
+/// Boxed work: the code that starts it is compiled once, not for each story.
+type BoxedWork = Box<dyn FnOnce(ClientHandle) -> LocalBoxFuture<'static, ()>>;
 
 /// The clients of one run, each on its own node. Clones are the same clients.
 ///
@@ -45,14 +60,11 @@ impl Clients {
     }
 
     /// Starts the next client, named `c0`, `c1`, …, which runs `work` once. A reduced run may leave it out.
-    pub fn start<T>(&self, work: impl FnOnce(ClientHandle) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub fn start(&self, work: impl Work<ClientHandle>) {
         self.start_next(Box::new(|client| Box::pin(work(client))));
     }
 
-    fn start_next(&self, work: Work) {
+    fn start_next(&self, work: BoxedWork) {
         let number = self.next.replace(self.next.get() + 1);
         if self.stage.step_enabled("clients") {
             self.start_boxed(&format!("c{number}"), work);
@@ -60,14 +72,11 @@ impl Clients {
     }
 
     /// Starts a client that no reduced run leaves out, such as an administrator.
-    pub fn start_named<T>(&self, name: &str, work: impl FnOnce(ClientHandle) -> T + 'static) -> NodeId
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub fn start_named(&self, name: &str, work: impl Work<ClientHandle>) -> NodeId {
         self.start_boxed(name, Box::new(|client| Box::pin(work(client))))
     }
 
-    fn start_boxed(&self, name: &str, work: Work) -> NodeId {
+    fn start_boxed(&self, name: &str, work: BoxedWork) -> NodeId {
         let client = ClientHandle {
             name: name.into(),
             stage: self.stage.clone(),

@@ -1,10 +1,10 @@
 //! What the stories of all systems share: clients, servers, the observer and the events at the end of a run.
 //!
-//! `one_server.rs` is a complete story. One with several servers starts them with
-//! [`start_server`], after it has made an [`observer`]; one whose clients' history must be linearizable calls
-//! [`check_history`], for transactions [`check_transactions`]; one that must see certain events calls [`report_events`].
+//! `one_server.rs` is a complete story. One with several servers builds on a [`Cluster`], which has the
+//! [`observer`] and the clients, and starts the servers. One that must see certain events calls [`report_events`].
 
 mod clients;
+mod cluster;
 mod costs;
 mod disk_errors;
 mod losses;
@@ -14,7 +14,8 @@ mod servers;
 mod traffic;
 pub mod values;
 
-pub use clients::{ClientHandle, Clients, some_patience};
+pub use clients::{ClientHandle, Clients, Work, some_patience};
+pub use cluster::{Cluster, addresses_of};
 pub use costs::{Budget, check_costs, check_outage};
 pub use disk_errors::fail_disk;
 pub use losses::{Loss, check_losses};

@@ -81,15 +81,11 @@ pub(crate) struct Range {
 impl Execute for Range {
     fn execute(self) -> CommandResult {
         let Range { member, services: Services { epochs, store }, keep } = self;
-        member.run(
-            "chardonnay",
-            "a range of `stormglass serve chardonnay`",
-            |id, peers, address, directory| {
-                let config = range_server::Config::new(id, peers.clone());
-                let paxos =
-                    paxos::server::Config { address, directory, ..paxos::server::Config::new(id, peers) };
-                range_server::run(range_server::Config { paxos, epochs, store, keep, ..config })
-            },
-        )
+        let group = "a range of `stormglass serve chardonnay`";
+        member.run("chardonnay", group, |id, peers, address, directory| {
+            let config = range_server::Config::new(id, peers.clone());
+            let paxos = paxos::server::Config { address, directory, ..paxos::server::Config::new(id, peers) };
+            range_server::run(range_server::Config { paxos, epochs, store, keep, ..config })
+        })
     }
 }

@@ -37,7 +37,7 @@ impl Execute for Worker {
     fn execute(self) -> CommandResult {
         let Worker { listen, control, slots } = self;
         let config = worker::Config::new(listen.clone(), control, programs::functions());
-        Listen { address: listen }
-            .run("ray", |address| worker::run(worker::Config { address, slots: slots as usize, ..config }))
+        let listen = Listen { address: listen };
+        listen.run("ray", |address| worker::run(worker::Config { address, slots: slots as usize, ..config }))
     }
 }

@@ -1,5 +1,6 @@
 //! The nodes and the wallets of a story.
 
+use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use stormglass_bitcoin::wallet::{PayError, Wallet};
 use stormglass_harness::Stage;
 use stormglass_harness::lies::Lies;
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, Servers};
+use stormglass_kit::{ClientHandle, Servers};
 use stormglass_signature::{Digest, PublicKey, SecretKey};
 use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
@@ -53,34 +54,44 @@ impl Plan {
 /// The processes of one run.
 #[derive(Clone)]
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) rules: Rules,
     pub(super) names: Rc<[String]>,
     pub(super) nodes: Servers,
-    pub(super) clients: Clients,
     /// The indices of the nodes that neither lie nor keep their blocks back.
     pub(super) honest: Vec<usize>,
     pub(super) owners: Rc<[PublicKey]>,
 }
 
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
+}
+
 impl Cluster {
     /// Starts the nodes. All properties of `spec` are checked after every step.
     pub(super) fn new(stage: &Stage, plan: Plan) -> Cluster {
-        let (world, probe) = (stage.world(), kit::observer(stage));
+        let (world, base) = (stage.world(), kit::Cluster::<Ghost, _>::new(stage));
         let Plan { rates, liars, is_selfish, wallets, played, rules } = plan;
         let observed = rules.clone();
-        probe.observe(|| Observation::Began(observed));
+        base.probe.observe(|| Observation::Began(observed));
         let hosts: Vec<String> = (0..rates.len()).map(|index| format!("node{index}")).collect();
         let names: Rc<[String]> = hosts.iter().map(|host| format!("{host}:7000")).collect();
         let owners: Rc<[PublicKey]> = (0..wallets).map(|number| wallet_key(number).public()).collect();
         let lies = Lies::draw(stage, &hosts, liars);
-        let start = |(index, rate): (usize, &u64)| {
+        let start = |index: usize| {
             let peers = names.iter().chain(&played).cloned().collect();
             let config = node::Config::new(names[index].clone(), peers, rules.clone());
-            let mut config =
-                node::Config { hash_rate: *rate, owners: owners.to_vec(), compact_after: 20_000, ..config };
-            config.probe = probe.clone();
+            let mut config = node::Config {
+                hash_rate: rates[index],
+                owners: owners.to_vec(),
+                compact_after: 20_000,
+                ..config
+            };
+            config.probe = base.probe.clone();
             if is_selfish && index == 0 {
                 config.strategy = Strategy::Selfish;
             }
@@ -101,11 +112,10 @@ impl Cluster {
             }
             kit::start_server(world, &hosts[index], config, node::run)
         };
-        let nodes: Vec<NodeId> = rates.iter().enumerate().map(start).collect();
+        let nodes: Vec<NodeId> = (0..rates.len()).map(start).collect();
         let is_honest = |index: &usize| !(lies.is_liar(&hosts[*index]) || is_selfish && *index == 0);
         let honest = (0..hosts.len()).filter(is_honest).collect();
-        let (nodes, clients) = (Servers::new(world, nodes), Clients::new(stage));
-        Cluster { stage: stage.clone(), probe, rules, names, nodes, clients, honest, owners }
+        Cluster { base, rules, names, nodes: Servers::new(world, nodes), honest, owners }
     }
 
     /// Creates the wallet with this number. It asks all honest nodes.
@@ -146,23 +156,18 @@ impl Cluster {
 
     /// Returns the end of a node's chain.
     pub(super) fn tip(&self, node: usize) -> Digest {
-        self.probe.ghost(|ghost| ghost.tip(&self.names[node])).flatten().unwrap_or_default()
+        self.ghost(|ghost| ghost.tip(&self.names[node])).unwrap_or_default()
     }
 
     /// Returns the number of blocks in the chain of a node.
     pub(super) fn height(&self, node: usize) -> u64 {
         let tip = self.tip(node);
-        self.probe.ghost(|ghost| ghost.height(tip)).unwrap_or_default()
-    }
-
-    /// Returns what a function makes of the observations.
-    pub(super) fn ghost<T>(&self, look: impl FnOnce(&Ghost) -> T) -> T {
-        self.probe.ghost(look).expect("the nodes are observed")
+        self.ghost(|ghost| ghost.height(tip))
     }
 
     /// Waits until every payment has ended, and all honest nodes have the same chain. Then they must give right answers about it.
     pub(super) async fn finish(&self) {
-        self.stage.clients_finish(Duration::from_secs(150)).await;
+        self.base.finish(Duration::from_secs(150)).await;
         self.converge(Duration::from_secs(30)).await;
         answers::check(self).await;
     }

@@ -116,6 +116,6 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(count);
-    stage.storm(weather, &cluster.nodes.nodes(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.nodes.nodes()).await;
     cluster.finish().await;
 }

@@ -1,36 +1,42 @@
 //! The master, the servers and the clients of a story.
 
-use std::future::Future;
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_chain::bugs::Bug;
 use stormglass_chain::message::Chain;
 use stormglass_chain::protocol::HEARTBEAT;
-use stormglass_chain::spec::{self, Ghost, Probe};
+use stormglass_chain::spec::{self, Ghost};
 use stormglass_chain::{master, server};
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
-use stormglass_kit::Clients;
 use stormglass_kit::objects::Client;
+use stormglass_kit::{Work, addresses_of};
+use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) master: NodeId,
     pub(super) servers: Vec<NodeId>,
     /// For each server whether it answers queries when it is not the tail (CRAQ).
     pub(super) is_apportioned: Vec<bool>,
-    pub(super) clients: Clients,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
     /// Starts the master and at least `min` servers. All properties of `spec` are checked after every step, and the history
     /// of all clients at the end.
     pub(super) fn new(stage: &Stage, min: u64) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let (world, stream) = (stage.world(), stage.world().stream("cluster"));
         let count = stage.server_count(min, stream.below(6 - min));
         // Half of the runs are CRAQ, and in some the servers differ.
@@ -42,38 +48,29 @@ impl Cluster {
         let config = master::Config {
             servers: count as u32,
             compact_after: 100,
-            bugs,
-            probe: probe.clone(),
+            bugs: base.bugs,
+            probe: base.probe.clone(),
             ..Default::default()
         };
         let master = kit::start_server(world, "master", config, master::run);
         let piece = kit::some_piece(world);
-        let servers = (0..count).map(|index| {
-            let config = server::Config {
-                piece,
-                index: index as u32,
-                servers: (0..count).map(address).collect(),
-                is_apportioned: is_apportioned[index as usize],
-                compact_after,
-                bugs,
-                probe: probe.clone(),
-                ..Default::default()
-            };
-            kit::start_server(world, &format!("server{index}"), config, server::run)
+        let servers = base.start_servers("server", 0..count, server::run, |index| server::Config {
+            piece,
+            index: index as u32,
+            servers: addresses_of("server", 0..count),
+            is_apportioned: is_apportioned[index as usize],
+            compact_after,
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
         });
-        let servers = servers.collect();
-        kit::check_history(stage, &probe, spec::linearizable);
-        let (stage, clients) = (stage.clone(), Clients::new(stage));
-        Cluster { stage, probe, master, servers, is_apportioned, clients }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+        base.check_history(spec::linearizable);
+        Cluster { base, master, servers, is_apportioned }
     }
 
     /// Returns the last chain.
     pub(super) fn chain(&self) -> Chain {
-        self.probe.ghost(|ghost| ghost.chain().cloned()).flatten().unwrap_or_default()
+        self.ghost(|ghost| ghost.chain().cloned()).unwrap_or_default()
     }
 
     /// Returns the master and the servers.
@@ -89,62 +86,41 @@ impl Cluster {
     }
 
     /// Starts a client of all servers, which may give up early.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client<Ghost>) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, work: impl Work<Client<Ghost>>) {
         self.client_with(kit::some_patience(&self.stage), work);
     }
 
     /// Starts a client of all servers, which waits for an operation for `patience`, or without end.
-    pub(super) fn client_with<T>(
-        &self,
-        patience: Option<Duration>,
-        work: impl FnOnce(Client<Ghost>) -> T + 'static,
-    ) where
-        T: Future<Output = ()> + 'static,
-    {
-        let (probe, servers) = (self.probe.clone(), (0..self.servers.len() as u64).map(address).collect());
+    pub(super) fn client_with(&self, patience: Option<Duration>, work: impl Work<Client<Ghost>>) {
+        let (probe, servers) = (self.probe.clone(), addresses_of("server", 0..self.servers.len()));
         self.clients.start(move |handle| work(Client::new(handle, servers, patience, probe)));
     }
 
     /// Starts a client that knows only one server, and that no reduced run leaves out.
-    pub(super) fn client_of<T>(
-        &self,
-        server: u64,
-        name: &str,
-        work: impl FnOnce(Client<Ghost>) -> T + 'static,
-    ) where
-        T: Future<Output = ()> + 'static,
-    {
-        let probe = self.probe.clone();
-        let servers = vec![address(server)];
+    pub(super) fn client_of(&self, server: u64, name: &str, work: impl Work<Client<Ghost>>) {
+        let (probe, servers) = (self.probe.clone(), addresses_of("server", [server]));
         self.clients.start_named(name, move |handle| work(Client::new(handle, servers, None, probe)));
     }
 
     /// Waits until every server is in the chain and has all updates.
     pub(super) async fn settles(&self) {
-        let count = self.servers.len();
-        let has_settled = || self.probe.ghost(|ghost| ghost.has_settled(count)).unwrap_or_default();
-        let state = || self.probe.ghost(Ghost::progress).unwrap_or_default();
-        self.stage
-            .converges(Duration::from_secs(30), "every server has every update", has_settled, state)
-            .await;
+        let has_settled = |ghost: &Ghost| ghost.has_settled(self.servers.len());
+        let claim = "every server has every update";
+        self.ghost_converges(Duration::from_secs(30), claim, has_settled, Ghost::progress).await;
     }
 
     /// Waits until every client has finished, and every server is in the chain and has all updates. Then only heartbeats
     /// may be sent.
     pub(super) async fn finish(&self) {
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         // The master may still remove a server whose heartbeats were lost in the storm.
         sleep(Duration::from_secs(1)).await;
         self.settles().await;
         sleep(Duration::from_secs(1)).await;
-        let (heartbeats, others) = self.messages();
         let (count, beats) = (self.servers.len(), 10);
-        sleep(HEARTBEAT * beats).await;
-        let now = self.messages();
-        let (heartbeats, others) = (now.0 - heartbeats, now.1 - others);
+        let mut sent = self.messages_during(HEARTBEAT * beats).await;
+        let heartbeats = sent.remove("Heartbeat").unwrap_or_default();
+        let others: u64 = sent.values().sum();
         let limit = (u64::from(beats) + 1) * count as u64;
         self.stage.claim(others == 0 && heartbeats <= limit, "a quiet chain sends only heartbeats", || {
             format!(
@@ -153,24 +129,4 @@ impl Cluster {
             )
         });
     }
-
-    /// Returns how many requests of these types were sent so far.
-    pub(super) fn sent(&self, kinds: &[&str]) -> u64 {
-        let counters = self.world().counters();
-        kinds.iter().filter_map(|kind| counters.kinds.get(*kind)).map(|tally| tally.messages).sum()
-    }
-
-    /// Returns the number of heartbeats and of other requests so far.
-    fn messages(&self) -> (u64, u64) {
-        let counters = self.world().counters();
-        let requests = counters.kinds.iter().filter(|(name, _)| !name.ends_with(" reply"));
-        requests.fold((0, 0), |(heartbeats, others), (name, tally)| match name.as_str() {
-            "Heartbeat" => (heartbeats + tally.messages, others),
-            _ => (heartbeats, others + tally.messages),
-        })
-    }
-}
-
-fn address(server: u64) -> String {
-    format!("server{server}:7000")
 }

@@ -58,7 +58,7 @@ async fn run(stage: Stage, is_head: bool) {
         world.partition_one_way(&[master], &[node]);
     }
 
-    let chain = || cluster.probe.ghost(Ghost::progress).unwrap_or_default();
+    let chain = || cluster.ghost(Ghost::progress);
     let (within, is_removed) = (Duration::from_secs(3), || cluster.chain().epoch > 1);
     stage.converges(within, "the master removes the server", is_removed, chain).await;
     let is_updated = Rc::new(Cell::new(false));

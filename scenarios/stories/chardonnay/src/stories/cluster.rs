@@ -1,18 +1,17 @@
 //! The servers and the clients of a story.
 
-use std::cell::Cell;
-use std::future::Future;
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::{Backoff, Retry};
-use stormglass_chardonnay::bugs::{Bug, Bugs};
+use stormglass_chardonnay::bugs::Bug;
 use stormglass_chardonnay::message::Epoch;
 use stormglass_chardonnay::spec::{self, Ghost, Probe};
 use stormglass_chardonnay::{client, epoch_service, range_server, state_store};
 use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
 use stormglass_kit::transactions::TransactionClient;
-use stormglass_kit::{ClientHandle, Clients};
+use stormglass_kit::{Work, addresses_of};
 use stormglass_paxos as paxos;
 use stormglass_sim::NodeId;
 
@@ -60,17 +59,20 @@ impl Plan {
 
 /// The servers and the clients of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) epochs: Vec<NodeId>,
     pub(super) store: Vec<NodeId>,
     /// The servers, by range.
     pub(super) ranges: Vec<Vec<NodeId>>,
-    pub(super) clients: Clients,
-    bugs: Bugs,
     plan: Plan,
-    /// The number of clients so far.
-    count: Cell<u64>,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 /// A client of all services.
@@ -87,43 +89,37 @@ impl Cluster {
 
     /// Starts the servers, and checks nothing.
     pub(super) fn with_probe(stage: &Stage, plan: Plan, probe: Probe) -> Cluster {
-        let (bugs, world) = (kit::planted_bugs::<Bug>(stage), stage.world());
-        let epochs = (0..plan.epochs).map(|index| {
-            let config = epoch_service::Config {
+        let base = kit::Cluster::with_probe(stage, probe);
+        let epochs =
+            base.start_servers("epoch", 1..=plan.epochs, epoch_service::run, |id| epoch_service::Config {
                 period: plan.period,
-                bugs,
-                probe: probe.clone(),
-                ..epoch_service::Config::new(index, addresses("epoch", plan.epochs))
-            };
-            kit::start_server(world, &format!("epoch{}", index + 1), config, epoch_service::run)
+                bugs: base.bugs,
+                probe: base.probe.clone(),
+                ..epoch_service::Config::new(id - 1, addresses_of("epoch", 1..=plan.epochs))
+            });
+        let run_store = |(log, bugs, probe)| state_store::run(log, bugs, probe);
+        let store = base.start_servers("store", 1..=plan.store, run_store, |id| {
+            (log("store", id, plan.store), base.bugs, base.probe.clone())
         });
-        let epochs = epochs.collect();
-        let store = (1..=plan.store).map(|id| {
-            let config = (log("store", id, plan.store), bugs, probe.clone());
-            let run = |(log, bugs, probe)| state_store::run(log, bugs, probe);
-            kit::start_server(world, &format!("store{id}"), config, run)
-        });
-        let store = store.collect();
         let start = |range: u32, id: usize| {
             let name = format!("r{range}s");
             let log = log(&name, id, plan.servers);
             let config = range_server::Config {
                 range,
-                epochs: addresses("epoch", plan.epochs),
-                store: addresses("store", plan.store),
+                epochs: addresses_of("epoch", 1..=plan.epochs),
+                store: addresses_of("store", 1..=plan.store),
                 lease: plan.lease,
                 max_age: plan.max_age,
                 keep: plan.keep,
-                bugs,
-                probe: probe.clone(),
+                bugs: base.bugs,
+                probe: base.probe.clone(),
                 ..range_server::Config::new(log.protocol.id, log.peers.clone())
             };
             let config = range_server::Config { paxos: log, ..config };
-            kit::start_server(world, &format!("{name}{id}"), config, range_server::run)
+            kit::start_server(stage.world(), &format!("{name}{id}"), config, range_server::run)
         };
         let ranges = (0..2).map(|range| (1..=plan.servers).map(|id| start(range, id)).collect()).collect();
-        let (stage, clients) = (stage.clone(), Clients::new(stage));
-        Cluster { stage, probe, epochs, store, ranges, clients, bugs, plan, count: Cell::new(0) }
+        Cluster { base, epochs, store, ranges, plan }
     }
 
     /// Returns all servers.
@@ -133,40 +129,26 @@ impl Cluster {
 
     /// Returns the server that has the lease of a range, or its first one before there is a lease.
     pub(super) fn leader(&self, range: u32) -> NodeId {
-        let leader = self.probe.ghost(|ghost| ghost.leader(range)).unwrap_or_default();
+        let leader = self.ghost(|ghost| ghost.leader(range));
         self.ranges[range as usize][leader.saturating_sub(1) as usize]
     }
 
     /// Starts a client, which executes `work` once.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let (patience, work) = (kit::some_patience(&self.stage), self.work(work));
-        self.clients.start(move |handle| work(handle, patience));
+    pub(super) fn client(&self, work: impl Work<Client>) {
+        let new_client = self.new_client(kit::some_patience(&self.stage));
+        self.clients.start(move |handle| work(new_client(handle)));
     }
 
     /// Starts a client that no reduced run leaves out.
-    pub(super) fn client_named<T>(&self, name: &str, work: impl FnOnce(Client) -> T + 'static) -> NodeId
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let work = self.work(work);
-        self.clients.start_named(name, move |handle| work(handle, None))
+    pub(super) fn client_named(&self, name: &str, work: impl Work<Client>) -> NodeId {
+        let new_client = self.new_client(None);
+        self.clients.start_named(name, move |handle| work(new_client(handle)))
     }
 
-    fn work<T>(
-        &self,
-        work: impl FnOnce(Client) -> T + 'static,
-    ) -> impl FnOnce(ClientHandle, Option<Duration>) -> T + 'static
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let (number, config) = (self.count.replace(self.count.get() + 1), self.config());
-        move |handle, patience| {
-            let config = client::Config { retry: Retry { patience, ..config.retry }, ..config };
-            work(Client { handle, client: client::Client::new(config), number })
-        }
+    fn new_client(&self, patience: Option<Duration>) -> impl FnOnce(kit::ClientHandle) -> Client + use<> {
+        let (number, config) = (self.next_client_number(), self.config());
+        let config = client::Config { retry: Retry { patience, ..config.retry }, ..config };
+        move |handle| Client { handle, client: client::Client::new(config), number }
     }
 
     /// Returns the configuration of the clients.
@@ -175,34 +157,34 @@ impl Cluster {
         let ranges = ["", "d"]
             .iter()
             .zip(0..2)
-            .map(|(start, range)| ((*start).to_owned(), addresses(&format!("r{range}s"), servers)));
+            .map(|(start, range)| ((*start).to_owned(), addresses_of(&format!("r{range}s"), 1..=servers)));
         let ranges = ranges.collect();
         client::Config {
             reads_are_strict,
             bugs: self.bugs,
             probe: self.probe.clone(),
-            ..client::Config::new(addresses("epoch", epochs), addresses("store", store), ranges)
+            ..client::Config::new(addresses_of("epoch", 1..=epochs), addresses_of("store", 1..=store), ranges)
         }
     }
 
     /// Runs the storm, and then the calm, in which every client must finish.
     pub(super) async fn storm(&self, weather: Weather, within: Duration) {
-        self.stage.storm(weather, &self.servers(), &self.clients.nodes()).await;
+        self.storm_on(weather, &self.servers()).await;
         self.finish(within).await;
     }
 
     /// Waits until every client has finished, and another one has appended to all keys: no lock is left behind.
     pub(super) async fn finish(&self, within: Duration) {
-        self.stage.clients_finish(within).await;
+        self.base.finish(within).await;
         self.client_named("last", |client| client.commit_all(&KEYS));
         self.stage.clients_finish(Duration::from_secs(20)).await;
-        let has_ended = || self.probe.ghost(Ghost::unfinished) == Some(0);
+        let has_ended = || self.ghost(Ghost::unfinished) == 0;
         let describe = || "a range has not heard of a decision".to_owned();
         self.stage.converges(Duration::from_secs(20), "all transactions end", has_ended, describe).await;
-        let places = self.probe.ghost(|ghost| KEYS.map(|key| ghost.ranges_of(key))).unwrap_or_default();
+        let places = self.ghost(|ghost| KEYS.map(|key| ghost.ranges_of(key)));
         let is_right = places.iter().zip([0, 0, 0, 1, 1, 1]).all(|(ranges, range)| *ranges == [range]);
         self.stage.claim(is_right, "each key is in its range", || format!("{KEYS:?} are in {places:?}"));
-        let counts = self.probe.ghost(Ghost::counts).unwrap_or_default();
+        let counts = self.ghost(Ghost::counts);
         let events = [
             (counts.distributed, "a transaction was committed in several ranges"),
             (counts.successions, "a leader was replaced"),
@@ -211,14 +193,9 @@ impl Cluster {
     }
 }
 
-/// Returns the addresses of some servers.
-fn addresses(name: &str, count: usize) -> Vec<String> {
-    (1..=count).map(|id| format!("{name}{id}:7000")).collect()
-}
-
 /// Returns the settings of the log of one server.
 fn log(name: &str, id: usize, count: usize) -> paxos::server::Config {
-    let peers = (1..).zip(addresses(name, count)).collect();
+    let peers = (1..).zip(addresses_of(name, 1..=count)).collect();
     paxos::server::Config {
         // A server that restarts reads most of its state from a snapshot.
         compact_after: 500,

@@ -73,13 +73,13 @@ async fn epochs(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(2);
-    stage.storm(weather, &cluster.epochs, &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.epochs).await;
     stage.clients_finish(Duration::from_secs(20)).await;
 
     // One server fails, perhaps the one that advances the epoch. Another may need a second to take its place.
     world.power_off(cluster.epochs[draw.below(3) as usize]);
     sleep(millis(1000)).await;
-    let epoch = || cluster.probe.ghost(Ghost::epoch).unwrap_or_default();
+    let epoch = || cluster.ghost(Ghost::epoch);
     let before = epoch();
     sleep(millis(1500)).await;
     // A range extends its lease of 40 epochs after a quarter of it. After 10 ms, an epoch is on its way and on disks for up to 25 ms.

@@ -124,7 +124,7 @@ fn others(cluster: &Cluster, range: u32, leader: NodeId) -> Vec<NodeId> {
 /// Waits until a range has promised to commit a transaction that is not decided, or for so many milliseconds.
 pub(super) async fn wait_for_doubt(cluster: &Cluster, limit: u64) {
     for _ in 0..limit {
-        if cluster.probe.ghost(Ghost::participant).flatten().is_some() {
+        if cluster.ghost(Ghost::participant).is_some() {
             return;
         }
         sleep(millis(1)).await;
@@ -183,7 +183,7 @@ async fn deposed(stage: Stage) {
     world.partition(&[former], &rest);
     // Its lease lasts about a second.
     sleep(Duration::from_secs(3)).await;
-    let epoch = cluster.probe.ghost(Ghost::epoch).unwrap_or_default();
+    let epoch = cluster.ghost(Ghost::epoch);
     let finish = Finish { tid: Tid { client: 1, number: 1 }, decision: Decision::Commit(epoch) };
     let reply = rpc::call(format!("{}:7000", world.name(former)), &finish, Duration::from_secs(1)).await;
     stage.claim(!matches!(reply, Ok(Reply::Done(()))), "a deposed leader confirms no later commit", || {

@@ -67,7 +67,7 @@ async fn silent_store(stage: Stage) {
     let client =
         cluster.client_named("client", |client| async move { client.compete(&KEYS[1..5], 60).await });
     sleep(millis(300)).await;
-    let in_doubt = || cluster.probe.ghost(Ghost::participant).flatten().is_some();
+    let in_doubt = || cluster.ghost(Ghost::participant).is_some();
     for _ in 0..20 {
         wait_for_doubt(&cluster, 500).await;
         world.pause(client);

@@ -1,27 +1,33 @@
 //! The file server and the clients of a story.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::Retry;
-use stormglass_dfs::bugs::{Bug, Bugs};
+use stormglass_dfs::bugs::Bug;
 use stormglass_dfs::client::{Caching, Client};
 use stormglass_dfs::message::Action;
 use stormglass_dfs::server;
-use stormglass_dfs::spec::{self, Probe};
+use stormglass_dfs::spec::{self, Ghost};
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, start_server};
+use stormglass_kit::{ClientHandle, start_server};
 use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) server: NodeId,
-    pub(super) clients: Clients,
-    pub(super) probe: Probe,
-    bugs: Bugs,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
@@ -29,16 +35,21 @@ impl Cluster {
     /// read and write.
     pub(super) fn new(stage: &Stage) -> Cluster {
         let cluster = Cluster::without_history(stage);
-        kit::check_history(stage, &cluster.probe, spec::linearizable);
+        cluster.check_history(spec::linearizable);
         cluster
     }
 
     /// Does the same as [`new`](Cluster::new), but does not check the history.
     pub(super) fn without_history(stage: &Stage) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
-        let config = server::Config { compact_after: 2000, bugs, probe: probe.clone(), ..Default::default() };
+        let base = kit::Cluster::new(stage);
+        let config = server::Config {
+            compact_after: 2000,
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
+        };
         let server = start_server(stage.world(), "server", config, server::run);
-        Cluster { stage: stage.clone(), server, clients: Clients::new(stage), probe, bugs }
+        Cluster { base, server }
     }
 
     /// Creates a client, which waits for an operation for `patience`, or without end.
@@ -49,9 +60,8 @@ impl Cluster {
 
     /// Starts a client, which reads and writes some files that all clients have, and changes its own ones.
     pub(super) fn work(&self, caching: Caching, files: u64, count: u64) {
-        let (probe, bugs, patience) = (self.probe.clone(), self.bugs, kit::some_patience(&self.stage));
+        let (probe, bugs, retry) = (self.probe.clone(), self.bugs, self.some_retry());
         self.clients.start(move |handle| async move {
-            let retry = Retry { patience, ..Retry::default() };
             let client = Client::new("server:7000".into(), caching, retry, bugs, probe);
             work(&handle, client, files, count).await;
         });

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::Retry;
@@ -9,14 +10,14 @@ use stormglass_dynamo::bugs::Bug;
 use stormglass_dynamo::client::{self, Client};
 use stormglass_dynamo::message::{Description, Version};
 use stormglass_dynamo::node;
-use stormglass_dynamo::spec::{self, Observation, Probe};
+use stormglass_dynamo::spec::{self, Ghost, Observation};
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
 use stormglass_kit::values::{KEYS, value};
-use stormglass_kit::{ClientHandle, Clients, start_server};
+use stormglass_kit::{ClientHandle, addresses_of};
+use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 
 /// The time between two exchanges of a node with another.
 pub(super) const PERIOD: Duration = Duration::from_millis(500);
@@ -26,11 +27,17 @@ pub(super) const REPLICAS: usize = 3;
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) nodes: Vec<NodeId>,
-    pub(super) clients: Clients,
     members: RefCell<BTreeSet<usize>>,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
@@ -42,28 +49,19 @@ impl Cluster {
 
     /// Does the same as [`new`](Cluster::new), with this time between two exchanges.
     pub(super) fn with_period(stage: &Stage, count: usize, period: Duration) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
-        let nodes = (0..count).map(|index| {
-            let config = node::Config {
-                name: address(index),
-                seeds: vec![address(0), address(1)],
-                replicas: REPLICAS,
-                period,
-                compact_after: 5000,
-                bugs,
-                probe: probe.clone(),
-                ..Default::default()
-            };
-            start_server(stage.world(), &format!("node{index}"), config, node::run)
+        let base = kit::Cluster::new(stage);
+        let nodes = base.start_servers("node", 0..count, node::run, |index| node::Config {
+            name: address(index),
+            seeds: vec![address(0), address(1)],
+            replicas: REPLICAS,
+            period,
+            compact_after: 5000,
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
         });
-        let nodes = nodes.collect();
-        kit::check_history(stage, &probe, spec::carts_are_complete);
-        let clients = Clients::new(stage);
-        Cluster { stage: stage.clone(), probe, nodes, clients, members: RefCell::default() }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+        base.check_history(spec::carts_are_complete);
+        Cluster { base, nodes, members: RefCell::default() }
     }
 
     /// Returns the indices of the members.
@@ -95,10 +93,9 @@ impl Cluster {
     /// Starts clients that fill carts, and also write a key without regard to each other.
     pub(super) fn use_carts(&self, clients: u64, carts: u64, count: u64) {
         for _ in 0..clients {
-            let (probe, patience) = (self.probe.clone(), kit::some_patience(&self.stage));
-            let nodes: Vec<String> = (0..self.nodes.len()).map(address).collect();
+            let (probe, retry) = (self.probe.clone(), self.some_retry());
+            let nodes = addresses_of("node", 0..self.nodes.len());
             self.clients.start(move |handle| async move {
-                let retry = Retry { patience, ..Retry::default() };
                 work(handle, Client::new(nodes, retry, probe), carts, count).await;
             });
         }
@@ -106,7 +103,7 @@ impl Cluster {
 
     /// Creates a client that reaches only these nodes.
     pub(super) fn client(&self, nodes: &[usize], patience: Option<Duration>) -> Client {
-        let nodes = nodes.iter().copied().map(address).collect();
+        let nodes = addresses_of("node", nodes);
         Client::new(nodes, Retry { patience, ..Retry::default() }, self.probe.clone())
     }
 
@@ -120,12 +117,10 @@ impl Cluster {
 
     /// Claims that the nodes write nothing, and send only what they send in each period, when no client asks for anything.
     pub(super) async fn is_idle(&self) {
-        let disks =
-            || self.nodes.iter().map(|node| self.world().disk(*node, |disk| disk.revision())).sum::<u64>();
         sleep(Duration::from_secs(5)).await;
-        let (before, watched) = (disks(), Duration::from_secs(10));
+        let (before, watched) = (self.disk_changes(&self.nodes), Duration::from_secs(10));
         let sent = kit::idle_traffic(&self.stage, Duration::ZERO, watched).await.messages;
-        let changes = disks() - before;
+        let changes = self.disk_changes(&self.nodes) - before;
         self.stage
             .claim(changes == 0, "idle nodes write nothing", || format!("the disks changed {changes} times"));
         // Each node exchanges the membership with one other and compares its hashes with those of one.
@@ -139,9 +134,8 @@ impl Cluster {
 
     /// Waits until exactly this many nodes have each key, and all have the same.
     pub(super) async fn settles(&self, within: Duration, claim: &str, copies: usize) {
-        let is_finished = || self.probe.ghost(|ghost| ghost.unfinished(copies).is_none()).unwrap_or_default();
-        let progress = || self.probe.ghost(|ghost| ghost.progress(copies)).unwrap_or_default();
-        self.stage.converges(within, claim, is_finished, progress).await;
+        let is_finished = |ghost: &Ghost| ghost.unfinished(copies).is_none();
+        self.ghost_converges(within, claim, is_finished, |ghost| ghost.progress(copies)).await;
     }
 
     /// Returns what a node knows and has.
@@ -172,10 +166,9 @@ impl Cluster {
 
     /// Claims that nodes with the same keys compare only the roots of their hash trees.
     async fn finds_no_difference(&self) {
-        let compared = || self.world().counters().kinds.get("Hashes").map_or(0, |tally| tally.messages);
-        let before = compared();
+        let before = self.sent(&["Hashes"]);
         sleep(PERIOD * 8).await;
-        let more = compared() - before;
+        let more = self.sent(&["Hashes"]) - before;
         self.stage.claim(more == 0, "equal nodes find no difference", || {
             format!("all have the same, and they have asked for {more} parts of hash trees")
         });
@@ -190,7 +183,7 @@ impl Cluster {
         for (index, before) in before.into_iter().enumerate() {
             self.world().restart(self.nodes[index]);
             let after = self.describe(index).await;
-            let keys = self.probe.ghost(|ghost| ghost.keys(&address(index))).unwrap_or_default() as u64;
+            let keys = self.ghost(|ghost| ghost.keys(&address(index))) as u64;
             let is_same = before.membership == after.membership && [before.keys, after.keys] == [keys; 2];
             let has_foreign = before.handed_off + after.handed_off > 0;
             self.stage.claim(is_same && !has_foreign, "a restarted node has and knows what it had and knew", || {
@@ -204,7 +197,7 @@ impl Cluster {
     /// Waits until all clients have finished and the owners of each key, and no other nodes, have the same. Then reads the carts.
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         let copies = REPLICAS.min(self.members.borrow().len());
         let settles =
             || self.settles(Duration::from_secs(60), "the owners of each key have the same", copies);

@@ -35,7 +35,7 @@ async fn run(stage: Stage) {
     let bytes = || world.counters().kinds.get("HandOff").map_or(0, |tally| tally.bytes);
     let before = bytes();
     cluster.set_member(left, false).await;
-    let count = || cluster.probe.ghost(|ghost| ghost.keys(&address(left))).unwrap_or_default();
+    let count = || cluster.ghost(|ghost| ghost.keys(&address(left)));
     let (within, progress) = (Duration::from_secs(20), || format!("it has {} keys", count()));
     stage.converges(within, "the node hands off all that it has", || count() == 0, progress).await;
     // Each key has one new owner, if the node was one. Two others have it already.

@@ -53,7 +53,7 @@ async fn carts(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(cluster.nodes.len());
-    stage.storm(weather, &cluster.nodes, &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.nodes).await;
     cluster.nodes.iter().for_each(|node| world.disk(*node, Disk::clear_faults));
     cluster.finish().await;
 }

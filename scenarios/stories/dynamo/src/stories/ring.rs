@@ -70,7 +70,7 @@ async fn return_with_nothing(cluster: &Cluster, index: usize) {
     };
     put("before").await;
     cluster.set_member(index, false).await;
-    let keys = || cluster.probe.ghost(|ghost| ghost.keys(&address(index))).unwrap_or_default();
+    let keys = || cluster.ghost(|ghost| ghost.keys(&address(index)));
     let (within, progress) = (Duration::from_secs(30), || format!("{} has {} keys", address(index), keys()));
     cluster
         .stage

@@ -1,18 +1,17 @@
 //! The servers and the clients of a story.
 
-use std::cell::Cell;
-use std::future::Future;
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::{Backoff, Retry};
 use stormglass_dynamodb::bugs::{Bug, Bugs};
 use stormglass_dynamodb::message::{Change, ItemWrite, Outcome};
 use stormglass_dynamodb::protocol::{Rate, initial};
-use stormglass_dynamodb::spec::{self, Probe};
+use stormglass_dynamodb::spec::{self, Ghost, Probe};
 use stormglass_dynamodb::{admission_control, auto_admin, metadata, router, storage};
 use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
-use stormglass_kit::Clients;
+use stormglass_kit::{Work, addresses_of};
 use stormglass_raft as raft;
 use stormglass_raft::message::ServerId;
 use stormglass_raft::server::{SnapshotPolicy, StateMachine};
@@ -73,20 +72,21 @@ impl Plan {
 
 /// The servers and the clients of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) routers: Vec<NodeId>,
     /// The storage nodes, group by group.
     pub(super) storage: Vec<Vec<NodeId>>,
     pub(super) metadata: Vec<NodeId>,
     /// Global admission control and the auto-admins.
     others: Vec<NodeId>,
-    clients: Clients,
-    count: Cell<u64>,
 }
 
-fn addresses(name: &str, count: u64) -> Vec<String> {
-    (1..=count).map(|id| format!("{name}{id}:7000")).collect()
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 /// Starts the servers of a replicated group.
@@ -104,7 +104,7 @@ fn replicas<S: StateMachine>(
             drift_ppm: 210_000,
             ..with_small_limits(id)
         };
-        let config = make(protocol, (1..).zip(addresses(name, count)).collect());
+        let config = make(protocol, (1..).zip(addresses_of(name, 1..=count)).collect());
         let config = raft::server::Config {
             snapshots: SnapshotPolicy { entries: Some(30), bytes: None },
             storage: raft::storage::Config { segment: 4096, ..config.storage },
@@ -121,20 +121,20 @@ impl Cluster {
     /// the end.
     pub(super) fn new(stage: &Stage, plan: &Plan) -> Cluster {
         let cluster = Cluster::unchecked(stage, plan);
-        kit::check_history(stage, &cluster.probe, spec::linearizable);
-        kit::check_transactions(stage, &cluster.probe, spec::serializable);
+        cluster.check_history(spec::linearizable);
+        cluster.check_transactions(spec::serializable);
         cluster
     }
 
     /// Starts the servers, without a check of the clients' history.
     pub(super) fn unchecked(stage: &Stage, plan: &Plan) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let (world, groups) = (stage.world(), plan.split_at.len() as u32 + 1 + plan.spare);
         let config = metadata::Config {
             split_at: plan.split_at.clone(),
             tokens: plan.tokens,
-            bugs,
-            probe: probe.clone(),
+            bugs: base.bugs,
+            probe: base.probe.clone(),
             ..metadata::Config::new(groups)
         };
         let metadata =
@@ -144,17 +144,16 @@ impl Cluster {
                 provisioned: plan.provisioned,
                 physical: plan.physical,
                 movable: plan.movable,
-                bugs,
-                probe: probe.clone(),
+                bugs: base.bugs,
+                probe: base.probe.clone(),
                 ..storage::Config::new(index, initial(&plan.split_at, index))
             };
             let name = format!("storage{index}-");
             replicas(world, &name, plan.members, |protocol, peers| config.server(protocol, peers))
         };
         let storage = (0..groups).map(group).collect();
-        let (routers, others) = start_others(world, plan, bugs, &probe);
-        let (stage, clients) = (stage.clone(), Clients::new(stage));
-        Cluster { stage, probe, routers, storage, metadata, others, clients, count: Cell::new(0) }
+        let (routers, others) = start_others(world, plan, base.bugs, &base.probe);
+        Cluster { base, routers, storage, metadata, others }
     }
 
     /// Returns all servers.
@@ -164,73 +163,56 @@ impl Cluster {
     }
 
     /// Starts a client, which executes `work` once. Each prefers another router than the one before.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, work: impl Work<Client>) {
         let patience = kit::some_patience(&self.stage);
-        let (number, mut routers, probe) = self.next_client();
-        routers.rotate_left(number as usize % self.routers.len());
-        self.clients.start(move |handle| work(Client::new(handle, number, routers, patience, probe)));
+        let number = self.next_client_number();
+        let new_client = self.new_client(number, number as usize, patience);
+        self.clients.start(move |handle| work(new_client(handle)));
     }
 
     /// Starts a client that no reduced run leaves out, and that does not give up.
-    pub(super) fn client_named<T>(&self, name: &str, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        self.client_of(self.count.get() as usize % self.routers.len(), name, work);
+    pub(super) fn client_named(&self, name: &str, work: impl Work<Client>) {
+        let number = self.next_client_number();
+        let new_client = self.new_client(number, number as usize, None);
+        self.clients.start_named(name, move |handle| work(new_client(handle)));
     }
 
     /// Starts such a client, which prefers this router.
-    pub(super) fn client_of<T>(&self, router: usize, name: &str, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        self.start(router, name, None, work);
+    pub(super) fn client_of(&self, router: usize, name: &str, work: impl Work<Client>) {
+        let new_client = self.new_client(self.next_client_number(), router, None);
+        self.clients.start_named(name, move |handle| work(new_client(handle)));
     }
 
     /// Starts such a client, which gives up after this time.
-    pub(super) fn impatient<T>(&self, patience: Duration, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        self.start(0, "impatient", Some(patience), work);
+    pub(super) fn impatient(&self, patience: Duration, work: impl Work<Client>) {
+        let new_client = self.new_client(self.next_client_number(), 0, Some(patience));
+        self.clients.start_named("impatient", move |handle| work(new_client(handle)));
     }
 
-    fn start<T>(
+    fn new_client(
         &self,
+        number: u64,
         router: usize,
-        name: &str,
         patience: Option<Duration>,
-        work: impl FnOnce(Client) -> T + 'static,
-    ) where
-        T: Future<Output = ()> + 'static,
-    {
-        let (number, mut routers, probe) = self.next_client();
-        routers.rotate_left(router);
-        self.clients
-            .start_named(name, move |handle| work(Client::new(handle, number, routers, patience, probe)));
-    }
-
-    fn next_client(&self) -> (u64, Vec<String>, Probe) {
-        let number = self.count.replace(self.count.get() + 1);
-        (number, addresses("router", self.routers.len() as u64), self.probe.clone())
+    ) -> impl FnOnce(kit::ClientHandle) -> Client + use<> {
+        let (mut routers, probe) = (addresses_of("router", 1..=self.routers.len()), self.probe.clone());
+        routers.rotate_left(router % self.routers.len());
+        move |handle| Client::new(handle, number, routers, patience, probe)
     }
 
     /// Injects faults into these servers and all clients. Then every client must finish, and another one writes all items:
     /// no transaction is left behind.
     pub(super) async fn storm(&self, weather: Weather, servers: &[NodeId], keys: &'static [&'static str]) {
-        self.stage.storm(weather, servers, &self.clients.nodes()).await;
+        self.storm_on(weather, servers).await;
         self.finish(keys).await;
     }
 
     /// Waits until every client has finished, and another one has written all items. Then reports the events that have
     /// occurred.
     pub(super) async fn finish(&self, keys: &'static [&'static str]) {
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         // Routers complete the transactions of others also if no client wants their items.
-        let unfinished = || self.probe.ghost(spec::Ghost::unfinished).unwrap_or_default();
+        let unfinished = || self.ghost(Ghost::unfinished);
         let describe = || format!("{} are not", unfinished());
         let claim = "all transactions are completed";
         self.stage.converges(Duration::from_secs(15), claim, || unfinished() == 0, describe).await;
@@ -255,7 +237,7 @@ impl Cluster {
             }
         });
         self.stage.clients_finish(Duration::from_secs(20)).await;
-        let counts = self.probe.ghost(spec::Ghost::counts).unwrap_or_default();
+        let counts = self.ghost(Ghost::counts);
         let events = [
             (counts.conflicts, "a transaction was in the way"),
             (counts.before_pending, "a write took effect before a pending transaction"),
@@ -268,9 +250,9 @@ impl Cluster {
 /// Starts the routers, global admission control and the auto-admins.
 fn start_others(world: World, plan: &Plan, bugs: Bugs, probe: &Probe) -> (Vec<NodeId>, Vec<NodeId>) {
     let groups = plan.split_at.len() as u32 + 1 + plan.spare;
-    let metadata = addresses("metadata", plan.members);
+    let metadata = addresses_of("metadata", 1..=plan.members);
     let storage: Vec<_> =
-        (0..groups).map(|group| addresses(&format!("storage{group}-"), plan.members)).collect();
+        (0..groups).map(|group| addresses_of(&format!("storage{group}-"), 1..=plan.members)).collect();
     let backoff = Backoff { first: millis(20), most: millis(200) };
     let retry = Retry { reply: millis(200), backoff, patience: Some(millis(1000)) };
     let router = |index| {

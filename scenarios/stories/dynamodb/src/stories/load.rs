@@ -43,7 +43,7 @@ async fn run(stage: Stage) {
             }
         });
     }
-    let splits = || cluster.probe.ghost(Ghost::counts).unwrap_or_default().installed;
+    let splits = || cluster.ghost(Ghost::counts).installed;
     let progress = || format!("{} splits", splits());
     stage.converges(Duration::from_secs(10), "partitions are split", || splits() >= 2, progress).await;
     sleep(Duration::from_secs(1)).await;

@@ -84,7 +84,7 @@ async fn changes(cluster: &Cluster, members: usize, limit: u64, change: impl FnO
     next_configuration(cluster, limit).await;
     // A member that has not received the message learns it with its next lease.
     sleep(Duration::from_millis(70)).await;
-    let has_begun = cluster.probe.ghost(Ghost::has_begun).unwrap_or_default();
+    let has_begun = cluster.ghost(Ghost::has_begun);
     stage.claim(has_begun, "all members soon work in a new configuration", || {
         format!("{:?}", cluster.configuration())
     });
@@ -92,7 +92,7 @@ async fn changes(cluster: &Cluster, members: usize, limit: u64, change: impl FnO
     sleep(Duration::from_millis(500)).await;
     let configuration = cluster.configuration();
     let backups = configuration.regions.iter().map(|replicas| replicas.len() as u64 - 1).sum();
-    let copies = cluster.probe.ghost(|ghost| ghost.copies(BLOCK)).unwrap_or_default() as u64;
+    let copies = cluster.ghost(|ghost| ghost.copies(BLOCK)) as u64;
     let expected = BTreeMap::from([
         ("Probe", cluster.machines.len() as u64),
         ("NewConfig", members as u64 - 1),

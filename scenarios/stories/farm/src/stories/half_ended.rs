@@ -65,7 +65,7 @@ async fn commit_both(cluster: &Cluster, roles: &Roles) {
         }
     });
     for _ in 0..1000 {
-        if cluster.probe.ghost(Ghost::is_at_backups).unwrap_or_default() {
+        if cluster.ghost(Ghost::is_at_backups) {
             return;
         }
         sleep(Duration::from_millis(1)).await;

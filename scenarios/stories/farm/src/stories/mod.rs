@@ -54,7 +54,7 @@ async fn contention(stage: Stage) {
         cluster.client(|client| async move { client.compete(&KEYS[..2], 15).await });
     }
     let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(5)).links();
-    stage.storm(weather, &cluster.nodes(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.nodes()).await;
     cluster.finish(&KEYS[..2]).await;
 }
 
@@ -82,6 +82,6 @@ async fn swarm(stage: Stage) {
         .crash_points()
         .max_down(cluster.machines.len());
     let weather = if has_battery { weather } else { weather.power_losses().disks() };
-    stage.storm(weather, &cluster.nodes(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.nodes()).await;
     cluster.finish(keys).await;
 }

@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
-use std::future::Future;
+use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ use stormglass_gfs::spec::{self, Ghost, Probe};
 use stormglass_gfs::{chunkserver, master};
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, idle_traffic};
+use stormglass_kit::{Work, idle_traffic};
+use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 
 use super::worker::Worker;
 
@@ -31,14 +31,20 @@ pub(super) type Answered = Rc<RefCell<BTreeSet<(u64, Vec<u8>)>>>;
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) master: NodeId,
     pub(super) servers: Vec<NodeId>,
-    pub(super) clients: Clients,
     /// Whether disks damage data, and not only lose what was not synced.
     pub(super) has_bad_disks: Cell<bool>,
     answered: Answered,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
@@ -57,37 +63,27 @@ impl Cluster {
 
     /// Starts the master and this many chunkservers, and checks nothing.
     pub(super) fn with_probe(stage: &Stage, count: u64, lease: Duration, probe: Probe) -> Cluster {
-        let (world, bugs) = (stage.world(), kit::planted_bugs::<Bug>(stage));
+        let (world, base) = (stage.world(), kit::Cluster::with_probe(stage, probe));
         let config = master::Config {
             settings: Settings { lease, ..SETTINGS },
             compact_after: 500,
-            bugs,
-            probe: probe.clone(),
+            bugs: base.bugs,
+            probe: base.probe.clone(),
             ..Default::default()
         };
         let master = kit::start_server(world, "master", config, master::run);
         let piece = kit::some_piece(world);
-        let servers = (0..count).map(|index| {
-            let name = format!("chunkserver{index}");
-            let config = chunkserver::Config {
-                name: format!("{name}:7000"),
+        let servers =
+            base.start_servers("chunkserver", 0..count, chunkserver::run, |index| chunkserver::Config {
+                name: format!("chunkserver{index}:7000"),
                 compact_after: 5000,
                 buffer: 5000,
                 piece,
-                bugs,
-                probe: probe.clone(),
+                bugs: base.bugs,
+                probe: base.probe.clone(),
                 ..Default::default()
-            };
-            kit::start_server(world, &name, config, chunkserver::run)
-        });
-        let servers = servers.collect();
-        let (clients, answered) = (Clients::new(stage), Answered::default());
-        let has_bad_disks = Cell::new(false);
-        Cluster { stage: stage.clone(), probe, master, servers, clients, has_bad_disks, answered }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+            });
+        Cluster { base, master, servers, has_bad_disks: Cell::new(false), answered: Answered::default() }
     }
 
     /// Returns the master and the chunkservers.
@@ -107,15 +103,10 @@ impl Cluster {
     }
 
     /// Starts a client, which may give up early.
-    pub(super) fn start<T>(&self, work: impl FnOnce(Worker) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let (probe, patience) = (self.probe.clone(), kit::some_patience(&self.stage));
-        let answered = self.answered.clone();
-        self.clients.start(move |handle: ClientHandle| {
-            let client = Client::new(MASTER.to_owned(), Retry { patience, ..Retry::default() }, probe);
-            work(Worker::new(handle, client, answered))
+    pub(super) fn start(&self, work: impl Work<Worker>) {
+        let (probe, retry, answered) = (self.probe.clone(), self.some_retry(), self.answered.clone());
+        self.clients.start(move |handle| {
+            work(Worker::new(handle, Client::new(MASTER.to_owned(), retry, probe), answered))
         });
     }
 
@@ -135,7 +126,7 @@ impl Cluster {
     /// Returns whether each chunk has all its replicas, and there is no garbage.
     pub(super) fn has_settled(&self) -> bool {
         let count = SETTINGS.replicas.min(self.servers.len());
-        self.probe.ghost(|ghost| ghost.has_settled(count)).unwrap_or_default()
+        self.ghost(|ghost| ghost.has_settled(count))
     }
 
     /// Waits until all clients have finished, each chunk has all its replicas, and there is no garbage. Then readers must find all
@@ -144,7 +135,7 @@ impl Cluster {
         self.settle().await;
         self.check_idle().await;
         // Such a replica is replaced, which would hide that a chunkserver has forgotten a write.
-        let damages = self.probe.ghost(|ghost| ghost.damages).unwrap_or_default();
+        let damages = self.ghost(|ghost| ghost.damages);
         self.stage.claim(damages == 0 || self.has_bad_disks.get(), "a power loss damages no replica", || {
             format!("{damages} replicas were damaged")
         });
@@ -154,7 +145,7 @@ impl Cluster {
     pub(super) async fn settle(&self) {
         self.stage.use_fair_schedule();
         self.stage.clients_finish(Duration::from_secs(60)).await;
-        let progress = || self.probe.ghost(Ghost::progress).unwrap_or_default();
+        let progress = || self.ghost(Ghost::progress);
         let within = Duration::from_secs(60);
         self.stage.converges(within, "each chunk has its replicas", || self.has_settled(), progress).await;
         let (stage, client, answered) = (self.stage.clone(), self.client(None), self.answered.clone());
@@ -166,13 +157,10 @@ impl Cluster {
         // Late copies of requests may still arrive at first.
         let (settle, watched) = (Duration::from_secs(8), Duration::from_secs(5));
         sleep(settle).await;
-        let changes = || -> u64 {
-            self.nodes().iter().map(|node| self.world().disk(*node, |disk| disk.revision())).sum()
-        };
-        let before = changes();
+        let before = self.disk_changes(&self.nodes());
         let sent = idle_traffic(&self.stage, Duration::ZERO, watched).await.messages;
         // A chunkserver may compare a replica with its checksums meanwhile: it opens a file, reads it and closes it.
-        let changes = changes() - before;
+        let changes = self.disk_changes(&self.nodes()) - before;
         self.stage.claim(changes <= 3 * self.servers.len() as u64, "idle disks do not change", || {
             format!("the disks have changed {changes} times in {watched:?}")
         });

@@ -32,11 +32,9 @@ async fn run(stage: Stage) {
     }
     cluster.start(|worker| worker.rewrite(160));
     cluster.start(|worker| worker.rewrite(20));
-    let lease = || {
-        cluster.probe.ghost(|ghost| ghost.leases.last_key_value().map(|(_, lease)| lease.clone())).flatten()
-    };
+    let lease = || cluster.ghost(|ghost| ghost.leases.last_key_value().map(|(_, lease)| lease.clone()));
     let progress = || format!("{:?}", lease());
-    let is_used = || cluster.probe.ghost(|ghost| !ghost.ordered.is_empty()).unwrap_or_default();
+    let is_used = || cluster.ghost(|ghost| !ghost.ordered.is_empty());
     stage.converges(Duration::from_secs(10), "a primary orders mutations", is_used, progress).await;
     sleep(Duration::from_millis(stream.below(400))).await;
     let Some(primary) = lease().and_then(|lease| lease.replicas.first().cloned()) else { return };

@@ -76,8 +76,7 @@ async fn run_scan(stage: Stage) {
         disk.flip_bit(path, stream.below(20), 0)
     });
     stage.claim(matches!(is_damaged, Ok(true)), "the replica has a file", || format!("{is_damaged:?}"));
-    let is_found =
-        || cluster.probe.ghost(|ghost| ghost.replica(&server, chunk).is_none()).unwrap_or_default();
+    let is_found = || cluster.ghost(|ghost| ghost.replica(&server, chunk).is_none());
     let progress = || format!("the replica of chunk {chunk} at {server} is damaged");
     // A chunkserver has two replicas at most.
     stage.converges(Duration::from_secs(21), "damage is found", is_found, progress).await;

@@ -41,7 +41,7 @@ async fn run(stage: Stage) {
     stage.claim(took <= Duration::from_secs(5), "the master soon gives it no orders", || {
         format!("the first appends to eight files took {took:?}")
     });
-    let progress = || cluster.probe.ghost(Ghost::progress).unwrap_or_default();
+    let progress = || cluster.ghost(Ghost::progress);
     let within = Duration::from_secs(15);
     stage.converges(within, "each chunk has its replicas", || cluster.has_settled(), progress).await;
     world.heal();

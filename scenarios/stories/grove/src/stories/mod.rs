@@ -39,6 +39,6 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(cluster.servers.len());
-    stage.storm(weather, &cluster.nodes(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.nodes()).await;
     cluster.finish().await;
 }

@@ -1,6 +1,6 @@
 //! The server and the clients of a kv story.
 
-use std::future::Future;
+use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -8,29 +8,34 @@ use stormglass_base::retry::{Backoff, Retry, Unanswered};
 use stormglass_harness::Stage;
 use stormglass_harness::weather::{Profile, Weather};
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients};
+use stormglass_kit::{ClientHandle, Work};
 use stormglass_kv::bugs::{Bug, Bugs};
 use stormglass_kv::client::{self, Clerk, VersionedKv};
 use stormglass_kv::lock::{self, Lock};
 use stormglass_kv::message::{Version, Versioned};
 use stormglass_kv::protocol::PutError;
 use stormglass_kv::server::{self, Storage};
-use stormglass_kv::spec::{self, Probe};
+use stormglass_kv::spec::{self, Ghost, Probe};
 use stormglass_sim::NodeId;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::rand::{below, chance};
 
 /// The server and the clients of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
-    pub(super) bugs: Bugs,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) server: NodeId,
     /// The time limits of the clients that start from now on.
     pub(super) retry: Retry,
     /// The address at which clients reach the server.
     target: String,
-    clients: Clients,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
@@ -42,27 +47,16 @@ impl Cluster {
 
     /// Starts a server with this configuration.
     pub(super) fn with_server(stage: &Stage, config: server::Config) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
-        let config = server::Config { bugs, probe: probe.clone(), ..config };
+        let base = kit::Cluster::new(stage);
+        let config = server::Config { bugs: base.bugs, probe: base.probe.clone(), ..config };
         let target = config.address.replace("0.0.0.0", "server");
         let server = kit::start_server(stage.world(), "server", config, server::run);
-        kit::check_history(stage, &probe, spec::linearizable);
-        Cluster {
-            stage: stage.clone(),
-            probe,
-            bugs,
-            server,
-            retry: Retry::default(),
-            target,
-            clients: Clients::new(stage),
-        }
+        base.check_history(spec::linearizable);
+        Cluster { base, server, retry: Retry::default(), target }
     }
 
     /// Starts a client on its own node, which executes `work` once.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, work: impl Work<Client>) {
         let (target, retry, bugs, probe) = (self.target.clone(), self.retry, self.bugs, self.probe.clone());
         self.clients.start(move |client| {
             let config = client::Config { retry, bugs, probe: probe.clone() };
@@ -73,19 +67,19 @@ impl Cluster {
 
     /// Sets the links between clients and server to one of the labs' networks.
     pub(super) fn network(&self, profile: Profile) {
-        profile.set(self.stage.world(), &self.clients.nodes(), &[self.server]);
+        profile.set(self.world(), &self.clients.nodes(), &[self.server]);
     }
 
     /// Runs the storm, and then the calm, in which every client must finish.
     pub(super) async fn storm(&self, weather: Weather, within: Duration) {
-        self.stage.storm(weather, &[self.server], &self.clients.nodes()).await;
+        self.storm_on(weather, &[self.server]).await;
         self.finish(within).await;
     }
 
     /// Waits until every client has finished, and reports the events that have occurred.
     pub(super) async fn finish(&self, within: Duration) {
-        self.stage.clients_finish(within).await;
-        let counts = self.probe.ghost(spec::Ghost::counts).unwrap_or_default();
+        self.base.finish(within).await;
+        let counts = self.ghost(Ghost::counts);
         let events = [
             (counts.maybe, "a put ended as maybe"),
             (counts.refused, "a put was refused for certain"),

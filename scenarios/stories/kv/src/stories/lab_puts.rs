@@ -86,7 +86,7 @@ async fn concurrent(stage: Stage) {
     }
     cluster.network(Profile::LabReliable);
     cluster.finish(Duration::from_secs(10)).await;
-    let last = cluster.probe.ghost(|ghost| ghost.latest("k")).unwrap_or_default();
+    let last = cluster.ghost(|ghost| ghost.latest("k"));
     stage.claim(last == installed.get(), "the final version is the number of successful puts", || {
         format!("{} puts returned Ok, but the version is {last}", installed.get())
     });

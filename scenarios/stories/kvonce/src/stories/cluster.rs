@@ -1,40 +1,45 @@
 //! The server and the clients of a kvonce story.
 
-use std::future::Future;
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_harness::weather::{Profile, Weather};
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, values};
+use stormglass_kit::{ClientHandle, Work, values};
+use stormglass_kvonce::bugs::Bug;
 use stormglass_kvonce::client::{self, Clerk};
 use stormglass_kvonce::server;
-use stormglass_kvonce::spec::{self, Probe};
+use stormglass_kvonce::spec::{self, Ghost};
 use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
 
 /// The server and the clients of one run. The server does not crash, because it keeps its data in memory.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     server: NodeId,
-    clients: Clients,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
     /// Starts a server. All properties of `spec` are checked after every step, and the history at the end.
     pub(super) fn new(stage: &Stage) -> Cluster {
         let (server, probe) = kit::single_server(stage, server::run);
-        kit::check_history(stage, &probe, spec::linearizable);
-        Cluster { stage: stage.clone(), probe, server, clients: Clients::new(stage) }
+        let base = kit::Cluster::with_probe(stage, probe);
+        base.check_history(spec::linearizable);
+        Cluster { base, server }
     }
 
     /// Starts a client on its own node, which executes `work` once.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, work: impl Work<Client>) {
         let probe = self.probe.clone();
         self.clients.start(move |client| {
             // A clerk must ignore this limit: it may not begin an operation before the last one is answered.
@@ -46,17 +51,12 @@ impl Cluster {
 
     /// Sets the links between clients and server to one of the labs' networks.
     pub(super) fn network(&self, profile: Profile) {
-        profile.set(self.stage.world(), &self.clients.nodes(), &[self.server]);
+        profile.set(self.world(), &self.clients.nodes(), &[self.server]);
     }
 
     /// Runs the storm, and then the calm, in which every client must finish.
     pub(super) async fn storm(&self, weather: Weather, within: Duration) {
         self.clients.storm(weather, &[self.server], within).await;
-    }
-
-    /// Waits until every client has finished.
-    pub(super) async fn finish(&self, within: Duration) {
-        self.stage.clients_finish(within).await;
     }
 }
 

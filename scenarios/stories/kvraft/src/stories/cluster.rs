@@ -1,7 +1,6 @@
 //! The cluster of a kvraft story: Raft servers with the store as their state machine, clients on nodes of
 //! their own, and the observer.
 
-use std::future::Future;
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -9,7 +8,7 @@ use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_harness::weather::{Profile, Weather};
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients};
+use stormglass_kit::{ClientHandle, Clients, Work};
 use stormglass_kvraft::bugs::{Bug, Bugs};
 use stormglass_kvraft::client::{self, Clerk, WriteError};
 use stormglass_kvraft::message::{Page, ReadPath, Version, Versioned};
@@ -72,22 +71,12 @@ impl Cluster {
     }
 
     /// Starts a client that does `work` once, with a clerk of its own.
-    pub(super) fn client<T>(&self, reads: ReadPath, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, reads: ReadPath, work: impl Work<Client>) {
         self.client_with(reads, Retry::default(), work);
     }
 
     /// Starts a client with these timeouts that does `work` once.
-    pub(super) fn client_with<T>(
-        &self,
-        reads: ReadPath,
-        retry: Retry,
-        work: impl FnOnce(Client) -> T + 'static,
-    ) where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client_with(&self, reads: ReadPath, retry: Retry, work: impl Work<Client>) {
         let servers: Vec<String> = self.servers.iter().map(|server| format!("s{}:7000", server.id)).collect();
         let config = client::Config { retry, reads, bugs: self.bugs, probe: self.probe.clone() };
         self.clients.start(move |handle| {

@@ -1,5 +1,6 @@
 //! The origin, the cache nodes, the workers and the clients of a story.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::outgoing::Outgoing;
@@ -7,11 +8,11 @@ use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_harness::lies::Lies;
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, start_server};
-use stormglass_lambda::bugs::{Bug, Bugs};
+use stormglass_kit::{ClientHandle, addresses_of, start_server};
+use stormglass_lambda::bugs::Bug;
 use stormglass_lambda::client::{self, Client};
 use stormglass_lambda::message::Stripe;
-use stormglass_lambda::spec::{self, Ghost, Probe};
+use stormglass_lambda::spec::{self, Ghost};
 use stormglass_lambda::{cache, origin, worker};
 use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
@@ -43,27 +44,32 @@ impl Default for Settings {
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) origin: NodeId,
     pub(super) caches: Vec<NodeId>,
     pub(super) workers: Vec<NodeId>,
-    pub(super) clients: Clients,
-    probe: Probe,
-    bugs: Bugs,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
     /// Starts the processes. All properties of `spec` are checked after every step, and the clients' history at the end.
     pub(super) fn new(stage: &Stage, settings: &Settings) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let world = stage.world();
         let (collect_every, expires) = settings.lifetimes;
         let config = origin::Config {
             collect_every,
             expires,
             compact_after: 20_000,
-            bugs,
-            probe: probe.clone(),
+            bugs: base.bugs,
+            probe: base.probe.clone(),
             ..Default::default()
         };
         let origin = start_server(world, "origin", config, origin::run);
@@ -78,22 +84,17 @@ impl Cluster {
             start_server(world, name, config, cache::run)
         };
         let caches = names.iter().map(start_cache).collect();
-        let start_worker = |index: usize| {
-            let config = worker::Config {
-                caches: names.iter().map(|name| format!("{name}:7000")).collect(),
-                capacity: settings.capacity,
-                requests: 2,
-                work: settings.work,
-                bugs,
-                probe: probe.clone(),
-                ..Default::default()
-            };
-            start_server(world, &format!("worker{index}"), config, worker::run)
-        };
-        let workers = (0..settings.workers).map(start_worker).collect();
-        kit::check_history(stage, &probe, spec::linearizable);
-        let clients = Clients::new(stage);
-        Cluster { stage: stage.clone(), origin, caches, workers, clients, probe, bugs }
+        let workers = base.start_servers("worker", 0..settings.workers, worker::run, |_| worker::Config {
+            caches: addresses_of("cache", 0..settings.caches),
+            capacity: settings.capacity,
+            requests: 2,
+            work: settings.work,
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
+        });
+        base.check_history(spec::linearizable);
+        Cluster { base, origin, caches, workers }
     }
 
     /// Returns the nodes of all servers.
@@ -103,7 +104,7 @@ impl Cluster {
 
     /// Returns the configuration of a client, which waits for an operation for `patience`, or without end.
     pub(super) fn client(&self, patience: Option<Duration>) -> client::Config {
-        let workers = (0..self.workers.len()).map(|index| format!("worker{index}:7000")).collect();
+        let workers = addresses_of("worker", 0..self.workers.len());
         let config = client::Config::new("origin:7000".into(), workers, [7; 32]);
         let retry = Retry { patience, ..Retry::default() };
         client::Config { chunk: CHUNK, retry, bugs: self.bugs, probe: self.probe.clone(), ..config }
@@ -111,7 +112,7 @@ impl Cluster {
 
     /// Returns the number of chunks that the origin has.
     pub(super) fn stored(&self) -> usize {
-        self.probe.ghost(Ghost::chunks).unwrap_or_default()
+        self.ghost(Ghost::chunks)
     }
 
     /// Starts clients, which upload and run some functions.

@@ -1,21 +1,22 @@
 //! The databases, memcached servers and web servers of a story.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
 use stormglass_kit::values::{KEYS, value};
-use stormglass_kit::{ClientHandle, Clients, start_server};
-use stormglass_memcache::bugs::{Bug, Bugs};
+use stormglass_kit::{ClientHandle, start_server};
+use stormglass_memcache::bugs::Bug;
 use stormglass_memcache::protocol::cache::Limits;
 use stormglass_memcache::protocol::mcsqueal::Region;
-use stormglass_memcache::spec::{Ghost, Probe};
+use stormglass_memcache::spec::Ghost;
 use stormglass_memcache::web_server::{Config, WebServer};
 use stormglass_memcache::{database, memcached};
+use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 
 /// The time for which a row stays in the gutter.
 pub(super) const GUTTER_TIME: Duration = Duration::from_secs(2);
@@ -89,52 +90,50 @@ fn database_name(region: usize) -> String {
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) databases: Vec<NodeId>,
     /// The memcached servers, also those of the gutter and with remote markers.
     pub(super) caches: Vec<NodeId>,
-    pub(super) clients: Clients,
     layout: Layout,
-    bugs: Bugs,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
     /// Starts the servers. All properties of `spec` are checked after every step.
     pub(super) fn new(stage: &Stage, layout: Layout) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let world = stage.world();
-        let databases = (0..layout.regions).map(|region| {
-            let config = database::Config {
+        let databases =
+            base.start_servers("database", 0..layout.regions, database::run, |region| database::Config {
                 master: (region > 0).then(|| database_name(0)),
                 region: region as u32,
                 caches: layout.region(region),
                 kept: 5,
                 batch: layout.batch,
                 compact_after: 3000,
-                bugs,
-                probe: probe.clone(),
+                bugs: base.bugs,
+                probe: base.probe.clone(),
                 ..Default::default()
-            };
-            start_server(world, &format!("database{region}"), config, database::run)
-        });
-        let databases = databases.collect();
+            });
         let names = (0..layout.regions).flat_map(|region| {
             let clusters = (0..layout.clusters).flat_map(move |cluster| layout.cluster(region, cluster));
             clusters.chain([format!("gutter{region}:7000")]).chain(Layout::markers(region))
         });
         let caches = names.map(|name| {
             let node = name.trim_end_matches(":7000").to_owned();
-            let (limits, probe) = (layout.limits, probe.clone());
-            let config = memcached::Config { name, limits, bugs, probe, ..Default::default() };
+            let (limits, probe) = (layout.limits, base.probe.clone());
+            let config = memcached::Config { name, limits, bugs: base.bugs, probe, ..Default::default() };
             start_server(world, &node, config, memcached::run)
         });
         let caches = caches.collect();
-        Cluster { stage: stage.clone(), probe, databases, caches, clients: Clients::new(stage), layout, bugs }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+        Cluster { base, databases, caches, layout }
     }
 
     /// Returns the nodes of all servers.
@@ -179,9 +178,9 @@ impl Cluster {
     /// clusters find the last values.
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         self.becomes_current(SETTLED, "no cache has an old row").await;
-        let (rows, limit) = (self.probe.ghost(Ghost::most_rows).unwrap_or_default(), self.layout.limits.keys);
+        let (rows, limit) = (self.ghost(Ghost::most_rows), self.layout.limits.keys);
         self.stage.claim(rows <= limit, "caches evict rows", || {
             format!("a cache has {rows} rows, and there is room for {limit}")
         });
@@ -193,10 +192,10 @@ impl Cluster {
             self.world().restart(node);
         }
         sleep(Duration::from_secs(1)).await;
-        let selects = || self.world().counters().kinds.get("Select").map_or(0, |tally| tally.messages);
-        let before = selects();
+        let before = self.sent(&["Select"]);
         self.check_readers().await;
-        let (read, most) = (selects() - before, KEYS.len() * self.layout.regions * self.layout.clusters);
+        let read = self.sent(&["Select"]) - before;
+        let most = KEYS.len() * self.layout.regions * self.layout.clusters;
         self.stage.claim(
             read <= most as u64 || self.commits() != commits,
             "one database has all that a reader needs",
@@ -206,7 +205,7 @@ impl Cluster {
 
     /// Claims that within this time all databases have all commits, and no cache has an old row.
     pub(super) async fn becomes_current(&self, within: Duration, claim: &str) {
-        let outdated = || self.probe.ghost(|ghost| self.outdated(ghost)).unwrap_or_default();
+        let outdated = || self.ghost(|ghost| self.outdated(ghost));
         self.stage.converges(within, claim, || outdated().is_empty(), || outdated().join("; ")).await;
     }
 
@@ -225,7 +224,7 @@ impl Cluster {
     }
 
     fn commits(&self) -> u64 {
-        self.probe.ghost(Ghost::count).unwrap_or_default()
+        self.ghost(Ghost::count)
     }
 
     /// Claims that the readers of all clusters find the last values. A write that its client has given up may be committed
@@ -251,7 +250,7 @@ impl Cluster {
         let (mut reader, mut wrong) = (self.web_server(region, cluster), Vec::new());
         for key in KEYS {
             let found = reader.get(key).await.ok().flatten();
-            let last = self.probe.ghost(|ghost| ghost.value(key).cloned()).flatten();
+            let last = self.ghost(|ghost| ghost.value(key).cloned());
             if found != last {
                 wrong.push(format!(
                     "cluster {cluster} of region {region} has {found:?} for {key:?}, instead of {last:?}"

@@ -65,13 +65,13 @@ async fn hot_keys(stage: Stage) {
     stage.clients_finish(Duration::from_secs(60)).await;
     let selects = world.counters().kinds.get("Select").map_or(0, |tally| tally.messages);
     // A write is followed by two deletes in its cluster, each of which lets one reader ask the database.
-    let limit = keys + 2 * cluster.probe.ghost(Ghost::count).unwrap_or_default();
+    let limit = keys + 2 * cluster.ghost(Ghost::count);
     stage.claim(selects <= limit || !is_counted, "one reader asks the database for all", || {
         format!("the database was read {selects} times, and {limit} times at most are expected")
     });
     cluster.work(4, keys, 20, Duration::from_millis(20));
     let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(10));
-    stage.storm(weather.links().pauses(), &cluster.servers(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather.links().pauses(), &cluster.servers()).await;
     cluster.finish().await;
 }
 
@@ -125,6 +125,6 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(cluster.servers().len());
-    stage.storm(weather, &cluster.servers(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.servers()).await;
     cluster.finish().await;
 }

@@ -1,7 +1,7 @@
 //! The members, the resource and the clients of a story.
 
 use std::cell::Cell;
-use std::future::Future;
+use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
 use stormglass_kit::objects::MAX_OPEN;
-use stormglass_kit::{ClientHandle, Clients, idle_traffic};
+use stormglass_kit::{ClientHandle, Work, addresses_of, idle_traffic};
 use stormglass_mutex::bugs::Bug;
 use stormglass_mutex::message::Change;
 use stormglass_mutex::protocol::Algorithm;
-use stormglass_mutex::spec::{self, Ghost, Probe};
+use stormglass_mutex::spec::{self, Ghost};
 use stormglass_mutex::{client, member, resource};
 use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
@@ -27,40 +27,45 @@ pub(super) const COPIES: Duration = Duration::from_secs(20);
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) algorithm: Algorithm,
     pub(super) members: Vec<NodeId>,
     pub(super) resource: NodeId,
-    pub(super) clients: Clients,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
     /// Starts members, which execute one of these algorithms, and the resource. All properties of `spec` are checked after every
     /// step, and the history of all clients at the end.
     pub(super) fn new(stage: &Stage, algorithms: &[Algorithm], count: u64) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let world = stage.world();
         let algorithm = algorithms[world.stream("algorithm").below(algorithms.len() as u64) as usize];
-        let members = (0..count as u32).map(|member| {
-            let members = addresses(count);
-            let config = member::Config {
-                member,
-                members,
-                algorithm,
-                lease: LEASE,
-                bugs,
-                probe: probe.clone(),
-                ..Default::default()
-            };
-            kit::start_server(world, &format!("member{member}"), config, member::run)
+        let members = base.start_servers("member", 0..count as u32, member::run, |member| member::Config {
+            member,
+            members: addresses_of("member", 0..count),
+            algorithm,
+            lease: LEASE,
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
         });
-        let members = members.collect();
-        let config =
-            resource::Config { compact_after: 2000, bugs, probe: probe.clone(), ..Default::default() };
+        let config = resource::Config {
+            compact_after: 2000,
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
+        };
         let resource = kit::start_server(world, "resource", config, resource::run);
-        kit::check_history(stage, &probe, spec::linearizable);
-        Cluster { stage: stage.clone(), probe, algorithm, members, resource, clients: Clients::new(stage) }
+        base.check_history(spec::linearizable);
+        Cluster { base, algorithm, members, resource }
     }
 
     /// Returns the nodes of the members and of the resource.
@@ -71,8 +76,8 @@ impl Cluster {
     /// Starts clients that work on some of the keys, and think up to this long in the critical section.
     pub(super) fn work(&self, clients: u64, keys: u64, count: u64, think: Duration) {
         for _ in 0..clients {
-            let (probe, members) = (self.probe.clone(), addresses(self.members.len() as u64));
-            let retry = Retry { patience: kit::some_patience(&self.stage), ..Retry::default() };
+            let (probe, members) = (self.probe.clone(), addresses_of("member", 0..self.members.len()));
+            let retry = self.some_retry();
             self.clients.start(move |handle| {
                 let think = think.mul_f64(below(1000) as f64 / 1000.0);
                 let client =
@@ -83,11 +88,8 @@ impl Cluster {
     }
 
     /// Starts a client of one member that no reduced run leaves out.
-    pub(super) fn client_of<T>(&self, member: usize, name: &str, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let (probe, members) = (self.probe.clone(), vec![address(member as u64)]);
+    pub(super) fn client_of(&self, member: usize, name: &str, work: impl Work<Client>) {
+        let (probe, members) = (self.probe.clone(), addresses_of("member", [member]));
         self.clients.start_named(name, move |handle| {
             let client = client::Client::new(members, "resource:7000".into(), Retry::default(), probe);
             work(Client { handle, client })
@@ -97,19 +99,19 @@ impl Cluster {
     /// In half of the runs, waits until the members pass the token on as it is. At first each makes a new one of it, and X1 and X2
     /// compare only entries with the same token.
     pub(super) async fn mature(&self) {
-        if self.stage.world().stream("age").below(2) == 1 {
+        if self.world().stream("age").below(2) == 1 {
             sleep(COPIES).await;
         }
     }
 
     /// Returns the member at which a client is inside.
     pub(super) fn inside(&self) -> Option<usize> {
-        self.probe.ghost(|ghost| ghost.members().last().copied()).flatten().map(|member| member as usize)
+        self.ghost(|ghost| ghost.members().last().copied()).map(|member| member as usize)
     }
 
     /// Waits until another client enters, for at most a second.
     pub(super) async fn next_enters(&self) {
-        let entries = || self.probe.ghost(Ghost::count).unwrap_or_default();
+        let entries = || self.ghost(Ghost::count);
         let before = entries();
         for _ in 0..200 {
             if entries() > before {
@@ -135,11 +137,11 @@ impl Cluster {
     /// one as their coordinator.
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         let is_ring = self.algorithm.tolerates_failures();
         if is_ring {
             let highest = Some(self.members.len() as u32 - 1);
-            let known = || self.probe.ghost(|ghost| ghost.coordinators().clone()).unwrap_or_default();
+            let known = || self.ghost(|ghost| ghost.coordinators().clone());
             let agree = || known().values().all(|coordinator| *coordinator == highest);
             let describe = || format!("the coordinators by member are {:?}", known());
             self.stage.converges(Duration::from_secs(20), "the highest member leads", agree, describe).await;
@@ -153,14 +155,6 @@ impl Cluster {
             format!("{sent} messages in {watched:?}; expected: {limits:?} ({:?})", self.algorithm)
         });
     }
-}
-
-fn address(member: u64) -> String {
-    format!("member{member}:7000")
-}
-
-fn addresses(count: u64) -> Vec<String> {
-    (0..count).map(address).collect()
 }
 
 /// A client, which has one operation at a time.

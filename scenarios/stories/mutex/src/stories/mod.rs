@@ -65,7 +65,7 @@ async fn contention(stage: Stage) {
     }
     cluster.work(2 + stream.below(6), 1 + stream.below(4), 1 + stream.below(15), Duration::from_millis(10));
     let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(10));
-    stage.storm(weather.links().partitions(), &cluster.servers(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather.links().partitions(), &cluster.servers()).await;
     cluster.finish().await;
 }
 
@@ -137,7 +137,7 @@ async fn lost_token(stage: Stage) {
             world.restart(node);
         }
     }
-    if cluster.probe.ghost(Ghost::overlaps).unwrap_or_default() > 0 {
+    if cluster.ghost(Ghost::overlaps) > 0 {
         stage.sometimes("two clients were inside");
     }
     cluster.finish().await;

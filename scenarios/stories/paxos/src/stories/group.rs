@@ -1,13 +1,12 @@
 //! The servers and the clients of a story.
 
-use std::future::Future;
 use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::{Backoff, Retry};
 use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, Servers};
+use stormglass_kit::{ClientHandle, Clients, Servers, Work};
 use stormglass_kvpaxos::run;
 use stormglass_kvraft::client::{self, Clerk};
 use stormglass_kvraft::message::ReadPath;
@@ -87,31 +86,26 @@ impl Group {
             };
             let store = store::Config { probe: store.clone(), ..store::Config::default() };
             let start = start.mul_f64(stream.below(1000) as f64 / 1000.0);
-            kit::start_server(stage.world(), &format!("s{id}"), (config, store, start), start_late)
+            kit::start_server(
+                stage.world(),
+                &format!("s{id}"),
+                SlowServer { config, store, start },
+                SlowServer::run,
+            )
         });
         let servers = Servers::new(stage.world(), nodes.collect());
         Group { stage: stage.clone(), probe, store, servers, clients: Clients::new(stage), plan }
     }
 
     /// Starts a client that executes `work` once.
-    pub(super) fn client<T>(&self, reads: ReadPath, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, reads: ReadPath, work: impl Work<Client>) {
         let (reply, patience) = (2 * self.plan.lease, kit::some_patience(&self.stage));
         let retry = Retry { reply, backoff: Backoff { first: millis(20), most: millis(200) }, patience };
         self.client_with(reads, retry, work);
     }
 
     /// Starts a client with these time limits that executes `work` once.
-    pub(super) fn client_with<T>(
-        &self,
-        reads: ReadPath,
-        retry: Retry,
-        work: impl FnOnce(Client) -> T + 'static,
-    ) where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client_with(&self, reads: ReadPath, retry: Retry, work: impl Work<Client>) {
         let servers: Vec<String> = (1..=self.plan.servers).map(|id| format!("s{id}:7000")).collect();
         let config = client::Config { retry, reads, probe: self.store.clone(), ..client::Config::default() };
         self.clients.start(move |handle| work(Client { handle, clerk: Clerk::new(servers, config) }));
@@ -195,10 +189,19 @@ impl Group {
     }
 }
 
-/// Runs a server, which needs some time to start.
-async fn start_late((config, store, start): (Config, store::Config, Duration)) -> Result<(), ServerError> {
-    sleep(start).await;
-    run(config, store).await
+/// A server that needs some time to start.
+#[derive(Clone)]
+struct SlowServer {
+    config: Config,
+    store: store::Config,
+    start: Duration,
+}
+
+impl SlowServer {
+    async fn run(self) -> Result<(), ServerError> {
+        sleep(self.start).await;
+        run(self.config, self.store).await
+    }
 }
 
 /// A client with its clerk.

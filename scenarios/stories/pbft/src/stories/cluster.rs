@@ -1,5 +1,6 @@
 //! The replicas and the clients of a story.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::outgoing::Outgoing;
@@ -7,12 +8,12 @@ use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_harness::lies::Lies;
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, Servers, objects};
+use stormglass_kit::{ClientHandle, Servers, addresses_of, objects};
 use stormglass_pbft::bugs::Bug;
 use stormglass_pbft::client::Client;
 use stormglass_pbft::protocol::Settings;
 use stormglass_pbft::server;
-use stormglass_pbft::spec::{self, Observation, Probe};
+use stormglass_pbft::spec::{self, Ghost, Observation, Probe};
 use stormglass_signature::SecretKey;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
@@ -23,13 +24,19 @@ use crate::client::Loaded;
 /// The processes of one run.
 #[derive(Clone)]
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) settings: Settings,
     pub(super) replicas: Servers,
-    pub(super) clients: Clients,
     /// The indices of the replicas that do not lie.
     pub(super) honest: Vec<u32>,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
@@ -45,20 +52,21 @@ impl Cluster {
             probe
         };
         probe.observe(|| Observation::Tolerates(faulty));
+        let base = kit::Cluster::with_probe(stage, probe);
         let stream = world.stream("cluster");
         let names: Vec<String> = (0..=3 * faulty).map(|id| format!("replica{id}")).collect();
         let keys: Vec<SecretKey> = (0..names.len() as u64).map(SecretKey::simulated).collect();
         let settings = Settings {
             checkpoint_every: 3 + stream.below(10),
-            bugs: kit::planted_bugs::<Bug>(stage),
+            bugs: base.bugs,
             ..Settings::new(keys.iter().map(SecretKey::public))
         };
         let lies = Lies::draw(stage, &names, liars);
         let addresses: Vec<String> = names.iter().map(|name| format!("{name}:7000")).collect();
-        let start = |(id, key): (u32, &SecretKey)| {
-            let name = &names[id as usize];
+        let start = |id: u32| {
+            let (name, key) = (&names[id as usize], &keys[id as usize]);
             let config = server::Config::new(addresses.clone(), id, key.clone(), settings.clone());
-            let mut config = server::Config { compact_after: 5000, probe: probe.clone(), ..config };
+            let mut config = server::Config { compact_after: 5000, probe: base.probe.clone(), ..config };
             if lies.is_liar(name) {
                 let forger = Forger { id, key: key.clone() };
                 let liar = lies.liar(name, move |_, message, way| forger.falsify(message, way));
@@ -68,15 +76,14 @@ impl Cluster {
             }
             kit::start_server(world, name, config, server::run)
         };
-        let nodes: Vec<NodeId> = (0..).zip(&keys).map(start).collect();
+        let nodes: Vec<NodeId> = (0..keys.len() as u32).map(start).collect();
         let honest = (0..).zip(&names).filter(|(_, name)| !lies.is_liar(name)).map(|(id, _)| id).collect();
-        let (replicas, clients) = (Servers::new(world, nodes), Clients::new(stage));
-        Cluster { stage: stage.clone(), probe, settings, replicas, clients, honest }
+        Cluster { base, settings, replicas: Servers::new(world, nodes), honest }
     }
 
     /// Returns the last view that an honest replica has entered.
     pub(super) fn view(&self) -> u64 {
-        self.probe.ghost(spec::Ghost::view).unwrap_or_default()
+        self.ghost(Ghost::view)
     }
 
     /// Starts clients, which work on some of the keys.
@@ -98,7 +105,7 @@ impl Cluster {
         T: Future<Output = ()> + 'static,
     {
         let (probe, settings) = (self.probe.clone(), self.settings.clone());
-        let servers = (0..settings.keys.len()).map(|id| format!("replica{id}:7000")).collect();
+        let servers = addresses_of("replica", 0..settings.keys.len());
         self.clients.start(move |handle| {
             let number: u64 = handle.name().trim_start_matches('c').parse().unwrap_or_default();
             let retry = Retry { patience, ..Retry::default() };
@@ -110,13 +117,13 @@ impl Cluster {
     /// Waits until every client has finished, and every honest replica has executed all requests. Then they may only ask each other
     /// at times whether something is missing.
     pub(super) async fn finish(&self) {
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         let lagging = || {
-            let lags = |ghost: &spec::Ghost| {
+            let lags = |ghost: &Ghost| {
                 let replicas = self.honest.iter().map(|id| (*id, ghost.executed(*id)));
                 replicas.filter(|(_, executed)| *executed < ghost.last()).collect::<Vec<_>>()
             };
-            self.probe.ghost(lags).unwrap_or_default()
+            self.ghost(lags)
         };
         let describe = || format!("replicas that lag, with their last numbers: {:?}", lagging());
         let claim = "every honest replica executes every request";

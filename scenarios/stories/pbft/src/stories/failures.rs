@@ -111,7 +111,7 @@ async fn run_too_many_liars(stage: Stage) {
     cluster.work(2, 2, 20);
     for _ in 0..50 {
         sleep(Duration::from_millis(100)).await;
-        if cluster.probe.ghost(Ghost::disagree).unwrap_or_default() {
+        if cluster.ghost(Ghost::disagree) {
             return stage.sometimes(DISAGREE);
         }
     }

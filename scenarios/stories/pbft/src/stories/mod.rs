@@ -72,6 +72,6 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(3 * faulty + 1);
-    stage.storm(weather, &cluster.replicas.nodes(), &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.replicas.nodes()).await;
     cluster.finish().await;
 }

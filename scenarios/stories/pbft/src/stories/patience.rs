@@ -34,7 +34,7 @@ async fn run(stage: Stage) {
 async fn share_batches(cluster: &Cluster) {
     let (stage, world) = (&cluster.stage, cluster.stage.world());
     world.links(LinkConfig::with_latency(Latency::Constant(Duration::from_millis(20))));
-    let last = || cluster.probe.ghost(|ghost| ghost.last()).unwrap_or_default();
+    let last = || cluster.ghost(|ghost| ghost.last());
     let (start, before) = (world.now(), last());
     for _ in 0..12 {
         cluster.client(None, |_, mut client| async move {

@@ -1,71 +1,68 @@
 //! The store of the configuration, the replicas and the clients of a story.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, start_server};
+use stormglass_kit::{ClientHandle, addresses_of, start_server};
 use stormglass_kv as kv;
-use stormglass_quorum::bugs::{Bug, Bugs};
+use stormglass_quorum::bugs::Bug;
 use stormglass_quorum::client::Client;
 use stormglass_quorum::configurations::Configurations;
 use stormglass_quorum::message::Change;
 use stormglass_quorum::replica;
 use stormglass_quorum::session::Session;
-use stormglass_quorum::spec::{self, Ghost, Probe};
+use stormglass_quorum::spec::{self, Ghost};
+use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 
 const STORE: &str = "store:7000";
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) replicas: Vec<NodeId>,
-    pub(super) clients: Clients,
-    bugs: Bugs,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
     /// Starts the store and this many replicas. All properties of `spec` are checked after every step, and the history of
     /// the registers at the end.
     pub(super) fn new(stage: &Stage, count: usize) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let world = stage.world();
         start_server(world, "store", kv::server::Config::default(), kv::server::run);
-        let replicas = (0..count).map(|index| {
-            let config = replica::Config {
-                name: address(index),
-                peers: (0..count).map(address).collect(),
-                kept: 10,
-                compact_after: 2000,
-                bugs,
-                probe: probe.clone(),
-                ..Default::default()
-            };
-            start_server(world, &format!("replica{index}"), config, replica::run)
+        let replicas = base.start_servers("replica", 0..count, replica::run, |index| replica::Config {
+            name: address(index),
+            peers: addresses_of("replica", 0..count),
+            kept: 10,
+            compact_after: 2000,
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
         });
-        let replicas = replicas.collect();
-        kit::check_history(stage, &probe, spec::linearizable);
-        let clients = Clients::new(stage);
-        Cluster { stage: stage.clone(), probe, replicas, clients, bugs }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+        base.check_history(spec::linearizable);
+        Cluster { base, replicas }
     }
 
     /// Replaces the replicas of the registers, and waits until these serve them.
     pub(super) async fn replace(&self, replicas: &[usize]) {
-        replace(replicas.iter().copied().map(address).collect()).await;
+        replace(addresses_of("replica", replicas)).await;
     }
 
     /// Starts an administrator who replaces the replicas of the registers.
     pub(super) fn administrator(&self, replicas: &[usize]) -> NodeId {
-        let replicas: Vec<String> = replicas.iter().copied().map(address).collect();
+        let replicas = addresses_of("replica", replicas);
         let name = format!("administrator{}", self.world().now().as_nanos());
         self.world().node(&name, move || replace(replicas.clone()))
     }
@@ -73,9 +70,8 @@ impl Cluster {
     /// Starts clients that read and write registers.
     pub(super) fn use_registers(&self, clients: u64, keys: u64, count: u64) {
         for _ in 0..clients {
-            let (probe, bugs, patience) = (self.probe.clone(), self.bugs, kit::some_patience(&self.stage));
+            let (probe, bugs, retry) = (self.probe.clone(), self.bugs, self.some_retry());
             self.clients.start(move |handle| async move {
-                let retry = Retry { patience, ..Retry::default() };
                 let client = Client::new(Configurations::new(STORE), retry, bugs, probe);
                 work_on_registers(handle, client, keys, count).await;
             });
@@ -89,17 +85,16 @@ impl Cluster {
 
     /// Creates a client of the objects at these replicas, which asks the first one first and waits for an operation without end.
     pub(super) fn session(&self, replicas: impl IntoIterator<Item = usize>) -> Session {
-        let replicas = replicas.into_iter().map(address).collect();
+        let replicas = addresses_of("replica", replicas);
         Session::new(replicas, Retry::default(), self.probe.clone())
     }
 
     /// Starts clients that read and change objects.
     pub(super) fn use_objects(&self, clients: u64, count: u64) {
         for _ in 0..clients {
-            let (probe, patience) = (self.probe.clone(), kit::some_patience(&self.stage));
-            let replicas: Vec<String> = (0..self.replicas.len()).map(address).collect();
+            let (probe, retry) = (self.probe.clone(), self.some_retry());
+            let replicas = addresses_of("replica", 0..self.replicas.len());
             self.clients.start(move |handle| async move {
-                let retry = Retry { patience, ..Retry::default() };
                 work_on_objects(handle, Session::new(replicas, retry, probe), count).await;
             });
         }
@@ -108,15 +103,14 @@ impl Cluster {
     /// Waits until all clients have finished, and all replicas know all changes.
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         self.converge(self.replicas.len(), Duration::from_secs(20)).await;
     }
 
     /// Waits until this many replicas know all changes.
     pub(super) async fn converge(&self, replicas: usize, within: Duration) {
-        let has_converged = || self.probe.ghost(|ghost| ghost.has_converged(replicas)).unwrap_or_default();
-        let progress = || self.probe.ghost(Ghost::progress).unwrap_or_default();
-        self.stage.converges(within, "the replicas know all changes", has_converged, progress).await;
+        let has_converged = |ghost: &Ghost| ghost.has_converged(replicas);
+        self.ghost_converges(within, "the replicas know all changes", has_converged, Ghost::progress).await;
     }
 }
 

@@ -46,6 +46,6 @@ async fn registers(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(cluster.replicas.len());
-    stage.storm(weather, &cluster.replicas, &cluster.clients.nodes()).await;
+    cluster.storm_on(weather, &cluster.replicas).await;
     cluster.finish().await;
 }

@@ -67,7 +67,7 @@ async fn run(stage: Stage) {
                 .disks()
                 .crash_points()
                 .max_down(cluster.replicas.len());
-            stage.storm(weather, &cluster.replicas, &cluster.clients.nodes()).await;
+            cluster.storm_on(weather, &cluster.replicas).await;
         }
     }
     cluster.replicas.iter().for_each(|replica| world.disk(*replica, Disk::clear_faults));

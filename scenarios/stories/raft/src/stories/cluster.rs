@@ -3,7 +3,6 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::Future;
 use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
@@ -11,7 +10,7 @@ use std::time::Duration;
 use stormglass_harness::weather::Weather;
 use stormglass_harness::{Stage, Violation};
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, Servers};
+use stormglass_kit::{ClientHandle, Clients, Servers, Work};
 use stormglass_raft::bugs::Bug;
 use stormglass_raft::list;
 use stormglass_raft::list::client::{self, Clerk};
@@ -216,10 +215,7 @@ impl RaftCluster {
     }
 
     /// Starts a client of the list that runs `work` once.
-    pub(super) fn client<T>(&self, lease: bool, work: impl FnOnce(ListClient) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, lease: bool, work: impl Work<ListClient>) {
         let servers: Vec<String> = self.servers.iter().map(|server| format!("s{}:7000", server.id)).collect();
         let config = client::Config { lease, probe: self.probe.clone(), ..client::Config::default() };
         self.clients.start(move |handle| {

@@ -3,14 +3,13 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_base::retry::{Backoff, Retry};
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
-use stormglass_kit::{Clients, about};
+use stormglass_kit::{Clients, Work, about};
 use stormglass_kv as kv;
 use stormglass_raft as raft;
 use stormglass_raft::server::ProposalQueue;
@@ -186,19 +185,13 @@ impl Cluster {
     }
 
     /// Starts a client that does `work` once, with a clerk of its own.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, work: impl Work<Client>) {
         let cluster = self.clone();
         self.clients.start(move |handle| work(Client::new(handle, cluster)));
     }
 
     /// Starts an administrator, which does `work` like a client. Shrinking never removes it.
-    pub(super) fn script<T>(&self, name: &str, work: impl FnOnce(Client) -> T + 'static) -> NodeId
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn script(&self, name: &str, work: impl Work<Client>) -> NodeId {
         let cluster = self.clone();
         self.clients.start_named(name, move |handle| work(Client::new(handle, cluster)))
     }

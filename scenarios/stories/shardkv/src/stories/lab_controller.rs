@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use stormglass_harness::weather::Profile;
 use stormglass_harness::{Stage, Story};
+use stormglass_kit::Work;
 use stormglass_shardkv::message::{Config, Gid};
 use stormglass_sim::time::sleep;
 
@@ -45,7 +46,7 @@ fn cluster(stage: &Stage) -> Cluster {
     cluster
 }
 
-async fn script<T: Future<Output = ()> + 'static>(cluster: Cluster, work: impl FnOnce(Admin) -> T + 'static) {
+async fn script(cluster: Cluster, work: impl Work<Admin>) {
     cluster.script("admin", move |client| work(Admin::new(client)));
     cluster.finish(LAB).await;
 }

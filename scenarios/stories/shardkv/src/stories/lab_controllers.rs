@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use stormglass_harness::weather::Profile;
 use stormglass_harness::{Stage, Story};
+use stormglass_kit::Work;
 use stormglass_shardkv::message::Gid;
 use stormglass_sim::rand::below;
 use stormglass_sim::task::spawn;
@@ -74,10 +75,7 @@ pub(super) fn cluster(stage: &Stage, profile: Profile) -> Cluster {
     cluster
 }
 
-pub(super) async fn script<T: Future<Output = ()> + 'static>(
-    cluster: Cluster,
-    work: impl FnOnce(Operator) -> T + 'static,
-) {
+pub(super) async fn script(cluster: Cluster, work: impl Work<Operator>) {
     cluster.script("boss", move |client| async move {
         let mut operator = Operator::new(client);
         operator.init().await;

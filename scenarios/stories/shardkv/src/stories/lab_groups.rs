@@ -3,6 +3,7 @@
 
 use stormglass_harness::weather::Profile;
 use stormglass_harness::{Stage, Story};
+use stormglass_kit::Work;
 use stormglass_shardkv::message::Config;
 use stormglass_sim::chance::Stream;
 use stormglass_sim::time::sleep;
@@ -65,7 +66,7 @@ fn cluster(stage: &Stage, snapshots: Option<u64>, profile: Profile) -> Cluster {
     cluster
 }
 
-async fn script<T: Future<Output = ()> + 'static>(cluster: Cluster, work: impl FnOnce(Admin) -> T + 'static) {
+async fn script(cluster: Cluster, work: impl Work<Admin>) {
     cluster.script("admin", move |client| work(Admin::new(client)));
     cluster.finish(LAB).await;
     cluster.check_logs();

@@ -1,50 +1,47 @@
 //! The branches and the clients of a story.
 
+use std::ops::Deref;
 use std::time::Duration;
 
-use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, idle_traffic};
+use stormglass_kit::{ClientHandle, Work, addresses_of, idle_traffic};
+use stormglass_sim::NodeId;
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 use stormglass_snapshots::bugs::Bug;
 use stormglass_snapshots::spec::{Ghost, Probe};
 use stormglass_snapshots::{branch, client};
 
 /// The processes of one run.
 pub(super) struct Bank {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) branches: Vec<NodeId>,
-    pub(super) clients: Clients,
+}
+
+impl Deref for Bank {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Bank {
     /// Starts this many branches. All properties of `spec` are checked after every step.
     pub(super) fn new(stage: &Stage, count: u64) -> Bank {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
-        let branches = (0..count as u32).map(|branch| {
-            let (branches, probe) = (addresses(count), probe.clone());
-            let config = branch::Config { branch, branches, opening: 100, bugs, probe, ..Default::default() };
-            kit::start_server(stage.world(), &format!("branch{branch}"), config, branch::run)
+        let base = kit::Cluster::new(stage);
+        let branches = base.start_servers("branch", 0..count as u32, branch::run, |branch| {
+            let (branches, probe) = (addresses_of("branch", 0..count), base.probe.clone());
+            branch::Config { branch, branches, opening: 100, bugs: base.bugs, probe, ..Default::default() }
         });
-        let branches = branches.collect();
-        Bank { stage: stage.clone(), probe, branches, clients: Clients::new(stage) }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+        Bank { base, branches }
     }
 
     /// Starts a client that runs `work` once.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let (probe, branches) = (self.probe.clone(), addresses(self.branches.len() as u64));
-        let retry = Retry { patience: kit::some_patience(&self.stage), ..Retry::default() };
+    pub(super) fn client(&self, work: impl Work<Client>) {
+        let (probe, branches) = (self.probe.clone(), addresses_of("branch", 0..self.branches.len()));
+        let retry = self.some_retry();
         self.clients.start(move |handle| {
             let count = branches.len() as u64;
             let client = client::Client::new(branches, retry, probe.clone());
@@ -56,13 +53,13 @@ impl Bank {
     fn shown(&self) -> Vec<usize> {
         let branches = 0..self.branches.len() as u32;
         let shown = |ghost: &Ghost| branches.map(|branch| ghost.shown(branch).len()).collect();
-        self.probe.ghost(shown).unwrap_or_default()
+        self.ghost(shown)
     }
 
     /// Waits until every client has finished and all branches show the same posts. Then nothing may be sent.
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
-        self.stage.clients_finish(Duration::from_secs(30)).await;
+        self.base.finish(Duration::from_secs(30)).await;
         let agree = || self.shown().windows(2).all(|pair| pair[0] == pair[1]);
         let describe = || format!("the branches show {:?} posts", self.shown());
         self.stage.converges(Duration::from_secs(10), "all branches show all posts", agree, describe).await;
@@ -71,10 +68,6 @@ impl Bank {
         let witness = || format!("{sent} messages were sent in two seconds");
         self.stage.claim(sent == 0, "branches without clients are silent", witness);
     }
-}
-
-fn addresses(count: u64) -> Vec<String> {
-    (0..count).map(|branch| format!("branch{branch}:7000")).collect()
 }
 
 /// A client, which has one request at a time.

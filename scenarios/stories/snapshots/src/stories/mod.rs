@@ -46,9 +46,9 @@ async fn money(stage: Stage) {
     }
     let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(5));
     let weather = weather.links().partitions().pauses();
-    stage.storm(weather, &bank.branches, &bank.clients.nodes()).await;
+    bank.storm_on(weather, &bank.branches).await;
     bank.finish().await;
-    if bank.probe.ghost(Ghost::unseen).unwrap_or_default() > 0 {
+    if bank.ghost(Ghost::unseen) > 0 {
         stage.sometimes("a cut that no instant saw");
     }
 }
@@ -69,7 +69,7 @@ async fn notices(stage: Stage) {
     }
     sleep(MILLI * 300).await;
     let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(5));
-    stage.storm(weather.links().partitions(), &bank.branches, &bank.clients.nodes()).await;
+    bank.storm_on(weather.links().partitions(), &bank.branches).await;
     bank.finish().await;
 }
 

@@ -1,13 +1,12 @@
 //! The servers and the clients of a story.
 
-use std::cell::Cell;
-use std::future::Future;
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_base::retry::{Backoff, Retry};
 use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
-use stormglass_kit::Clients;
+use stormglass_kit::Work;
 use stormglass_kit::transactions::TransactionClient;
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::{ClockFault, sleep};
@@ -44,14 +43,18 @@ impl Plan {
 
 /// The servers and the clients of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     /// The servers, by group.
     pub(super) groups: Vec<Vec<NodeId>>,
-    pub(super) clients: Clients,
     plan: Plan,
-    /// The number of clients so far.
-    count: Cell<u64>,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 /// A client of all groups.
@@ -71,7 +74,7 @@ impl Cluster {
 
     /// Starts the servers with right clocks, and checks nothing.
     pub(super) fn with_probe(stage: &Stage, plan: Plan, probe: Probe) -> Cluster {
-        let (bugs, world) = (kit::planted_bugs::<Bug>(stage), stage.world());
+        let (world, base) = (stage.world(), kit::Cluster::with_probe(stage, probe));
         let addresses = addresses(plan);
         let start = |group: u32, id: u64| {
             let mut config = server::Config::new(group, id, addresses.clone());
@@ -82,8 +85,8 @@ impl Cluster {
                 uncertainty: plan.uncertainty,
                 lease: plan.lease,
                 max_age: plan.max_age,
-                bugs,
-                probe: probe.clone(),
+                bugs: base.bugs,
+                probe: base.probe.clone(),
                 ..config
             };
             kit::start_server(world, &format!("g{group}s{id}"), config, server::run)
@@ -91,8 +94,7 @@ impl Cluster {
         let servers = 1..=plan.servers as u64;
         let groups =
             (0..plan.groups).map(|group| servers.clone().map(|id| start(group, id)).collect()).collect();
-        let (stage, clients) = (stage.clone(), Clients::new(stage));
-        Cluster { stage, probe, groups, clients, plan, count: Cell::new(0) }
+        Cluster { base, groups, plan }
     }
 
     /// Returns all servers.
@@ -102,18 +104,18 @@ impl Cluster {
 
     /// Returns the server that has the lease of a group, or its first one before there is a lease.
     pub(super) fn leader(&self, group: u32) -> NodeId {
-        let leader = self.probe.ghost(|ghost| ghost.leader(group)).unwrap_or_default();
+        let leader = self.ghost(|ghost| ghost.leader(group));
         self.groups[group as usize][leader.saturating_sub(1) as usize]
     }
 
     /// Sets a clock to another error within its uncertainty, often the greatest.
     pub(super) fn skew(&self, node: NodeId) {
-        skew(self.stage.world(), node, self.plan);
+        skew(self.world(), node, self.plan);
     }
 
     /// Changes the error of random clocks from time to time.
     pub(super) fn vary_clocks(&self) {
-        let (world, plan) = (self.stage.world(), self.plan);
+        let (world, plan) = (self.world(), self.plan);
         let nodes = [self.servers(), self.clients.nodes()].concat();
         let stream = world.stream("clock times");
         drop(spawn(async move {
@@ -127,35 +129,23 @@ impl Cluster {
     }
 
     /// Starts a client, which executes `work` once.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let (patience, work) = (kit::some_patience(&self.stage), self.work(work));
+    pub(super) fn client(&self, work: impl Work<Client>) {
+        let new_client = self.new_client(kit::some_patience(&self.stage));
         let before = self.clients.nodes().len();
-        self.clients.start(move |handle| work(handle, patience));
+        self.clients.start(move |handle| work(new_client(handle)));
         self.clients.nodes()[before..].iter().for_each(|node| self.skew(*node));
     }
 
     /// Starts a client that no reduced run leaves out.
-    pub(super) fn client_named<T>(&self, name: &str, work: impl FnOnce(Client) -> T + 'static) -> NodeId
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let work = self.work(work);
-        let node = self.clients.start_named(name, move |handle| work(handle, None));
+    pub(super) fn client_named(&self, name: &str, work: impl Work<Client>) -> NodeId {
+        let new_client = self.new_client(None);
+        let node = self.clients.start_named(name, move |handle| work(new_client(handle)));
         self.skew(node);
         node
     }
 
-    fn work<T>(
-        &self,
-        work: impl FnOnce(Client) -> T + 'static,
-    ) -> impl FnOnce(kit::ClientHandle, Option<Duration>) -> T + 'static
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let number = self.count.replace(self.count.get() + 1);
+    fn new_client(&self, patience: Option<Duration>) -> impl FnOnce(kit::ClientHandle) -> Client + use<> {
+        let number = self.next_client_number();
         let config = client::Config::new(addresses(self.plan));
         let config = client::Config {
             uncertainty: self.plan.uncertainty,
@@ -164,27 +154,25 @@ impl Cluster {
             retry: Retry { reply: self.plan.lease, ..config.retry },
             ..config
         };
-        move |handle, patience| {
-            let config = client::Config { retry: Retry { patience, ..config.retry }, ..config };
-            work(Client { handle, client: client::Client::new(config), number })
-        }
+        let config = client::Config { retry: Retry { patience, ..config.retry }, ..config };
+        move |handle| Client { handle, client: client::Client::new(config), number }
     }
 
     /// Runs the storm, and then the calm, in which every client must finish.
     pub(super) async fn storm(&self, weather: Weather, within: Duration) {
-        self.stage.storm(weather, &self.servers(), &self.clients.nodes()).await;
+        self.storm_on(weather, &self.servers()).await;
         self.finish(within).await;
     }
 
     /// Waits until every client has finished, and another one has appended to all keys: no lock is left behind.
     pub(super) async fn finish(&self, within: Duration) {
-        self.stage.clients_finish(within).await;
+        self.base.finish(within).await;
         self.client_named("last", |client| client.commit_all(&super::KEYS));
         self.stage.clients_finish(Duration::from_secs(20)).await;
-        let is_resolved = || self.probe.ghost(Ghost::unresolved) == Some(0);
+        let is_resolved = || self.ghost(Ghost::unresolved) == 0;
         let describe = || "a participant has not heard of a decision".to_owned();
         self.stage.converges(Duration::from_secs(20), "all transactions end", is_resolved, describe).await;
-        let counts = self.probe.ghost(Ghost::counts).unwrap_or_default();
+        let counts = self.ghost(Ghost::counts);
         let events = [
             (counts.distributed, "a transaction was committed in several groups"),
             (counts.aborted, "a transaction was aborted"),

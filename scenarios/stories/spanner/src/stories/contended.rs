@@ -128,7 +128,7 @@ async fn mix(cluster: &Cluster) {
     cluster.stage.clients_finish(Duration::from_secs(15)).await;
     // Leaders report their work when they extend their leases.
     sleep(Duration::from_secs(5)).await;
-    let (_, open) = cluster.probe.ghost(Ghost::work).unwrap_or_default();
+    let (_, open) = cluster.ghost(Ghost::work);
     cluster.stage.claim(open == 0, "no transaction keeps its locks", || format!("{open} do"));
     cluster.client_named("seventh", |mut client| async move {
         for _ in 0..2 {

@@ -84,7 +84,7 @@ async fn blocked(stage: Stage) {
             }
         }
     });
-    let is_prepared = || cluster.probe.ghost(Ghost::participant).flatten() == Some(0);
+    let is_prepared = || cluster.ghost(Ghost::participant) == Some(0);
     stage.converges(Duration::from_secs(60), "a transaction is in doubt", is_prepared, String::new).await;
     world.crash(cluster.groups[0][0]);
     world.restart(cluster.groups[0][0]);

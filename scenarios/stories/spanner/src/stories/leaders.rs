@@ -76,7 +76,7 @@ async fn fail(stage: Stage) {
 /// Waits until a participant has voted for a transaction that is not decided, or for so many milliseconds.
 async fn wait_for_doubt(cluster: &Cluster, limit: u64) {
     for _ in 0..limit {
-        if cluster.probe.ghost(Ghost::in_doubt).unwrap_or_default() > 0 {
+        if cluster.ghost(Ghost::in_doubt) > 0 {
             return;
         }
         sleep(millis(1)).await;
@@ -142,7 +142,7 @@ async fn in_doubt(stage: Stage) {
     let cluster = Cluster::new(&stage, plan);
     cluster.client_named("first", |client| client.commit(&KEYS));
     wait_for_doubt(&cluster, 20_000).await;
-    let participant = cluster.probe.ghost(Ghost::participant).flatten().unwrap_or_default();
+    let participant = cluster.ghost(Ghost::participant).unwrap_or_default();
     let server = cluster.groups[participant as usize][0];
     // The vote is on its way, so the coordinator may hear of it or not.
     sleep(millis(draw.below(30))).await;

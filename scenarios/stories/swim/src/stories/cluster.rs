@@ -1,25 +1,32 @@
 //! The members of a story.
 
 use std::cell::RefCell;
+use std::ops::Deref;
 use std::time::Duration;
 
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
-use stormglass_kit::start_server;
+use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 use stormglass_swim::bugs::Bug;
 use stormglass_swim::protocol::Config;
-use stormglass_swim::spec::{Ghost, Observation, Probe};
+use stormglass_swim::spec::{Ghost, Observation};
 use stormglass_swim::{client, member};
 
 /// The members of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) members: Vec<NodeId>,
     /// The indices of the members that have left.
     left: RefCell<Vec<usize>>,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
@@ -31,30 +38,23 @@ impl Cluster {
 
     /// Does the same as [`new`](Cluster::new) with other parameters of the protocol.
     pub(super) fn with(stage: &Stage, min: u64, extra: u64, protocol: &Config) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let world = stage.world();
         let count = stage.server_count(min, world.stream("cluster").below(extra + 1)) as usize;
-        let members = (0..count).map(|index| {
-            let config = member::Config {
-                name: address(index),
-                seeds: vec![address(0), address(1)],
-                protocol: protocol.clone(),
-                bugs,
-                probe: probe.clone(),
-                ..Default::default()
-            };
-            start_server(world, &format!("member{index}"), config, member::run)
+        let members = base.start_servers("member", 0..count, member::run, |index| member::Config {
+            name: address(index),
+            seeds: vec![address(0), address(1)],
+            protocol: protocol.clone(),
+            bugs: base.bugs,
+            probe: base.probe.clone(),
+            ..Default::default()
         });
-        Cluster { stage: stage.clone(), members: members.collect(), probe, left: RefCell::default() }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+        Cluster { base, members, left: RefCell::default() }
     }
 
     /// Returns the number of probes without an answer so far.
     pub(super) fn unanswered(&self) -> u64 {
-        self.probe.ghost(|ghost| ghost.probes().1).unwrap_or_default()
+        self.ghost(|ghost| ghost.probes().1)
     }
 
     /// Returns whether these members know exactly each other as alive.
@@ -62,7 +62,7 @@ impl Cluster {
         let alive: Vec<String> = group.iter().copied().map(address).collect();
         let left: Vec<String> = self.left.borrow().iter().copied().map(address).collect();
         let knows = |ghost: &Ghost| alive.iter().all(|member| ghost.knows(member, &alive, &left));
-        self.probe.ghost(knows).unwrap_or_default()
+        self.ghost(knows)
     }
 
     /// Returns the indices of the members that are up and have not left.
@@ -81,8 +81,7 @@ impl Cluster {
     pub(super) async fn group_converges(&self, group: &[usize], within: Duration) {
         // A process that was just started has forgotten what the observer still knows of its predecessor.
         sleep(Duration::from_secs(1)).await;
-        let progress = || self.probe.ghost(Ghost::progress).unwrap_or_default();
-        self.stage.converges(within, "the members agree", || self.agree(group), progress).await;
+        self.ghost_converges(within, "the members agree", |_| self.agree(group), Ghost::progress).await;
     }
 
     /// Returns how many members one of them lists, itself and failed ones included.

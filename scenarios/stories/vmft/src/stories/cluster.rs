@@ -1,19 +1,20 @@
 //! The shared disk, the hosts and the clients of a story.
 
 use std::cell::Cell;
+use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
 use stormglass_kit::objects::Client;
-use stormglass_kit::{Clients, idle_traffic};
+use stormglass_kit::{Work, addresses_of, idle_traffic};
+use stormglass_sim::NodeId;
 use stormglass_sim::chance::Stream;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World};
 use stormglass_vmft::bugs::Bug;
 use stormglass_vmft::protocol::View;
-use stormglass_vmft::spec::{self, Ghost, Observation, Probe};
+use stormglass_vmft::spec::{self, Ghost, Observation};
 use stormglass_vmft::{disk, host};
 
 /// Clients that read until they are told to stop.
@@ -36,11 +37,17 @@ impl Load {
 
 /// The processes of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) disk: NodeId,
     pub(super) hosts: Vec<NodeId>,
-    pub(super) clients: Clients,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
@@ -54,24 +61,18 @@ impl Cluster {
 
     /// Does the same with hosts that copy the machine in pieces of this length.
     pub(super) fn with_pieces(stage: &Stage, piece: usize, work: impl Fn(u32) -> Duration) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
+        let base = kit::Cluster::new(stage);
         let (world, stream) = (stage.world(), stage.world().stream("cluster"));
         let count = stage.server_count(2, stream.below(2)) as u32;
-        let config = disk::Config { compact_after: 2000, bugs, probe: probe.clone(), ..Default::default() };
+        let (bugs, probe) = (base.bugs, base.probe.clone());
+        let config = disk::Config { compact_after: 2000, bugs, probe, ..Default::default() };
         let disk = kit::start_server(world, "disk", config, disk::run);
-        let hosts = (0..count).map(|index| {
-            let (hosts, probe) = (addresses(count), probe.clone());
-            let config =
-                host::Config { index, hosts, work: work(index), piece, bugs, probe, ..Default::default() };
-            kit::start_server(world, &format!("host{index}"), config, host::run)
+        let hosts = base.start_servers("host", 0..count, host::run, |index| {
+            let (hosts, probe) = (addresses_of("host", 0..count), base.probe.clone());
+            host::Config { index, hosts, work: work(index), piece, bugs, probe, ..Default::default() }
         });
-        let hosts = hosts.collect();
-        kit::check_history(stage, &probe, spec::linearizable);
-        Cluster { stage: stage.clone(), probe, disk, hosts, clients: Clients::new(stage) }
-    }
-
-    pub(super) fn world(&self) -> World {
-        self.stage.world()
+        base.check_history(spec::linearizable);
+        Cluster { base, disk, hosts }
     }
 
     /// Returns the indices of all hosts.
@@ -86,54 +87,51 @@ impl Cluster {
 
     /// Returns the index of the host that runs the machine.
     pub(super) fn primary(&self) -> usize {
-        self.probe.ghost(Ghost::primary).flatten().unwrap_or_default() as usize
+        self.ghost(Ghost::primary).unwrap_or_default() as usize
     }
 
     /// Returns the index of a host that replays the log, if there is one.
     pub(super) fn backup(&self) -> Option<usize> {
-        self.probe.ghost(Ghost::backup).flatten().map(|host| host as usize)
+        self.ghost(Ghost::backup).map(|host| host as usize)
     }
 
     /// Returns whether the machine survives the failure of a host.
     pub(super) fn may_fail(&self, host: usize) -> bool {
-        self.probe.ghost(|ghost| ghost.may_fail(host as u32)).unwrap_or_default()
+        self.ghost(|ghost| ghost.may_fail(host as u32))
     }
 
     pub(super) fn progress(&self) -> String {
-        self.probe.ghost(Ghost::progress).unwrap_or_default()
+        self.ghost(Ghost::progress)
     }
 
     /// Returns whether any one host may fail now.
     pub(super) fn is_redundant(&self) -> bool {
-        self.probe.ghost(Ghost::is_redundant).unwrap_or_default()
+        self.ghost(Ghost::is_redundant)
     }
 
     /// Waits until any one host may fail.
     pub(super) async fn becomes_redundant(&self, within: Duration) {
-        let progress = || self.progress();
-        self.stage.converges(within, "the machine has a backup", || self.is_redundant(), progress).await;
+        self.ghost_converges(within, "the machine has a backup", Ghost::is_redundant, Ghost::progress).await;
     }
 
     /// Starts clients, which work on some of the keys.
     pub(super) fn work(&self, clients: u64, keys: u64, count: u64) {
         for _ in 0..clients {
-            let (probe, hosts) = (self.probe.clone(), addresses(self.hosts.len() as u32));
+            let (probe, hosts) = (self.probe.clone(), addresses_of("host", 0..self.hosts.len()));
             let patience = kit::some_patience(&self.stage);
             self.clients.start(move |handle| Client::new(handle, hosts, patience, probe).work(keys, count));
         }
     }
 
     /// Starts a client of these hosts, which waits this long for an operation, and which no reduced run leaves out.
-    pub(super) fn client_of<T>(
+    pub(super) fn client_of(
         &self,
         hosts: &[usize],
         patience: Option<Duration>,
         name: &str,
-        work: impl FnOnce(Client<Ghost>) -> T + 'static,
-    ) where
-        T: Future<Output = ()> + 'static,
-    {
-        let (probe, hosts) = (self.probe.clone(), hosts.iter().map(|host| address(*host as u32)).collect());
+        work: impl Work<Client<Ghost>>,
+    ) {
+        let (probe, hosts) = (self.probe.clone(), addresses_of("host", hosts));
         self.clients.start_named(name, move |handle| work(Client::new(handle, hosts, patience, probe)));
     }
 
@@ -157,7 +155,7 @@ impl Cluster {
         let machine = |ghost: &Ghost| {
             Some(&ghost.host(ghost.primary()?)?.machine).map(|machine| [machine.executed, machine.ticks])
         };
-        self.probe.ghost(machine).flatten().unwrap_or_default()
+        self.ghost(machine).unwrap_or_default()
     }
 
     /// Claims that the machine answers a new client within this time.
@@ -190,7 +188,7 @@ impl Cluster {
     /// Waits until every client has finished, and the machine has a backup. Then only the timer may cause events and messages.
     pub(super) async fn finish(&self) {
         self.stage.use_fair_schedule();
-        self.stage.clients_finish(Duration::from_secs(60)).await;
+        self.base.finish(Duration::from_secs(60)).await;
         self.becomes_redundant(Duration::from_secs(10)).await;
         let watched = Duration::from_secs(4);
         sleep(Duration::from_secs(3)).await;
@@ -210,12 +208,4 @@ impl Cluster {
             format!("{sent} messages in {watched:?}; expected: {limits:?}")
         });
     }
-}
-
-fn address(host: u32) -> String {
-    format!("host{host}:7000")
-}
-
-fn addresses(count: u32) -> Vec<String> {
-    (0..count).map(address).collect()
 }

@@ -83,7 +83,7 @@ async fn lagging_backup(stage: Stage) {
     world.heal();
     let load = cluster.load("load", if slow.as_millis() == 1 { 50 } else { 20 }, "a");
     cluster.work(1, 1, 10);
-    let generation = || cluster.probe.ghost(|ghost| Some(ghost.host(ghost.primary()?)?.generation)).flatten();
+    let generation = || cluster.ghost(|ghost| Some(ghost.host(ghost.primary()?)?.generation));
     let before = generation();
     let watched = Duration::from_secs(4);
     sleep(watched).await;

@@ -1,14 +1,12 @@
 //! The servers and the clients of a story.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::future::Future;
-use std::ops::Range;
+use std::ops::{Deref, Range};
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, Servers};
+use stormglass_kit::{ClientHandle, Servers, Work, addresses_of};
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
 use stormglass_zookeeper::bugs::Bug;
@@ -24,59 +22,53 @@ pub(super) const SESSION: Duration = Duration::from_secs(2);
 
 /// The servers and the clients of one run.
 pub(super) struct Cluster {
-    pub(super) stage: Stage,
-    pub(super) probe: Probe,
+    base: kit::Cluster<Ghost, Bug>,
     pub(super) servers: Servers,
     addresses: Vec<String>,
-    clients: Clients,
-    /// The number of clients so far.
-    count: Cell<u64>,
+}
+
+impl Deref for Cluster {
+    type Target = kit::Cluster<Ghost, Bug>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.base
+    }
 }
 
 impl Cluster {
     /// Starts the servers. All properties of `spec` are checked after every step, and the clients' history at the end.
     pub(super) fn new(stage: &Stage, count: u64) -> Cluster {
-        let (probe, bugs) = (kit::observer(stage), kit::planted_bugs::<Bug>(stage));
-        let addresses: Vec<String> = (0..count).map(|id| format!("server{id}:7000")).collect();
-        let nodes = (0..count as u32).map(|id| {
-            let (servers, probe) = (addresses.clone(), probe.clone());
-            let config =
-                Config { servers, id, compact_after: 2048, keep: 8, bugs, probe, ..Config::default() };
-            kit::start_server(stage.world(), &format!("server{id}"), config, server::run)
+        let base = kit::Cluster::new(stage);
+        let addresses = addresses_of("server", 0..count);
+        let nodes = base.start_servers("server", 0..count as u32, server::run, |id| {
+            let (servers, probe) = (addresses.clone(), base.probe.clone());
+            Config { servers, id, compact_after: 2048, keep: 8, bugs: base.bugs, probe, ..Config::default() }
         });
-        let servers = Servers::new(stage.world(), nodes.collect());
-        kit::check_history(stage, &probe, history::linearizable);
-        let (stage, clients) = (stage.clone(), Clients::new(stage));
-        Cluster { stage, probe, servers, addresses, clients, count: Cell::new(0) }
+        let servers = Servers::new(stage.world(), nodes);
+        base.check_history(history::linearizable);
+        Cluster { base, servers, addresses }
     }
 
     /// Returns the index of the last leader.
     pub(super) fn leader(&self) -> usize {
-        let epoch = self.probe.ghost(Ghost::epoch).unwrap_or_default();
-        epoch as usize % self.addresses.len()
+        self.ghost(Ghost::epoch) as usize % self.addresses.len()
     }
 
     /// Starts a client of all servers, which executes `work` once.
-    pub(super) fn client<T>(&self, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
+    pub(super) fn client(&self, work: impl Work<Client>) {
         self.client_of(0..self.addresses.len(), work);
     }
 
     /// Starts a client of these servers, which executes `work` once.
-    pub(super) fn client_of<T>(&self, servers: Range<usize>, work: impl FnOnce(Client) -> T + 'static)
-    where
-        T: Future<Output = ()> + 'static,
-    {
-        let number = self.count.replace(self.count.get() + 1);
+    pub(super) fn client_of(&self, servers: Range<usize>, work: impl Work<Client>) {
+        let number = self.next_client_number();
         let (servers, probe) = (self.addresses[servers].to_vec(), self.probe.clone());
         self.clients.start(move |handle| work(Client::new(handle, number, servers, probe)));
     }
 
     /// Runs the storm, and then the calm.
     pub(super) async fn storm(&self, weather: Weather, within: Duration) {
-        self.stage.storm(weather, &self.servers.nodes(), &self.clients.nodes()).await;
+        self.storm_on(weather, &self.servers.nodes()).await;
         self.finish(within).await;
     }
 
@@ -84,34 +76,28 @@ impl Cluster {
     /// see all servers agree. Without clients there is only one message to each follower in a tick, and one back.
     pub(super) async fn finish(&self, within: Duration) {
         self.stage.use_fair_schedule();
-        self.stage.clients_finish(within).await;
+        self.base.finish(within).await;
         let (servers, probe) = (self.addresses.clone(), self.probe.clone());
         self.clients.start_named("last", |handle| Client::new(handle, 999, servers, probe).inspect());
         self.stage.clients_finish(Duration::from_secs(20)).await;
-        let (probe, count) = (self.probe.clone(), self.addresses.len());
-        let is_level = move || probe.ghost(|ghost| ghost.is_level(count)).unwrap_or_default();
-        let describe = || format!("{:?}", self.probe.ghost(|ghost| ghost.committed()));
-        self.stage
-            .converges(Duration::from_secs(5), "all servers apply what is committed", is_level, describe)
-            .await;
+        let count = self.addresses.len();
+        let describe = |ghost: &Ghost| format!("{:?}", ghost.committed());
+        let claim = "all servers apply what is committed";
+        self.ghost_converges(Duration::from_secs(5), claim, |ghost| ghost.is_level(count), describe).await;
 
-        let (epoch, before) = (self.probe.ghost(Ghost::epoch), self.packets());
+        let (epoch, before) = (self.ghost(Ghost::epoch), self.sent(&["Packet"]));
         sleep(TICK * 10).await;
-        let (messages, followers) = (self.packets() - before, count as u64 - 1);
-        self.stage.claim(self.probe.ghost(Ghost::epoch) == epoch, "a leader stays", || {
+        let (messages, followers) = (self.sent(&["Packet"]) - before, count as u64 - 1);
+        self.stage.claim(self.ghost(Ghost::epoch) == epoch, "a leader stays", || {
             "there was an election although no server had failed".to_owned()
         });
-        let lengths = self.probe.ghost(Ghost::log_lengths).unwrap_or_default();
+        let lengths = self.ghost(Ghost::log_lengths);
         self.stage.claim(lengths.iter().all(|length| *length <= 80), "snapshots replace the log", || {
             format!("the servers keep {lengths:?} transactions after their last snapshots")
         });
         self.stage.claim(messages <= 2 * followers * 12, "an idle ensemble sends only heartbeats", || {
             format!("{messages} messages in 10 ticks to {followers} followers")
         });
-    }
-
-    fn packets(&self) -> u64 {
-        self.stage.world().counters().kinds.get("Packet").map_or(0, |tally| tally.messages)
     }
 }
 

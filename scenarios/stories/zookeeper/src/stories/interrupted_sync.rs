@@ -35,8 +35,7 @@ async fn run(stage: Stage) {
         let slow = FaultRule::new(Fault::Stall(Duration::from_millis(50)));
         world.disk(node, |disk| disk.fault(slow));
         servers.restart(late);
-        let has_received =
-            || cluster.probe.ghost(|ghost| ghost.has_committed(late as u32)).unwrap_or_default();
+        let has_received = || cluster.ghost(|ghost| ghost.has_committed(late as u32));
         let describe = || format!("server {late} lacks the history of server {leader}");
         stage.converges(Duration::from_secs(10), "a server follows", has_received, describe).await;
         sleep(Duration::from_millis(stream.below(120))).await;
