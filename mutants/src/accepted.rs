@@ -2,19 +2,42 @@
 //!
 //! A comment applies to the statement, arm or item that begins on its line or on the next line of code.
 
-use std::ops::RangeInclusive;
-
 use crate::operators;
+use crate::place::Change;
 
-/// The comments of a file.
+/// What the comments of a file and the list of its crate accept there.
 #[derive(Default)]
-pub(crate) struct Accepted(Vec<Comment>);
+pub(crate) struct Accepted(pub(crate) Vec<Acceptance>);
 
-struct Comment {
+/// One comment, or one entry of a list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Acceptance {
     /// The line to which it applies, counted from 1.
     line: usize,
+    /// None means all.
     operators: Vec<String>,
-    reason: String,
+    pub(crate) reason: String,
+}
+
+impl Acceptance {
+    /// Checks the operators, which are separated by commas, and the reason.
+    pub(crate) fn new(line: usize, operators: &str, reason: &str) -> Result<Acceptance, String> {
+        let operators = operators.split(',').map(str::trim).filter(|name| !name.is_empty());
+        let operators: Vec<String> = operators.map(str::to_owned).collect();
+        if let Some(unknown) = operators.iter().find(|name| !operators::ALL.contains(&name.as_str())) {
+            let known = operators::ALL.join(", ");
+            return Err(format!("no mutant is called `{unknown}`; the names are: {known}"));
+        }
+        if reason.trim().is_empty() {
+            return Err("write why these mutants are accepted; in a comment: `// mutants: REASON`".to_owned());
+        }
+        Ok(Acceptance { line, operators, reason: reason.trim().to_owned() })
+    }
+
+    /// Returns whether it names the operator of a change.
+    pub(crate) fn covers(&self, change: &Change) -> bool {
+        self.operators.is_empty() || self.operators.iter().any(|name| name == change.operator)
+    }
 }
 
 impl Accepted {
@@ -32,33 +55,20 @@ impl Accepted {
                 continue;
             }
             let (operators, reason) = comment.split_once(':').unwrap_or((comment, ""));
-            let operators = operators.trim_matches(['(', ')']).split(',').map(str::trim);
-            let operators: Vec<String> =
-                operators.filter(|name| !name.is_empty()).map(str::to_owned).collect();
-            if let Some(unknown) = operators.iter().find(|name| !operators::ALL.contains(&name.as_str())) {
-                let known = operators::ALL.join(", ");
-                return Err((index + 1, format!("no mutant is called `{unknown}`; the names are: {known}")));
-            }
-            if reason.trim().is_empty() {
-                return Err((
-                    index + 1,
-                    "write why these mutants are accepted: `// mutants: REASON`".to_owned(),
-                ));
-            }
             let is_code = |line: &&str| {
                 !line.trim().is_empty() && !["//", "#["].iter().any(|it| line.trim_start().starts_with(it))
             };
             let next = lines[index + 1..].iter().position(is_code).unwrap_or(0) + 1;
             let line = index + 1 + if before.trim().is_empty() { next } else { 0 };
-            found.push(Comment { line, operators, reason: reason.trim().to_owned() });
+            let acceptance = Acceptance::new(line, operators.trim_matches(['(', ')']), reason);
+            found.push(acceptance.map_err(|error| (index + 1, error))?);
         }
         Ok(Accepted(found))
     }
 
-    /// Returns the comments that apply to code which begins on these lines: operators and reason of each.
-    pub(crate) fn on(&self, lines: RangeInclusive<usize>) -> Vec<(Vec<String>, String)> {
-        let found = self.0.iter().filter(|comment| lines.contains(&comment.line));
-        found.map(|comment| (comment.operators.clone(), comment.reason.clone())).collect()
+    /// Returns what applies to code that begins on this line.
+    pub(crate) fn on(&self, line: usize) -> Vec<Acceptance> {
+        self.0.iter().filter(|acceptance| acceptance.line == line).cloned().collect()
     }
 }
 
@@ -70,10 +80,12 @@ mod tests {
     fn a_comment_applies_to_its_line_or_the_next_one_with_code() {
         let text = "// mutants: never used\n\n/// Documented.\n#[inline]\nfn f() {\n    a(); // mutants(call left out, boundary): only a hint\n}";
         let accepted = Accepted::read(text).unwrap_or_default();
-        assert_eq!(accepted.on(4..=5), [(vec![], "never used".to_owned())]);
         let operators = vec!["call left out".to_owned(), "boundary".to_owned()];
-        assert_eq!(accepted.on(6..=6), [(operators, "only a hint".to_owned())]);
-        assert!(accepted.on(1..=4).is_empty());
+        let expected = [
+            Acceptance { line: 5, operators: Vec::new(), reason: "never used".to_owned() },
+            Acceptance { line: 6, operators, reason: "only a hint".to_owned() },
+        ];
+        assert_eq!(accepted.0, expected);
     }
     #[test]
     fn a_comment_with_a_mistake_is_an_error() {

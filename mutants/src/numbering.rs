@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::diff;
 use crate::finder;
+use crate::list::List;
 use crate::modules;
 use crate::place::{Change, Kind, Place, apply};
 use crate::workspace::{Package, Workspace};
@@ -41,6 +42,9 @@ pub(crate) struct Mutant {
     pub(crate) number: u32,
     pub(crate) file: String,
     pub(crate) line: usize,
+    /// The folder of its crate in the workspace, if that is a subcrate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subcrate: Option<PathBuf>,
     pub(crate) function: String,
     pub(crate) operator: &'static str,
     pub(crate) removed: Vec<String>,
@@ -57,8 +61,10 @@ pub(crate) fn read(workspace: &Workspace, packages: &[Package]) -> Result<Vec<Cr
     for package in packages {
         let settings = package.settings();
         let mut files = Vec::new();
-        for module in modules::read(package.source()?)? {
-            let places = finder::places(&module, &settings)?;
+        let mut list = List::read(package.folder())?;
+        for mut module in modules::read(package.source()?)? {
+            module.path.splice(..0, package.module_name());
+            let places = list.apply(&module, |listed| finder::places(&module, &settings, listed))?;
             let places = places.into_iter().map(|place| number(&module.text, place, &mut next)).collect();
             let name = module
                 .file
@@ -68,6 +74,7 @@ pub(crate) fn read(workspace: &Workspace, packages: &[Package]) -> Result<Vec<Cr
                 .into_owned();
             files.push(Source { file: module.file, name, text: module.text, places });
         }
+        list.finish()?;
         crates.push(Crate { package: package.clone(), files });
     }
     match next {
@@ -129,7 +136,8 @@ impl Crate {
         self.files.iter().flat_map(|source| {
             let described = |place: &Numbered| {
                 let describe = |(number, change, _): &(u32, Change, String)| {
-                    source.describe(*number, &place.place, change)
+                    let subcrate = self.package.subcrate.clone();
+                    Mutant { subcrate, ..source.describe(*number, &place.place, change) }
                 };
                 place.changes.iter().map(describe).collect::<Vec<_>>()
             };
@@ -145,6 +153,7 @@ impl Source {
             number,
             file: self.name.clone(),
             line: lines.first,
+            subcrate: None,
             function: place.function.clone(),
             operator: change.operator,
             removed: lines.removed,
@@ -175,6 +184,7 @@ pub(crate) mod tests {
                 number,
                 file,
                 line,
+                subcrate: None,
                 function,
                 operator,
                 removed: Vec::new(),
@@ -193,7 +203,7 @@ pub(crate) mod tests {
         let (file, syntax) = (PathBuf::from("src/lib.rs"), syn::parse_str(text).unwrap());
         let module = modules::Module { path: Vec::new(), file: file.clone(), text: text.to_owned(), syntax };
         let mut next = 1;
-        let places = finder::places(&module, settings).unwrap();
+        let places = finder::places(&module, settings, &[]).unwrap();
         let places = places.into_iter().map(|place| number(text, place, &mut next)).collect();
         Source { file, name: "src/lib.rs".to_owned(), text: text.to_owned(), places }
     }
@@ -225,7 +235,9 @@ pub(crate) mod tests {
     #[test]
     fn only_the_chosen_paths_are_changed() {
         let file = |name: &str| Source { name: name.to_owned(), ..source("fn f() { g(); }") };
-        let package: Package = serde_json::from_str(r#"{"name": "kv", "targets": []}"#).unwrap();
+        let package: Package =
+            serde_json::from_str(r#"{"name": "kv", "manifest_path": "kv/Cargo.toml", "targets": []}"#)
+                .unwrap();
         let mut crates = [Crate { package, files: vec![file("kv/src/lib.rs"), file("kv/src/log/mod.rs")] }];
         let count = |crates: &[Crate]| crates[0].mutants().count();
         restrict(&mut crates, &[]).unwrap();

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use crate::accepted::Acceptance;
+
 /// Replaces a part of a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Edit {
@@ -63,7 +65,7 @@ pub(crate) struct Place {
     pub(crate) function: String,
     pub(crate) changes: Vec<Change>,
     /// Why the changes of some operators are accepted. No operator means all of them.
-    pub(crate) accepted: Vec<(Vec<String>, String)>,
+    pub(crate) accepted: Vec<Acceptance>,
 }
 
 impl Place {
@@ -75,8 +77,6 @@ impl Place {
 
     /// Returns the reason for which a change is accepted, if it is.
     pub(crate) fn reason(&self, change: &Change) -> Option<&str> {
-        let is_meant =
-            |operators: &[String]| operators.is_empty() || operators.iter().any(|it| it == change.operator);
-        self.accepted.iter().find(|(operators, _)| is_meant(operators)).map(|(_, reason)| reason.as_str())
+        self.accepted.iter().find(|it| it.covers(change)).map(|it| it.reason.as_str())
     }
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::compile::Built;
 use crate::workspace::Workspace;
-use crate::{compile, numbering, since};
+use crate::{compile, numbering, since, subcrates};
 
 /// The request of `stormglass mutants`.
 #[derive(Deserialize)]
@@ -55,7 +55,9 @@ pub(crate) fn answer(request: &str) -> Result<(), String> {
     let changed =
         request.since.as_ref().map(|commit| since::changed_lines(workspace.root(), commit)).transpose()?;
     let mut crates = numbering::read(&workspace, &workspace.chosen(&request)?)?;
-    numbering::restrict(&mut crates, &request.paths)?;
+    let paths: Vec<PathBuf> = request.paths.iter().flat_map(|path| subcrates::moved(&crates, path)).collect();
+    numbering::restrict(&mut crates, &paths)?;
+    subcrates::retain_built(&mut crates, &workspace, &request)?;
     let Built { program, dropped, sources } = compile::program(&request, &workspace, &crates)?;
 
     // A module can be left out of the build: `#[cfg(feature = "…")]`.

@@ -18,8 +18,12 @@ pub(crate) struct Workspace {
 #[derive(Clone, Deserialize)]
 pub(crate) struct Package {
     pub(crate) name: String,
+    manifest_path: PathBuf,
     targets: Vec<Target>,
     metadata: Option<Metadata>,
+    /// Its folder in the workspace, if it is a subcrate of another package.
+    #[serde(skip)]
+    pub(crate) subcrate: Option<PathBuf>,
 }
 
 #[derive(Clone, Deserialize)]
@@ -42,6 +46,8 @@ struct Metadata {
 pub(crate) struct Settings {
     /// The packages that are changed when the stories of this one run; by default itself.
     packages: Vec<String>,
+    /// Whether the packages in the folders directly below this one are its [subcrates](crate::subcrates).
+    subcrates: bool,
     /// Modules that are not changed, with all that they contain; `*` stands for one name: `*::spec`.
     pub(crate) exclude: Vec<String>,
     /// Names of variables, functions and types that code under test has for its tests: expressions with them are not
@@ -58,27 +64,60 @@ impl Workspace {
         if !output.status.success() {
             return Err(String::from_utf8_lossy(&output.stderr).trim().to_owned());
         }
-        serde_json::from_slice(&output.stdout).map_err(|error| format!("cargo metadata: {error}"))
+        let mut workspace: Workspace =
+            serde_json::from_slice(&output.stdout).map_err(|error| format!("cargo metadata: {error}"))?;
+        let parents: Vec<Package> =
+            workspace.packages.iter().filter(|it| it.settings().subcrates).cloned().collect();
+        for package in &mut workspace.packages {
+            let Some(parent) = parents.iter().find(|parent| package.is_below(parent)) else { continue };
+            package.subcrate =
+                package.folder().strip_prefix(&workspace.workspace_root).ok().map(Path::to_owned);
+            let mut settings = package.settings();
+            settings.exclude.extend(parent.settings().exclude);
+            settings.ignore.extend(parent.settings().ignore);
+            package.metadata = Some(Metadata { settings: Some(settings) });
+        }
+        Ok(workspace)
     }
 
     /// Returns the packages to change: those of the request, or else those that the package with the stories names.
     pub(crate) fn chosen(&self, request: &Request) -> Result<Vec<Package>, String> {
-        let stories = self.packages.iter().find(|package| package.has(&request.kind, &request.name));
-        let Some(stories) = stories else {
-            return Err(format!(
+        let stories = self.with_stories(request)?;
+        let all = [request.packages.clone(), stories.settings().packages, vec![stories.name.clone()]];
+        self.named(&all.into_iter().find(|names| !names.is_empty()).unwrap_or_default())
+    }
+
+    /// Returns the package whose program is built.
+    pub(crate) fn with_stories(&self, request: &Request) -> Result<&Package, String> {
+        self.packages.iter().find(|package| package.has(&request.kind, &request.name)).ok_or_else(|| {
+            format!(
                 "no crate here has the {} `{}`; start the command with `cargo run`, in the crate of the stories",
                 request.kind, request.name
-            ));
-        };
-        let all = [request.packages.clone(), stories.settings().packages, vec![stories.name.clone()]];
-        let find = |name: &String| {
-            let known: Vec<&str> = self.packages.iter().map(|package| package.name.as_str()).collect();
-            let found = self.packages.iter().find(|package| package.name == *name);
-            let error =
-                || format!("no package of this workspace is called `{name}`; it has {}", known.join(", "));
-            found.cloned().ok_or_else(error)
-        };
-        all.iter().find(|names| !names.is_empty()).into_iter().flatten().map(find).collect()
+            )
+        })
+    }
+
+    /// Returns these packages, each followed by its subcrates, and none twice.
+    pub(crate) fn named(&self, names: &[String]) -> Result<Vec<Package>, String> {
+        let mut chosen: Vec<Package> = Vec::new();
+        for name in names {
+            let Some(found) = self.packages.iter().find(|package| package.name == *name) else {
+                let known: Vec<&str> = self.packages.iter().map(|package| package.name.as_str()).collect();
+                return Err(format!(
+                    "no package of this workspace is called `{name}`; it has {}",
+                    known.join(", ")
+                ));
+            };
+            let mut subcrates: Vec<&Package> =
+                self.packages.iter().filter(|it| it.subcrate.is_some() && it.is_below(found)).collect();
+            subcrates.sort_by_key(|package| package.folder());
+            for package in [found].into_iter().chain(subcrates) {
+                if chosen.iter().all(|other| other.name != package.name) {
+                    chosen.push(package.clone());
+                }
+            }
+        }
+        Ok(chosen)
     }
 
     pub(crate) fn root(&self) -> &Path {
@@ -92,6 +131,19 @@ impl Workspace {
 }
 
 impl Package {
+    pub(crate) fn folder(&self) -> &Path {
+        self.manifest_path.parent().unwrap_or(Path::new(""))
+    }
+
+    /// Returns the name with which the paths of a subcrate's modules begin: that of its folder.
+    pub(crate) fn module_name(&self) -> Option<String> {
+        Some(self.subcrate.as_ref()?.file_name()?.to_string_lossy().into_owned())
+    }
+
+    fn is_below(&self, parent: &Package) -> bool {
+        self.folder().parent() == Some(parent.folder())
+    }
+
     fn has(&self, kind: &str, name: &str) -> bool {
         self.targets.iter().any(|target| target.name == name && target.kind.iter().any(|it| it == kind))
     }

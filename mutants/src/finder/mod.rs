@@ -15,7 +15,7 @@ use syn::{
     Attribute, Block, Expr, ImplItem, Item, Macro, Pat, ReturnType, Safety, Signature, Stmt, TraitItem, Type,
 };
 
-use crate::accepted::Accepted;
+use crate::accepted::{Acceptance, Accepted};
 use crate::modules::{Module, is_test};
 use crate::operators::{self, Found, range};
 use crate::place::{Change, Edit, Kind, Place};
@@ -26,9 +26,14 @@ use unused::Unused;
 ///
 /// # Errors
 /// If a comment that accepts mutants is invalid.
-pub(crate) fn places(module: &Module, settings: &Settings) -> Result<Vec<Place>, String> {
-    let comments = Accepted::read(&module.text)
+pub(crate) fn places(
+    module: &Module,
+    settings: &Settings,
+    listed: &[Acceptance],
+) -> Result<Vec<Place>, String> {
+    let mut comments = Accepted::read(&module.text)
         .map_err(|(line, error)| format!("{}:{line}: {error}", module.file.display()))?;
+    comments.0.extend_from_slice(listed);
     let mut finder = Finder {
         text: &module.text,
         settings,
@@ -55,7 +60,7 @@ struct Finder<'a> {
     /// The type and the function that are being read.
     names: Vec<String>,
     /// The comments that apply here.
-    accepted: Vec<(Vec<String>, String)>,
+    accepted: Vec<Acceptance>,
     /// See [`Unused`].
     unused: Vec<Range<usize>>,
     places: BTreeMap<(usize, usize, Kind), Place>,
@@ -130,7 +135,7 @@ impl Finder<'_> {
     fn accepting(&mut self, syntax: &impl Spanned, read: impl FnOnce(&mut Self)) {
         let line = syntax.span().start().line;
         let known = self.accepted.len();
-        self.accepted.extend(self.comments.on(line..=line));
+        self.accepted.extend(self.comments.on(line));
         read(self);
         self.accepted.truncate(known);
     }
@@ -336,7 +341,7 @@ impl Finder<'_> {
             return;
         }
         let line = self.text[..part.start].matches('\n').count() + 1;
-        let accepted = || self.accepted.iter().cloned().chain(self.comments.on(line..=line)).collect();
+        let accepted = || self.accepted.iter().cloned().chain(self.comments.on(line)).collect();
         let (function, key) = (self.names.join("::"), (part.start, part.end, kind));
         let place = self.places.entry(key).or_insert_with(|| Place {
             range: part,
@@ -401,7 +406,7 @@ fn words(code: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the last name of a type's path: `Store` of `super::Store<K>`.
-fn type_name(of: &Type) -> String {
+pub(crate) fn type_name(of: &Type) -> String {
     match of {
         Type::Path(path) => path.path.segments.last().map(|name| name.ident.to_string()).unwrap_or_default(),
         Type::Reference(reference) => type_name(&reference.elem),

@@ -102,7 +102,6 @@ impl Tries {
     pub async fn pause(&mut self) -> bool {
         self.made = self.made.saturating_add(1);
         let pause = self.retry.backoff.draw(self.made);
-        // mutants(boundary): a last message without time for its reply changes nothing
         if pause >= self.left() {
             return false;
         }
@@ -114,7 +113,6 @@ impl Tries {
     /// and leave the caller in doubt about its effect.
     #[doc(hidden)]
     pub fn are_over(&self) -> bool {
-        // mutants(boundary): the limit is an estimate
         self.left() < self.retry.reply / 4
     }
 
@@ -122,7 +120,6 @@ impl Tries {
     #[doc(hidden)]
     pub fn left(&self) -> Duration {
         let now = Instant::now();
-        // mutants(boundary): the difference of equal times is zero, too
         self.deadline.map_or(Duration::MAX, |end| if end > now { end - now } else { Duration::ZERO })
     }
 }

@@ -179,7 +179,6 @@ impl Process {
             step(&mut node);
             (before, node.chain().tip(), std::mem::take(&mut node.effects))
         };
-        // mutants: in simulations the time to the next block does not depend on when the search has begun
         if before != after {
             self.has_new_tip.notify_waiters();
         }

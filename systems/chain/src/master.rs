@@ -108,7 +108,6 @@ impl Running {
             if !self.config.bugs.has(Bug::AnnouncesBeforeForce) {
                 durable.await?;
             }
-            // mutants(call left out): saves a look at the log
             self.announced.set(chain.epoch.max(self.announced.get()));
             self.config.probe.observe(|| Observation::Chain(chain.clone()));
         }

@@ -118,7 +118,6 @@ impl Node {
     }
 
     pub(super) async fn receive(self: Rc<Self>, HandOff { ring, objects }: HandOff) -> Option<bool> {
-        // mutants: an offer was accepted just before
         let is_same = self.storage.borrow().wanted(ring, &BTreeMap::new()).is_some();
         if is_same {
             self.take_in(objects).await?;

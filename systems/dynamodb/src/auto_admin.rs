@@ -61,7 +61,6 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Infallible> {
 async fn begin_split(groups: &Groups, map: &PartitionMap, split_above: u64) -> Option<Split> {
     for group in map.partitions.values() {
         let Some(load) = groups.storage(*group, &DescribeLoad).await else { continue };
-        // mutants(boundary): any limit is right
         if load.units > split_above
             && let Some(at) = load.split_at
         {

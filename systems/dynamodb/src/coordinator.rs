@@ -48,7 +48,7 @@ impl Coordinator {
     async fn carry_out(self: &Rc<Self>, id: WriteId, transaction: Transaction) -> Option<Outcome> {
         let Transaction { timestamp, writes, outcome, is_complete } = transaction;
         if let Some(outcome) = outcome.filter(|_| is_complete) {
-            return Some(outcome); // mutants: only saves messages
+            return Some(outcome);
         }
         let outcome = match outcome {
             Some(outcome) => outcome,
@@ -99,7 +99,6 @@ impl Coordinator {
 
     /// Reads items as they were at one moment: twice, until nothing changes between the two rounds.
     pub(super) async fn read(&self, keys: &[String]) -> Result<Vec<Vec<i64>>, Refusal> {
-        // mutants(off by one): any number of tries is right
         for _ in 0..READS {
             let first = self.read_all(keys).await?;
             let second =

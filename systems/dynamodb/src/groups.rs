@@ -153,7 +153,6 @@ impl Groups {
                         return None;
                     }
                     waits += 1;
-                    // mutants(boundary): any number of waits is right
                     let split = self.map.borrow().split.clone().filter(|_| waits > WAITS);
                     if let Some(split) = split
                         && !self.is_splitting.replace(true)

@@ -336,7 +336,7 @@ impl Machine {
                 sleep(self.config.lease / 10).await;
                 continue;
             }
-            sleep(self.config.poll).await; // mutants: the processor may be quicker
+            sleep(self.config.poll).await;
             let executed: Vec<LockResult> =
                 ready.into_iter().filter_map(|from| self.change(Change::Execute(from))).collect();
             if !executed.is_empty() {

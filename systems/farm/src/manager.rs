@@ -25,7 +25,6 @@ impl Machine {
         let mut stored = Configuration::default();
         loop {
             let known = self.configuration();
-            // mutants(boundary): with the same number they are equal
             let current = if known.id < stored.id { &stored } else { &known };
             let (latest, committed) = (current.id, self.leases.borrow().committed);
             let must_change =

@@ -77,7 +77,6 @@ impl Configuration {
     /// Returns the machine that decides a transaction after a change of the configuration: its coordinator, if that is
     /// still there.
     pub fn coordinator(&self, tid: Tid) -> u32 {
-        // mutants(opposite): any member can decide
         let replacement = || self.machines.keys().nth(tid.number as usize % self.machines.len().max(1));
         let machine = self.machines.get_key_value(&tid.machine).map(|(machine, _)| machine);
         machine.or_else(replacement).copied().unwrap_or(tid.machine)

@@ -56,7 +56,8 @@ impl Store {
     pub(super) async fn open(
         place: Place,
         server: String,
-        (bugs, probe): (Bugs, Probe),
+        bugs: Bugs,
+        probe: Probe,
     ) -> Result<(Store, Tasks), LogError> {
         let (directory, state) = (place.directory.clone(), Rc::new(RefCell::new(Replicas::new(bugs))));
         let (journal, writer) = journal::open(place, &state).await?;
@@ -64,7 +65,7 @@ impl Store {
         let (failures, failed) = mpsc::unbounded_channel();
         let store = Store { shared, directory, server, files: Locks::default(), failures, bugs, probe };
         store.recover().await.map_err(|error| store.error("recover", &store.directory, error))?;
-        store.observe_all().await; // mutants(call left out): only an observer needs it
+        store.observe_all().await;
         Ok((store, Tasks { writer, failures: failed }))
     }
 
@@ -119,7 +120,8 @@ impl Store {
     /// replica is damaged, unless it `is_trusted`.
     async fn read_blocks(
         &self,
-        (chunk, replica): (ChunkHandle, &Replica),
+        chunk: ChunkHandle,
+        replica: &Replica,
         range: Range<u64>,
         is_trusted: bool,
     ) -> Option<Bytes> {
@@ -150,7 +152,7 @@ impl Store {
         let (start, is_trusted) = (offset.min(end), self.bugs.has(Bug::TrustsDisk));
         let range = replica.blocks(start, end);
         let (from, to) = ((start - range.start) as usize, (end - range.start) as usize);
-        let bytes = self.read_blocks((chunk, &replica), range, is_trusted).await?.slice(from..to);
+        let bytes = self.read_blocks(chunk, &replica, range, is_trusted).await?.slice(from..to);
         self.probe.observe(|| {
             let server = self.server.clone();
             Observation::Read { server, chunk, offset, bytes: bytes.clone() }
@@ -172,7 +174,7 @@ impl Store {
             // A block that is changed in part must be right before (section 5.2).
             let (range, is_trusted) =
                 (replica.blocks(span.start, span.end()), self.bugs.has(Bug::HidesDamage));
-            let Some(before) = self.read_blocks((chunk, &replica), range, is_trusted).await else {
+            let Some(before) = self.read_blocks(chunk, &replica, range, is_trusted).await else {
                 return Some(false);
             };
             let sums = replica.sums_after(&span, &before);
@@ -195,7 +197,9 @@ impl Store {
     pub(super) async fn store(
         &self,
         chunk: ChunkHandle,
-        (version, size, is_padded): (u64, u64, bool),
+        version: u64,
+        size: u64,
+        is_padded: bool,
         bytes: Bytes,
     ) -> Option<bool> {
         let _file = self.files.lock(chunk).await;
@@ -264,7 +268,7 @@ impl Store {
             // Until it is read, or turns out to be damaged.
             while let Some(replica) = replica() {
                 let range = 0..replica.length;
-                if let Some(bytes) = self.read_blocks((chunk, &replica), range, false).await {
+                if let Some(bytes) = self.read_blocks(chunk, &replica, range, false).await {
                     self.observe_replica(chunk, Some((version, bytes)));
                     break;
                 }

@@ -63,7 +63,6 @@ impl Clerk {
         let resend = |put: &mut Put| put.by = self.transmission(call.send());
         let reply = retry::call(&self.target, request, self.config.retry, resend).await;
         let result = reply.map_or(Err(PutError::Unknown), |reply| call.answered(reply));
-        // mutants: only the observer's history depends on it
         if result != Err(PutError::Unknown) {
             probe.ret(ticket, || Outcome::Put(result));
         }

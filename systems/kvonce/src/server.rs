@@ -59,7 +59,6 @@ impl Handler {
         let by = command.by();
         let store = &mut *self.store.borrow_mut();
         let effects = store.step(&command);
-        // mutants(negated condition): only the observer depends on it
         if effects.executed {
             self.probe.observe(|| Observation::Executed(command));
         } else if matches!(command, Command::Get(_)) {

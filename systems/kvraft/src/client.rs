@@ -108,7 +108,6 @@ impl Clerk {
         let ticket = self.config.probe.call(self.id, || Op::write(key, &action));
         let (server, first) = (self.client.target().to_owned(), self.client.number + 1);
         let written = self.write(Numbering::Message, key, &action).await;
-        // mutants(negated condition): only a planted bug asks whether the server has changed
         let result = match bugs::put_at(self.config.bugs, written, self.client.target() != server) {
             Ok(Written { result, doubt }) => put_result(result, doubt),
             Err(WriteError::NotDone) => Err(PutError::NotDone),
@@ -117,7 +116,6 @@ impl Clerk {
         if result == Err(PutError::NotDone) {
             // Each message had its own number.
             let numbers = first..=self.client.number;
-            // mutants(call left out): only tells the observer
             numbers
                 .for_each(|number| self.observe(|id| Observation::Refused { by: WriteId { number, ..id } }));
         }

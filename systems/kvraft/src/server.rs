@@ -63,7 +63,6 @@ pub fn config(
     let created = current.clone();
     let machine = move || {
         let machine = StoreMachine::new(id, config.clone());
-        // mutants(call left out): only planted bugs use it
         created.replace(Some(machine.clone()));
         machine
     };
@@ -129,7 +128,6 @@ impl StateMachine for StoreMachine {
     fn apply(&mut self, index: Index, _: Term, command: &[u8]) -> Vec<u8> {
         let store = &mut *self.store.borrow_mut();
         bugs::expire_sessions(self.bugs, store, self.active);
-        // mutants(assignment left out): only a planted bug reads it
         self.active = Instant::now();
         // The handlers write no other commands. If there is one, all servers skip it.
         let Ok(command) = decode::<Command>(command) else { return Vec::new() };

@@ -197,7 +197,6 @@ impl Store {
             if !self.durable.borrow().contains(&request.reduce) {
                 self.publish_again(request.reduce).await.map_err(failed)?;
             }
-            // mutants(negated condition): the result only counts an event for the simulator
             if fs::remove_file(&temporary).await.is_ok() {
                 reachable!("mapreduce: an output was there before an attempt could commit its own");
             }
@@ -232,7 +231,6 @@ impl Store {
     /// until the end of the job.
     async fn discard(&self, reduce: u32, attempt: Attempt, received: &mut Option<u64>) {
         *received = None;
-        // mutants(negated condition): the result only counts an event for the simulator
         if fs::remove_file(self.temporary_path(reduce, attempt)).await.is_ok() {
             reachable!("mapreduce: a store removed what a failed attempt had written");
         }

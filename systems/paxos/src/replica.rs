@@ -117,7 +117,6 @@ impl Replica {
                 _ = reply.send(result);
             }
         }
-        // mutants(boundary): the limit is an estimate
         if self.bytes >= self.compact_after.max(snapshot.state.len() as u64) {
             let last = snapshot.state.len() as u64;
             self.probe.observe(|| Observation::Compacted { server, least: self.compact_after.max(last) });

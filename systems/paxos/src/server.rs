@@ -251,7 +251,6 @@ impl Running {
         let is_granted = matches!(promise, Promise::Granted { .. });
         self.observe(|| Observation::Asked { server, at, ballot, is_granted });
         let durable = self.journal.force(Vec::new());
-        // mutants(negated condition): it chooses between two planted bugs
         let bug = if prepare.ballot.leader == self.id() {
             Bug::PreparesBeforeForce
         } else {
@@ -353,7 +352,6 @@ impl Running {
         let mut known = self.promised();
         loop {
             self.state.borrow_mut().resign_if_alone(self.now());
-            // mutants: the attempt to lead that follows does the same
             self.proceed();
             self.compete(known).await;
             known = self.promised();
@@ -404,7 +402,6 @@ impl Running {
                     self.observe(|| Observation::Heard { server: self.id(), ballot });
                 }
                 let campaign = self.state.borrow_mut().promised(self.now(), from, prepare.ballot, promise);
-                // mutants: the next message does the same
                 self.proceed();
                 match campaign {
                     Campaign::Open => {}

@@ -106,7 +106,6 @@ pub struct ViewChange {
 impl ViewChange {
     /// Returns the number of the stable checkpoint, after which the prepared batches begin.
     pub fn first(&self) -> u64 {
-        // mutants(opposite): all replicas have signed the same
         self.stable.first().map_or(0, |vote| vote.value.seq)
     }
 }

@@ -151,7 +151,6 @@ impl Process {
             std::mem::take(&mut replica.effects)
         };
         let replies = self.replies();
-        // mutants: a step without effects only costs time
         if !(events.is_empty() && records.is_empty() && messages.is_empty() && replies.is_empty()) {
             let durable = Box::pin(self.journal.force(records));
             // Fails if the server has ended.

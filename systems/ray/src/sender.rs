@@ -83,7 +83,6 @@ impl Worker {
                 }
                 self.change(|table| table.assign(number, attempt, None));
             }
-            // mutants(off by one): any short pause will do
             sleep(Duration::from_millis(5 + below(10))).await;
         }
     }

@@ -197,7 +197,6 @@ impl Client {
     /// Returns the identity of the next transaction.
     fn next(&mut self) -> Tid {
         let (now, Tid { begun, client, number }) = (self.truetime.now().latest, self.last);
-        // mutants(boundary): the limit is an estimate
         let is_recent = begun > 0 && begun.saturating_add(nanos(self.config.keeps_age)) > now;
         self.last = Tid { begun: if is_recent { begun } else { now }, client, number: number + 1 };
         self.last

@@ -25,7 +25,6 @@ impl TrueTime {
     pub async fn passes(self, time: Timestamp) {
         loop {
             let earliest = self.now().earliest;
-            // mutants(boundary): it is the same nanosecond
             if earliest > time {
                 return;
             }

@@ -50,7 +50,7 @@ impl Connection {
             _ = socket.send_to(&connect, address).await;
             if let Ok(accepted) = timeout(epoch, accepted(&socket, request, config.bugs)).await {
                 let (id, incarnation) = accepted?;
-                let link = Rc::new(Link::new((id, Side::Client), incarnation, (socket, address), config));
+                let link = Rc::new(Link::new(id, Side::Client, incarnation, socket, address, config));
                 drop(spawn(link.clone().run()));
                 return Ok(Connection(link));
             }
@@ -181,9 +181,11 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn new(
-        (id, side): (u64, Side),
+        id: u64,
+        side: Side,
         incarnation: u64,
-        (socket, address): (Rc<UdpSocket>, SocketAddr),
+        socket: Rc<UdpSocket>,
+        address: SocketAddr,
         config: Config,
     ) -> Link {
         let end = RefCell::new(Endpoint::new(config.settings, config.bugs));

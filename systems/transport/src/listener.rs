@@ -107,8 +107,9 @@ impl Port {
     fn open(&mut self, request: Request, keepers: &mut JoinSet<u64>) -> u64 {
         let connection = random_u64();
         self.config.probe.observe(|| Observation::Accepted { connection, request: request.1 });
-        let other = (self.socket.clone(), request.0);
-        let link = Link::new((connection, Side::Server), self.incarnation, other, self.config.clone());
+        let (socket, address) = (self.socket.clone(), request.0);
+        let link =
+            Link::new(connection, Side::Server, self.incarnation, socket, address, self.config.clone());
         let link = Rc::new(link);
         self.links.insert(connection, (link.clone(), request));
         // Fails if the listener was dropped.

@@ -140,7 +140,6 @@ impl Running {
     /// executed in time.
     async fn execute(&self, tid: Tid, ops: &[Op], boots: &mut Boots) -> Option<Vec<Vec<i64>>> {
         let mut reads = Vec::new();
-        // mutants(off by one): any first number is right
         for (step, op) in (0..).zip(ops) {
             let participant = participant_of(op.key(), self.config.participants.len());
             let exec = Exec { tid, step, op: op.clone(), oldest: self.state.borrow().oldest() };

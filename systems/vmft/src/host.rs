@@ -80,7 +80,6 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let state = RefCell::new(protocol::Host::new(config.index, random_u64(), config.bugs));
         let (changed, processor, start) = (Notify::new(), Mutex::new(()), Instant::now());
         let running = Rc::new(Running { config, state, changed, processor, start });
-        // mutants: only an observer needs this
         running.change(|_, _| ());
         let host = running.clone();
         server.on_maybe(move |_, update: Update| {
@@ -277,7 +276,6 @@ impl Running {
         loop {
             let writes = self.until(|state| state.primary()?.next_writes()).await;
             let Some(last) = writes.last().map(|write| (write.entry, write.number)) else { continue };
-            // mutants: only an observer needs this
             self.released(last.0);
             match rpc::call(self.config.disk.as_str(), &DiskWrites(writes), DETECT).await {
                 Ok(()) => _ = self.execute(Event::DiskDone(last.1)).await,

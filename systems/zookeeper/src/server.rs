@@ -79,7 +79,6 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
             journal::open(Place::new(&config.directory, config.compact_after), &state).await?;
         config.probe.observe(|| Observation::Started(state.clone()));
         let running = Rc::new(Running { config, state, journal, waiting: RefCell::default() });
-        // mutants: the first tick does the same
         running.step(Server::look);
         let receiver = running.clone();
         server.on_maybe(move |_, Packet(from, message)| {

@@ -30,6 +30,9 @@ pub(crate) struct Mutant {
     pub(crate) number: u32,
     pub(crate) file: String,
     pub(crate) line: u32,
+    /// The folder of its crate, if that is a subcrate of the package under test.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) subcrate: Option<String>,
     /// The function that contains it.
     pub(crate) function: String,
     /// What the mistake is: `boundary`, `call left out`, …
@@ -38,7 +41,7 @@ pub(crate) struct Mutant {
     pub(crate) removed: Vec<String>,
     /// The lines that stand in their place.
     pub(crate) added: Vec<String>,
-    /// Why it is accepted, if a comment beside the code says so.
+    /// Why it is accepted, if a comment or the list of its crate says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) accepted: Option<String>,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::report::{Counts, Report, part};
+use super::report::{Counts, Report};
 use super::{Answer, Mutant, Tried};
 
 /// Returns a page: a table by part of the code, the mutants that were not noticed, and the checks that noticed the others.
@@ -11,7 +11,7 @@ pub(crate) fn markdown(report: &Report) -> String {
     let mut text = format!("# Mutants\n\n{}.\n\n", report.summary());
     text.push_str("| code | mutants | noticed | not noticed | never reached | accepted |\n| --- | ---: | ---: | ---: | ---: | ---: |\n");
     let mut parts: BTreeMap<&str, Vec<&Tried>> = BTreeMap::new();
-    report.mutants.iter().for_each(|tried| parts.entry(part(&tried.mutant.file)).or_default().push(tried));
+    report.mutants.iter().for_each(|tried| parts.entry(tried.mutant.part()).or_default().push(tried));
     for (part, mutants) in parts {
         let count = mutants.len();
         let Counts { noticed, unnoticed, unreached, accepted } = Counts::of(mutants);
@@ -59,9 +59,17 @@ mod tests {
         assert!(page.contains("\n| src/lib.rs | 6 | 1 | 2 | 2 | 1 |\n"), "{page}");
         assert!(page.contains("~~~~diff\n- log.sync();\n~~~~\n9 of 10 runs"), "{page}");
         assert!(page.contains("\n| linearizable: \\|  | 1 |\n"), "{page}");
-        assert_eq!(
-            (part("systems/src/raft/server/applier.rs"), part("src/lib.rs")),
-            ("systems/src/raft", "src/lib.rs")
+    }
+
+    #[test]
+    fn a_part_is_a_subcrate_or_a_module() {
+        let mut report = super::super::report::tests::report();
+        report.mutants[0].mutant.file = "store/src/log/writer.rs".to_owned();
+        report.mutants[1].mutant.subcrate = Some("systems/raft".to_owned());
+        let page = markdown(&report);
+        assert!(
+            page.contains("\n| store/src/log | 1 |") && page.contains("\n| systems/raft | 1 |"),
+            "{page}"
         );
     }
 }

@@ -92,12 +92,13 @@ impl Report {
         let mut reached: BTreeSet<&str> = BTreeSet::new();
         let all = || self.mutants.iter().filter(|tried| tried.answer == Answer::Unreached);
         reached.extend(
-            self.mutants.iter().filter(|it| it.answer != Answer::Unreached).map(|it| part(&it.mutant.file)),
+            self.mutants.iter().filter(|it| it.answer != Answer::Unreached).map(|it| it.mutant.part()),
         );
         let mut found: Vec<((&str, &str), String, usize)> = Vec::new();
-        for Tried { mutant: Mutant { file, function, line, .. }, .. } in all() {
-            let is_whole = !reached.contains(part(file));
-            let key = if is_whole { (part(file), "") } else { (file.as_str(), function.as_str()) };
+        for Tried { mutant, .. } in all() {
+            let Mutant { file, function, line, .. } = mutant;
+            let is_whole = !reached.contains(mutant.part());
+            let key = if is_whole { (mutant.part(), "") } else { (file.as_str(), function.as_str()) };
             match found.iter_mut().find(|(known, ..)| *known == key) {
                 Some((.., count)) => *count += 1,
                 None if is_whole => found.push((key, key.0.to_owned(), 1)),
@@ -152,8 +153,15 @@ impl Survivor<'_> {
     }
 }
 
+impl Mutant {
+    /// Returns the part of the code under which reports count it.
+    pub(super) fn part(&self) -> &str {
+        self.subcrate.as_deref().unwrap_or_else(|| part(&self.file))
+    }
+}
+
 /// Returns the part of the code to which a file belongs: the first file or folder below `src`.
-pub(super) fn part(file: &str) -> &str {
+fn part(file: &str) -> &str {
     let below = file.find("src/").map_or(0, |at| at + 4);
     file[below..].find('/').map_or(file, |end| &file[..below + end])
 }
@@ -199,6 +207,7 @@ pub(super) mod tests {
             operator: "call left out".into(),
             removed: vec!["log.sync();".into()],
             added: vec![],
+            subcrate: None,
             accepted: None,
         };
         let survived =

@@ -13,9 +13,7 @@ impl Store {
 
     /// Returns the effect of the updates after this one.
     pub fn since(&self, after: u64) -> Store {
-        // mutants(boundary): the receiver may have more already
         let objects = self.objects.iter().filter(|(_, object)| object.version > after);
-        // mutants(boundary): the same
         let clients = self.clients.iter().filter(|(_, last)| last.version > after);
         Store {
             committed: self.committed,

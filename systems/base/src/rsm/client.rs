@@ -132,7 +132,6 @@ impl Client {
     ) -> Result<Written<T>, WriteError> {
         let mut tries = Tries::start(retry);
         self.number += 1;
-        // mutants(boundary): the limit is an estimate
         self.session = self.session.filter(|(_, used)| used.elapsed() < SESSION_IDLE_LIMIT);
         // Whether any message of this write may be executed, and whether one with an earlier number may.
         let (mut sent, mut doubt) = (false, false);

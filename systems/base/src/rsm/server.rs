@@ -131,7 +131,6 @@ impl<T: Clone + Default> Sessions<T> {
         let Some(session) = self.0.get_mut(&write.session) else { return WriteStatus::Expired };
         session.used = index;
         if write.number < session.number {
-            // mutants(jump left out): nothing is executed either way, and no client waits for the answer
             return WriteStatus::Past;
         }
         if write.number > session.number {

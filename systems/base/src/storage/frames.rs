@@ -95,7 +95,6 @@ pub fn encode_parts(
 }
 
 fn append(out: &mut Vec<u8>, at: u64, synced: u64, payload: &[u8]) {
-    // mutants(call left out): saves reallocations
     out.reserve(HEADER + payload.len());
     out.extend_from_slice(&header(at, synced, payload));
     out.extend_from_slice(payload);
@@ -120,7 +119,6 @@ pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, Damaged> {
         length += HEADER + payload.len();
     }
     let proves_sync = |at: &usize| frame_at(bytes, *at).is_some_and(|(synced, _)| synced > length as u64);
-    // mutants(off by one): the frame at `length` is invalid
     match (length + 1..bytes.len()).find(proves_sync) {
         Some(witness) => Err(Damaged { at: length as u64, witness: witness as u64 }),
         None => Ok(Decoded { payloads, length }),

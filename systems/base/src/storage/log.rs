@@ -186,7 +186,6 @@ impl<R: Serialize> Log<R> {
 
     /// Returns whether the log has grown enough to be compacted.
     pub fn is_long(&self) -> bool {
-        // mutants(boundary): one record more or less makes no difference
         self.length - self.compacted >= self.place.compact_after.max(self.compacted)
     }
 

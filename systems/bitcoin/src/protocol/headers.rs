@@ -78,7 +78,6 @@ impl Headers {
     /// See [`Refusal`].
     pub fn add(&mut self, header: Header, now: u64) -> Result<Digest, Refusal> {
         let id = header.id();
-        // mutants(jump left out): a known header would be checked again, with the same result
         if self.links.contains_key(&id) {
             return Ok(id);
         }

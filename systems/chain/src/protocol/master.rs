@@ -67,7 +67,6 @@ impl Master {
             return false;
         }
         let alive = (0..count).filter(|at| lives(*at)).map(|at| self.chain.servers[at]).collect();
-        // mutants: the next heartbeat of the tail does the same
         self.chain.is_extending &= lives(count - 1);
         self.chain.servers = alive;
         self.chain.epoch += 1;

@@ -174,7 +174,6 @@ impl Server {
 
     /// Returns the durable updates after this one, for another server.
     pub fn updates(&self, after: u64) -> Updates {
-        // mutants(boundary): an empty copy changes nothing
         let mut copy = (after < self.store.committed).then(|| self.store.since(after));
         if self.bugs.has(Bug::ForgetsClients) {
             copy.iter_mut().for_each(|copy| copy.clients.clear());
@@ -279,7 +278,6 @@ impl Server {
 
     /// Adds updates that follow those it has.
     fn append(&mut self, updates: Updates) {
-        // mutants(jump left out): only a server that has lost its disk lacks updates before these
         if updates.after > self.last() && !self.bugs.has(Bug::AssumesReceived) {
             return;
         }

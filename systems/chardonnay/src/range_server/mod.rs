@@ -72,7 +72,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
             failed = lead => Err(failed),
             Some(failed) = failure.recv() => Err(failed),
         };
-        replica.resign(); // mutants: only ends tasks that have nothing to do
+        replica.resign();
         ended
     })
 }
@@ -142,7 +142,7 @@ impl Replica {
         if state.leader.take().is_some() {
             state.holder = random_u64();
         }
-        self.changed.notify_waiters(); // mutants: otherwise the next command that is executed here wakes them
+        self.changed.notify_waiters();
     }
 
     /// Reports a command that was executed, and what it has changed.

@@ -41,7 +41,7 @@ impl Replica {
             if let Err(error) = loaded {
                 // Fails if the server has ended.
                 _ = self.failures.send(self.error("read", error));
-                return None; // mutants: the server ends
+                return None;
             }
         }
     }

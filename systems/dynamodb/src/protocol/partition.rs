@@ -38,7 +38,6 @@ impl Partition {
 
     /// Returns about how many bytes the partition needs in a message.
     pub fn size(&self) -> usize {
-        // mutants(off by one): an estimate
         self.items.iter().map(|(key, item)| 50 + key.len() + 10 * item.list.len()).sum()
     }
 

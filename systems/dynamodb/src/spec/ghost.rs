@@ -175,9 +175,9 @@ impl Ghost {
     }
 
     /// Returns another group that serves some of these keys.
-    pub(super) fn overlap(&self, group: u32, (from, to): &Range) -> Option<(u32, &Range)> {
+    pub(super) fn overlap(&self, group: u32, range: &Range) -> Option<(u32, &Range)> {
         let is_below = |key: &String, end: &Option<String>| end.as_ref().is_none_or(|end| key < end);
-        let overlaps = |theirs: &&Range| is_below(from, &theirs.1) && is_below(&theirs.0, to);
+        let overlaps = |theirs: &&Range| is_below(&range.0, &theirs.1) && is_below(&theirs.0, &range.1);
         let others = self.ranges.iter().filter(|(other, _)| **other != group);
         others.map(|(other, theirs)| (*other, theirs)).find(|(_, theirs)| overlaps(theirs))
     }

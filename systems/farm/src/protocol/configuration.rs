@@ -36,7 +36,6 @@ pub fn next_configuration(
         let probed = answers.get(&replica.machine)?.regions.get(&(region as Region))?;
         (probed.0 == replica.since).then_some(probed.1)
     };
-    // mutants(opposite): a replica that does not know its region copies it from one that does
     let is_known = |(region, all): (usize, &Vec<Replica>)| all.iter().all(|one| has(region, one).is_some());
     if !current.is_formed && (current.regions.is_empty() || !current.regions.iter().enumerate().all(is_known))
     {

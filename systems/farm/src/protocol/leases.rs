@@ -134,7 +134,6 @@ impl Leases {
     /// Returns whether the manager has been silent for so long that this machine may replace it. Members try it one after
     /// the other.
     pub fn suspects_manager(&self, configuration: &Configuration, machine: u32, now: Duration) -> bool {
-        // mutants(negated condition): any order will do
         let rank = configuration.machines.keys().filter(|other| **other < machine).count() as u32;
         now >= self.end(self.heard) + self.length / 2 * rank || configuration.id == 0
     }

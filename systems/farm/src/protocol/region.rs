@@ -82,7 +82,6 @@ impl RegionMemory {
             // Transactions are truncated in any order.
             if object.version > current.version {
                 current.clone_from(object);
-                // mutants: only the observer needs it
                 applied.push(Applied { tid, key: key.clone(), version: object.version });
             }
         }

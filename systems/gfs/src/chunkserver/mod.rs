@@ -112,7 +112,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let mut server =
             Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
         let (place, name) = (Place::new(&config.directory, config.compact_after), config.name.clone());
-        let (store, tasks) = Store::open(place, name, (config.bugs, config.probe.clone())).await?;
+        let (store, tasks) = Store::open(place, name, config.bugs, config.probe.clone()).await?;
         let running = Rc::new(Running {
             store,
             session: random_u64(),
@@ -194,7 +194,7 @@ impl Running {
 
     async fn create(self: Rc<Self>, create: CreateReplica) -> Option<bool> {
         let CreateReplica { chunk, version, chunk_size } = create;
-        self.store.store(chunk, (version, chunk_size, false), Bytes::new()).await
+        self.store.store(chunk, version, chunk_size, false, Bytes::new()).await
     }
 
     async fn raise(self: Rc<Self>, raise: RaiseVersion) -> Option<bool> {
@@ -219,7 +219,7 @@ impl Running {
         if self.state.borrow().lacks(chunk, version) {
             for server in servers {
                 if let Some((bytes, is_padded)) = self.fetch(&server, source).await {
-                    return self.store.store(chunk, (version, chunk_size, is_padded), bytes).await;
+                    return self.store.store(chunk, version, chunk_size, is_padded, bytes).await;
                 }
             }
         }
@@ -261,7 +261,6 @@ impl Running {
         let heartbeat = Heartbeat { server, system, session: self.session, sent, chunks, leases };
         let Ok(orders) = rpc::call(&self.config.master, &heartbeat, HEARTBEAT).await else { return };
         self.leases.borrow_mut().extend(&orders, sent, self.start.elapsed());
-        // mutants(negated condition): only a warning
         if !self.change(|state| state.join(orders.system)) {
             tracing::warn!("the master at {} has another file system", self.config.master);
         }

@@ -182,7 +182,7 @@ impl Client {
             if let Some(holder) = self.primary(file.file, index, failed, &tries).await? {
                 let data = self.next_request();
                 let offset = at.map(|at| at % file.chunk_size);
-                match self.send(&holder, (data, &bytes, part), offset).await {
+                match self.send(&holder, data, &bytes, part, offset).await {
                     Ok(offset) => {
                         let LeaseHolder { index, chunk, .. } = holder;
                         let place = index * file.chunk_size + offset;
@@ -242,7 +242,9 @@ impl Client {
     async fn send(
         &self,
         holder: &LeaseHolder,
-        (data, bytes, part): (RequestId, &Bytes, usize),
+        data: RequestId,
+        bytes: &Bytes,
+        part: usize,
         offset: Option<u64>,
     ) -> Result<u64, Option<Failure>> {
         let LeaseHolder { chunk, version, replicas, .. } = holder;

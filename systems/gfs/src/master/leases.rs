@@ -38,7 +38,7 @@ impl Running {
                     self.reserve(Subject::Chunk(chunk)).await;
                     // After a snapshot the file may have got another chunk meanwhile.
                     let is_same = self.state.borrow().metadata.place(file, Some(index)) == place;
-                    let holder = if is_same { self.lease(file, (index, chunk), failed).await } else { None };
+                    let holder = if is_same { self.lease(file, index, chunk, failed).await } else { None };
                     self.release(Subject::Chunk(chunk));
                     if is_same {
                         break holder.ok_or(NoLease::Wait);
@@ -99,7 +99,7 @@ impl Running {
     }
 
     /// Returns the primary of a chunk that is reserved. `failed`: see [`FindLeaseHolder::failed`].
-    async fn lease(&self, file: u64, (index, chunk): (u64, ChunkHandle), failed: u64) -> Option<LeaseHolder> {
+    async fn lease(&self, file: u64, index: u64, chunk: ChunkHandle, failed: u64) -> Option<LeaseHolder> {
         let holder = self.state.borrow().holder(index, chunk, self.now());
         if let Some(holder) = holder.filter(|holder| holder.version != failed) {
             return Some(holder);

@@ -47,7 +47,7 @@ impl Running {
             return;
         };
         let servers = sources.clone();
-        if self.copy(target, (*chunk, version), (*chunk, servers)).await {
+        if self.copy(target, *chunk, version, *chunk, servers).await {
             reachable!("gfs: a replica was replaced");
         }
     }
@@ -56,8 +56,10 @@ impl Running {
     async fn copy(
         &self,
         target: &str,
-        (chunk, version): (ChunkHandle, u64),
-        (source, servers): (ChunkHandle, Vec<String>),
+        chunk: ChunkHandle,
+        version: u64,
+        source: ChunkHandle,
+        servers: Vec<String>,
     ) -> bool {
         let chunk_size = self.config.settings.chunk_size;
         let order = CopyChunk { source, chunk, version, chunk_size, servers };
@@ -78,7 +80,7 @@ impl Running {
         self.config.probe.observe(|| Observation::CopiesShared { shared, chunk });
         let servers = self.state.borrow().replicas(shared, self.now());
         let copies =
-            servers.iter().map(|server| self.copy(server, (chunk, version), (shared, vec![server.clone()])));
+            servers.iter().map(|server| self.copy(server, chunk, version, shared, vec![server.clone()]));
         let is_copied = join_all(copies).await.contains(&true);
         if !is_copied {
             self.release(Subject::Chunk(chunk));

@@ -242,11 +242,9 @@ impl Master {
 
     /// Removes the files that were deleted long ago, and forgets the leases that are over.
     pub fn clean_up(&mut self, now: Duration) {
-        // mutants(call left out): only frees memory
         self.leases.retain(|_, lease| now < lease.until);
         for file in self.metadata.hidden().collect::<Vec<_>>() {
             let since = *self.hidden.entry(file).or_insert(now);
-            // mutants(boundary): it is looked for twice a second
             if now - since >= self.settings.hidden {
                 self.metadata.remove(file);
                 self.hidden.remove(&file);

@@ -227,7 +227,7 @@ impl Ghost {
         }
     }
 
-    fn apply(&mut self, server: &str, chunk: ChunkHandle, place: (u64, u64), (offset, bytes): (u64, &Bytes)) {
+    fn apply(&mut self, server: &str, chunk: ChunkHandle, place: (u64, u64), offset: u64, bytes: &Bytes) {
         let Some(replica) = self.replicas.entry(chunk).or_default().get_mut(server) else { return };
         replica.last = place;
         let (from, to) = (offset as usize, offset as usize + bytes.len());
@@ -294,7 +294,7 @@ impl probe::Ghost for Ghost {
                 self.ordered.insert((chunk, version, mutation.serial), (mutation, bytes));
             }
             Observation::Applied { server, chunk, version, mutation, bytes } => {
-                self.apply(&server, chunk, (version, mutation.serial), (mutation.offset, &bytes));
+                self.apply(&server, chunk, (version, mutation.serial), mutation.offset, &bytes);
             }
             Observation::Collected { server, chunk } => {
                 self.replicas.entry(chunk).or_default().remove(&server);

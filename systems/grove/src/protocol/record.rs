@@ -26,7 +26,6 @@ impl Logged for Server {
         match record {
             Record::Began(config, state) => self.begin(config, state),
             Record::Accepted(version) => self.pending.push_back(version),
-            // mutants(call left out): the primary says so again
             Record::Committed(through) => self.execute(through),
             Record::Sealed => self.is_sealed = true,
         }

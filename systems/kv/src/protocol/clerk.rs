@@ -52,7 +52,6 @@ impl PutCall {
     /// Counts a message that is about to be sent. Returns whether it is a resend.
     pub fn send(&mut self) -> bool {
         self.messages += 1;
-        // mutants: only the observer's history depends on it
         self.messages > 1
     }
 

@@ -119,7 +119,6 @@ impl Store {
             let rejection = if stored == 0 { Rejection::NoKey } else { Rejection::Version };
             return Effects { persist: None, reply: Some(Reply::Put(Err(rejection))) };
         }
-        // mutants(opposite): the two are equal unless a bug is planted
         let version = stored.max(put.version) + 1;
         let (key, value, by) = (put.key.clone(), put.value.clone(), Some(put.by));
         self.entries.insert(key.clone(), Versioned { value: value.clone(), version });

@@ -41,7 +41,6 @@ impl Application for Indexer {
         let alike = self.alike.contains(record.file.as_bytes());
         let name = if alike { record.file } else { last_part(record.file) };
         let mut list = name.replace('\n', " ").into_bytes();
-        // mutants(call left out): `names` reads a last name without its newline, too
         list.push(b'\n');
         words(record.line, |word| out.emit(word, &list));
     }
@@ -63,7 +62,6 @@ impl Application for Indexer {
     }
 
     fn combine(&self, _key: &[u8], sum: &mut Vec<u8>, value: &[u8]) {
-        // mutants(jump left out): saves a merge that would change nothing
         if sum == value {
             return;
         }
@@ -71,7 +69,6 @@ impl Application for Indexer {
         all.sort_unstable();
         all.dedup();
         let mut merged = all.join(&b'\n');
-        // mutants(negated condition, call left out): `names` reads a last name without its newline, too
         if !merged.is_empty() {
             merged.push(b'\n');
         }

@@ -26,7 +26,6 @@ pub fn boundaries(mut sample: Vec<Vec<u8>>, parts: u32) -> Vec<Bytes> {
     let parts = parts as usize;
     let mut found: Vec<Vec<u8>> =
         (1..parts).filter_map(|part| sample.get(part * sample.len() / parts).cloned()).collect();
-    // mutants: equal boundaries make an empty part, and fewer boundaries do, too
     found.dedup();
     found.into_iter().map(Bytes).collect()
 }

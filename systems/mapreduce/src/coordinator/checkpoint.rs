@@ -111,7 +111,6 @@ impl Checkpoint {
         self.file.write_all_at(&bytes, self.length).await.map_err(error("append to", &self.path))?;
         self.length += bytes.len() as u64;
         self.file.sync_data().await.map_err(error("sync", &self.path))?;
-        // mutants(await moved): nothing reads it during the sync, or after an error
         self.synced = self.length;
         Ok(())
     }

@@ -163,7 +163,6 @@ impl Committer<'_> {
             let is_idle = group.is_err();
             self.commit(group.unwrap_or_default()).await?;
             let time = now(self.start);
-            // mutants(boundary): the interval need not be exact
             if time.monotonic.saturating_sub(ticked) >= tick || is_idle {
                 ticked = time.monotonic;
                 self.tick(time).await?;

@@ -35,7 +35,6 @@ impl Coordinator {
                 }
             }
             LogRecord::Completed { task, attempt, worker, counters, took } => {
-                // mutants(call left out): only a planted bug reads this sum
                 self.count(counters);
                 let winner = Winner { attempt: *attempt, worker: *worker, counters: counters.clone() };
                 let (table, number) = self.table(*task);

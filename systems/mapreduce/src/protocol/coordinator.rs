@@ -130,7 +130,6 @@ impl Coordinator {
     pub fn tick(&mut self, now: Now) -> Effects {
         let time = self.time(now);
         let asleep = self.own_sleep(now.monotonic.saturating_sub(self.ticked));
-        // mutants(boundary): a sleep of zero moves no time
         if asleep > Duration::ZERO {
             self.workers.values_mut().for_each(|worker| worker.heard = (worker.heard + asleep).min(time));
         }
@@ -260,7 +259,6 @@ impl Coordinator {
     }
 
     /// Adds to the counters of [`Bug::CountsEveryCompletion`].
-    // mutants: only the planted bug uses them
     pub(crate) fn count(&mut self, counters: &Counters) {
         add(&mut self.counted, counters);
     }

@@ -67,7 +67,6 @@ impl Lines {
             if !rest.is_empty() && !self.foreign && self.begun < self.end {
                 _ = each(self.begun, &rest);
             }
-            // mutants(jump left out): without bytes, the code below finds no line and returns 0, too
             return Ok(0);
         }
         let mut at = 0;
@@ -97,7 +96,6 @@ impl Lines {
         self.next += read.len() as u64;
         if self.foreign {
             // The next line begins after a newline that has not been read yet.
-            // mutants(boundary): one more read finds no line of this split
             self.over = self.next >= self.end;
         } else {
             self.rest.extend_from_slice(&read[at..]);

@@ -95,7 +95,6 @@ impl PairBuffer {
     pub fn is_full(&self) -> bool {
         // An entry, and its share of a hash table that is at most half full.
         let entries = self.entries.len() * (size_of::<Entry>() + 3 * size_of::<Slot>());
-        // mutants(boundary): the capacity is approximate
         self.arena.len() + entries >= self.capacity
     }
 
@@ -140,7 +139,6 @@ impl PairBuffer {
     /// Appends the next pairs to `out` until it has `room` bytes. Returns whether any pairs are left.
     pub fn encode(&self, sorted: &mut Sorted, out: &mut Vec<u8>, room: usize) -> bool {
         while let Some(&(part, _, index)) = sorted.order.get(sorted.next) {
-            // mutants(boundary): a piece may have one more pair
             if out.len() >= room {
                 return true;
             }
@@ -174,7 +172,6 @@ impl PairBuffer {
     /// Returns whether the arena has space for `bytes` more bytes, and remembers if it has not.
     #[inline]
     fn has_room(&mut self, bytes: usize) -> bool {
-        // mutants(assignment left out, wrong sign): a story would need 4 GiB of pairs; the test below lowers the limit
         self.overflowed |= bytes > self.limit - self.arena.len();
         !self.overflowed
     }
@@ -198,7 +195,6 @@ impl PairBuffer {
 
     fn combine(&mut self, app: &dyn Application, key: &[u8], value: &[u8]) {
         let mut hasher = rustc_hash::FxHasher::default();
-        // mutants(call left out): keys are compared, too, so a bad hash costs only processor time
         hasher.write(key);
         let hash = (hasher.finish() >> 32) as u32;
         let prefix = prefix(key);
@@ -218,7 +214,6 @@ impl PairBuffer {
             return;
         }
         self.table[slot] = Slot { hash, index: self.entries.len() as u32 };
-        // mutants(boundary): the table may grow one entry earlier
         if self.entries.len() * 2 > self.table.len() {
             self.grow();
         }
@@ -228,7 +223,6 @@ impl PairBuffer {
     fn is_key(&self, index: usize, prefix: u64, key: &[u8]) -> bool {
         let entry = &self.entries[index];
         let alike = entry.prefix == prefix && entry.key_length as usize == key.len();
-        // mutants(boundary): a key of eight bytes may be compared in the arena, too
         alike && (key.len() <= 8 || self.arena[entry.key as usize..][..key.len()] == *key)
     }
 

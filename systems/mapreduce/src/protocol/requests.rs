@@ -76,7 +76,6 @@ impl Coordinator {
         if !may_reduce && !all_assigned {
             return self.idle_map(id).map(Task::Map);
         }
-        // mutants(assignment left out): only a planted bug reads it
         self.reducing = may_reduce;
         let worker = self.workers.get(&id)?;
         let mut idle = self.reduces.idle().iter().filter(|_| may_reduce);
@@ -93,7 +92,6 @@ impl Coordinator {
         let table = if self.maps.is_complete() { &self.reduces } else { &self.maps };
         let limit = backups.least.max(table.mean()? * backups.percent_of_mean / 100);
         let mut slow = table.without_backup_since(time.checked_sub(limit)?);
-        // mutants(opposite): a task without a backup has exactly one attempt
         let has_task = |task: u32| {
             table.get(task).is_some_and(|state| state.running.iter().any(|running| running.worker == id))
         };

@@ -167,7 +167,6 @@ impl Merge {
         let key = |place: usize| self.cursors[place].pair().map(|(key, _)| key);
         match key(a).cmp(&key(b)) {
             Ordering::Less => true,
-            // mutants(boundary, negated condition): no two places are equal, and a job's values have no order
             Ordering::Equal => a < b,
             Ordering::Greater => false,
         }

@@ -28,7 +28,6 @@ pub(super) async fn in_background<F: Future>(
 where
     F::Output: Send + 'static,
 {
-    // mutants: the simulator refuses the thread below, and the run is undecided
     if is_simulated() {
         return Ok(make().await);
     }
@@ -100,7 +99,6 @@ impl Heartbeat {
 
     /// Returns an error if the coordinator has not replied for too long.
     pub(super) fn check_timeout(&self) -> Result<(), Error> {
-        // mutants(boundary): the limit is an estimate
         let timed_out = self.state.borrow().last_reply.elapsed() > self.patience;
         if timed_out { Err(Error::Alone(self.coordinator.clone())) } else { Ok(()) }
     }

@@ -61,7 +61,7 @@ impl MapTask {
             }
             let mut left = &read[..];
             loop {
-                let taken = self.feed(&*app, &mut lines, left, &mut buffer, (&mut records, &mut skipped))?;
+                let taken = self.feed(&*app, &mut lines, left, &mut buffer, &mut records, &mut skipped)?;
                 left = &left[taken..];
                 if buffer.is_full() {
                     sometimes!(!spills.is_empty(), "mapreduce: a map spilled more than once");
@@ -108,7 +108,8 @@ impl MapTask {
         lines: &mut Lines,
         read: &[u8],
         buffer: &mut PairBuffer,
-        (records, skipped): (&mut u64, &mut u64),
+        records: &mut u64,
+        skipped: &mut u64,
     ) -> Result<usize, TaskError> {
         let (at, mut bytes, first) = (Cell::new(0), 0, *records);
         let mut out = buffer.emitter(app);
@@ -122,7 +123,6 @@ impl MapTask {
             *records += 1;
             bytes += line.len();
             app.map(&Record { file, offset, line }, &mut out);
-            // mutants(boundary): other tasks may wait for one more record
             let enough = bytes >= BYTES_PER_YIELD || *records - first >= RECORDS_PER_YIELD;
             if enough || out.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
@@ -211,12 +211,10 @@ impl MapTask {
             }
             while let Some((key, value)) = merge.pair() {
                 encode(&mut out, key, value);
-                // mutants(boundary): a piece may have one more pair
                 if out.len() >= worker.config.chunk {
                     file.write_all_at(&out, written).await.map_err(TaskError::disk)?;
                     written += out.len() as u64;
                     out.clear();
-                    // mutants(call left out): other tasks can run during the write, too
                     yield_now().await;
                 }
                 merge.advance().await?;

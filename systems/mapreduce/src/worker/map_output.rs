@@ -59,7 +59,6 @@ async fn piece(output: &MapOutput, part: u32, offset: u64, room: usize) -> Piece
     let mut bytes = vec![0; length];
     let read = async {
         if length == 0 {
-            // mutants(jump left out): saves opening a file to read nothing
             return Ok(());
         }
         File::open(&output.path).await?.read_exact_at(&mut bytes, start + offset.min(of)).await

@@ -218,7 +218,6 @@ impl Worker {
                 self.remove_unused_files().await;
                 self.ask_until_answered(&Failed { worker, task, attempt, culprit, why }).await?;
                 // A pause, in case the cause is on this machine and temporary.
-                // mutants(await moved): the failure is reported, so the attempt is over during the pause
                 sleep(self.config.poll).await;
                 self.heartbeat.set_running(None);
             }
@@ -238,7 +237,6 @@ impl Worker {
             self.outputs.borrow().values().map(|output| output.path.clone()).collect();
         for entry in entries {
             let path = self.file(&entry.name);
-            // mutants(negated condition): the result of the removal only counts an event for the simulator
             if !used.contains(&path) && fs::remove_file(&path).await.is_ok() {
                 reachable!("mapreduce: a worker removed what an attempt had left");
             }

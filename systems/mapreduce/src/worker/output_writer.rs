@@ -36,7 +36,6 @@ impl<'a> OutputWriter<'a> {
         let request =
             WriteOutput { job: self.worker.job(), reduce, attempt, offset, bytes: Bytes(piece.to_vec()) };
         self.worker.ask_store(&request).await?;
-        // mutants(await moved): an error ends the attempt, and this writer with it
         self.written += piece.len() as u64;
         Ok(())
     }

@@ -36,7 +36,6 @@ impl ReduceTask {
         let (mut merge, runs) = shuffle.merged().await?;
         let mut writer = OutputWriter::new(worker, self.reduce, self.attempt);
         let counts = self.reduce_all(worker, &*app, &mut merge, &mut writer).await?;
-        // mutants(call left out): frees buffers and closes files a moment earlier
         drop(merge);
         remove(&runs).await?;
         let output = writer.finish().await?;
@@ -88,7 +87,6 @@ impl ReduceTask {
             }
             merge.advance().await?;
             pairs += 1;
-            // mutants(boundary): a full chunk may wait for one more pair
             if out.len() >= worker.config.chunk {
                 writer.write(&mut out).await?;
             }

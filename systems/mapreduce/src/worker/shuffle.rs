@@ -70,7 +70,6 @@ impl<'a> Shuffle<'a> {
     pub(super) async fn fetch_all(&mut self) -> Result<(), TaskError> {
         let (mut lost, mut waits) = (Vec::new(), false);
         loop {
-            // mutants(stale copy kept): a worker gets another id only between attempts
             let worker = self.worker.id();
             let locate = Locate { worker, reduce: self.reduce, attempt: self.attempt, lost, waits };
             let located = rpc::call(&self.worker.config.coordinator, &locate, self.worker.config.reply).await;
@@ -96,7 +95,13 @@ impl<'a> Shuffle<'a> {
     /// Fetches all missing parts that a worker has. Adds those that cannot be fetched to `lost`.
     async fn fetch_from(&mut self, place: &Place, lost: &mut Vec<(u32, Attempt)>) -> Result<(), TaskError> {
         let missing = |(map, _): &&(u32, Attempt)| self.have.get(*map as usize).is_none_or(|have| !have);
-        let mut wanted: Vec<Partial> = place.maps.iter().filter(missing).rev().map(Partial::new).collect();
+        let mut wanted: Vec<Partial> = place
+            .maps
+            .iter()
+            .filter(missing)
+            .rev()
+            .map(|&(map, attempt)| Partial::new(map, attempt))
+            .collect();
         while !wanted.is_empty() {
             let fetch = Fetch {
                 job: self.worker.job(),
@@ -133,7 +138,6 @@ impl<'a> Shuffle<'a> {
 
     /// Adds bytes to a part. Returns whether it is complete.
     async fn append(&mut self, part: &mut Partial, bytes: Vec<u8>, of: u64) -> Result<bool, TaskError> {
-        // mutants(boundary): a part of exactly this size may be in either place
         let large = of > (self.worker.config.memory / 4) as u64;
         if large && part.file.is_none() {
             let (file, path) = self.create().await?;
@@ -167,7 +171,6 @@ impl<'a> Shuffle<'a> {
                 self.memory.push(part.bytes);
             }
         }
-        // mutants(boundary): the limit on memory is approximate
         if self.held > self.worker.config.memory / 2 {
             let memory = std::mem::take(&mut self.memory);
             self.held = 0;
@@ -195,18 +198,15 @@ impl<'a> Shuffle<'a> {
         let (mut buffer, mut written) = (Vec::new(), 0);
         while let Some((key, value)) = merge.pair() {
             encode(&mut buffer, key, value);
-            // mutants(boundary): any limit is right
             if buffer.len() >= self.worker.config.chunk {
                 file.write_all_at(&buffer, written).await.map_err(TaskError::disk)?;
                 written += buffer.len() as u64;
                 buffer.clear();
-                // mutants(call left out): other tasks can run during the write, too
                 yield_now().await;
             }
             merge.advance().await?;
         }
         file.write_all_at(&buffer, written).await.map_err(TaskError::disk)?;
-        // mutants(await moved): the merge has read these files to their ends
         remove(&disk).await?;
         self.disk.push(Stored { path, length: written + buffer.len() as u64 });
         Ok(())
@@ -233,8 +233,8 @@ impl<'a> Shuffle<'a> {
 }
 
 impl Partial {
-    fn new((map, attempt): &(u32, Attempt)) -> Partial {
-        Partial { map: *map, attempt: *attempt, got: 0, bytes: Vec::new(), file: None }
+    fn new(map: u32, attempt: Attempt) -> Partial {
+        Partial { map, attempt, got: 0, bytes: Vec::new(), file: None }
     }
 
     /// Removes what was fetched, because the next fetch begins again. Returns the map task and its attempt.

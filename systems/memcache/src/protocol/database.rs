@@ -126,7 +126,6 @@ impl Database {
                 break;
             }
         }
-        // mutants(boundary): a replica that takes its commits for incomplete receives the others before it answers
         Some(Followed { log, commits, is_whole: follow.after + self.kept >= self.last, latest: self.last })
     }
 

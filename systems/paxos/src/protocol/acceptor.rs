@@ -91,7 +91,6 @@ impl Acceptor {
 
     /// Returns the leader that has a lease, if there is one.
     pub fn leased_to(&self, now: Duration) -> Option<ServerId> {
-        // mutants(boundary): a lease may be longer by a moment
         (now < self.leased_until).then_some(self.memory.promised.leader)
     }
 
@@ -148,7 +147,6 @@ impl Acceptor {
 
     /// Takes over the snapshot of another server, if that knows more decisions.
     pub fn install(&mut self, snapshot: Snapshot) {
-        // mutants(boundary): the same state in another form
         if snapshot.slot_out > self.slot_out {
             self.slot_out = snapshot.slot_out;
             self.change(Record::Compacted(snapshot));

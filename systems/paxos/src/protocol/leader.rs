@@ -87,7 +87,6 @@ impl Paxos {
         let ballot = Ballot { round, leader: self.config.id };
         self.scout = Some(Scout { ballot, promises: BTreeSet::new(), accepted: BTreeMap::new() });
         let asks_for_all = self.config.bugs.has(Bug::AsksForEverything);
-        // mutants(negated condition): that variant is harmless
         Prepare { ballot, slot_out: if asks_for_all { 1 } else { self.acceptor.slot_out() } }
     }
 
@@ -105,7 +104,6 @@ impl Paxos {
         for Pvalue { ballot, slot, value } in accepted {
             let highest = scout.accepted.get(&slot).map(|(ballot, _)| *ballot);
             let takes_last = self.config.bugs.has(Bug::TakesLastReport);
-            // mutants(boundary): a ballot has one value for each slot
             if highest.is_none_or(|highest| ballot > highest || takes_last) {
                 scout.accepted.insert(slot, (ballot, value));
             }
@@ -230,7 +228,6 @@ impl Paxos {
     pub fn resign_if_alone(&mut self, now: Duration) {
         let Some(since) = self.leader().map(|leader| leader.since) else { return };
         let followed_at = self.followed_at().map_or(since, |at| at.max(since));
-        // mutants(boundary): the limit is an estimate
         if now >= followed_at + self.config.lease && !self.config.bugs.has(Bug::NeverResigns) {
             self.leader = None;
         }

@@ -32,7 +32,6 @@ impl Slot {
             Phase::Commit => self.committed.as_ref().map(|(votes, _)| votes[0].value.view),
             _ => self.prepared.as_ref().map(|prepared| prepared.pre_prepare.value.view),
         };
-        // mutants: a vote that is no longer needed changes nothing
         last.max(done).is_none_or(|seen| seen < *view)
     }
 

@@ -56,7 +56,6 @@ impl Replica {
     pub(super) fn stabilize(&mut self, proof: Vec<Signed<Checkpoint>>, state: State) {
         let checkpoint = proof[0].value;
         let seq = checkpoint.seq;
-        // mutants(boundary): the state after the same batch is the same
         if self.executed < seq {
             (self.executed, self.state, self.stalled) = (seq, state.clone(), 0);
         }
@@ -106,7 +105,6 @@ impl Replica {
     pub fn recovered(&self) -> Vec<Event> {
         let proof = &self.stable.proof;
         let taken = proof.iter().find(|vote| vote.by == self.id).map(|vote| Event::Taken(vote.value));
-        // mutants(opposite): all have signed the same
         let stable = proof.first().map(|vote| Event::Stable(vote.value));
         let left = (!self.is_active).then_some(Event::Left(self.view, true));
         taken.into_iter().chain(stable).chain(left).collect()

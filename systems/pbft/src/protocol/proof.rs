@@ -119,7 +119,6 @@ impl Replica {
     ) -> Option<&'a T> {
         let signers: BTreeSet<u32> = votes.iter().map(|vote| vote.by).collect();
         let count = if self.settings.bugs.has(Bug::CountsCopies) { votes.len() } else { signers.len() };
-        // mutants(opposite): they are all equal
         let value = &votes.first()?.value;
         let is_agreed =
             count >= size && votes.iter().all(|vote| vote.value == *value && self.is_signed(vote));

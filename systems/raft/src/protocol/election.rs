@@ -36,7 +36,6 @@ impl Campaign {
 
     fn add_vote(&mut self, voter: ServerId) {
         self.votes.insert(voter);
-        // mutants(assignment left out): only a planted bug reads the number
         self.granted_replies += 1;
     }
 }
@@ -54,7 +53,6 @@ impl Raft {
         let (shortest, longest) = (*self.config.election.start(), *self.config.election.end());
         let spread = u64::try_from(longest.saturating_sub(shortest).as_nanos()).unwrap_or(u64::MAX);
         let is_fixed = self.config.bugs.has(Bug::FixedElectionTimeout);
-        // mutants(off by one): the longest timeout would be a nanosecond shorter
         let extra = if is_fixed { 0 } else { self.random_below(spread.saturating_add(1)) };
         self.election_timeout = shortest.saturating_add(Duration::from_nanos(extra));
     }
@@ -81,7 +79,6 @@ impl Raft {
             }
             None => self.refuse_votes_until,
         };
-        // mutants(boundary): the promise would last a nanosecond longer
         self.now < until && !self.config.bugs.has(Bug::NoLeaderStickiness)
     }
 
@@ -159,7 +156,6 @@ impl Raft {
         let config = self.configuration();
         let all: BTreeSet<ServerId> = config.voters.union(&config.outgoing).copied().collect();
         self.campaign.unanswered = all.iter().copied().filter(|&id| id != self.config.id).collect();
-        // mutants(call left out): the requests are overdue then, so the next tick sends them at once
         self.request_votes(all.into_iter());
     }
 
@@ -213,7 +209,6 @@ impl Raft {
             self.become_follower(request.term, None);
         }
         let has_vote = self.has_vote_for(request.term, from);
-        // mutants(negated condition): only a planted bug asks whether the vote is repeated
         let has_vote = bugs::may_vote(self.config.bugs, has_vote, self.hard_state.voted_for == Some(from));
         if !has_vote || !self.is_up_to_date(request.last_index, request.last_term) {
             return refusal(self);

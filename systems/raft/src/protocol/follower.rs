@@ -57,7 +57,6 @@ impl Raft {
     /// Step 2: returns a conflict if the log has no entry at `prev_index` with `prev_term`. The conflict
     /// tells the leader where to continue.
     fn check_consistency(&self, prev_index: Index, prev_term: Term) -> Option<Outcome> {
-        // mutants(boundary): the last entry of the snapshot is committed, so its terms agree
         if prev_index < self.log.base_index() {
             // The entry was committed and is in the snapshot, so the leader has the same.
             return None;
@@ -77,7 +76,6 @@ impl Raft {
     fn merge_entries(&mut self, prev_index: Index, mut entries: Vec<Entry>) {
         let base = self.log.base_index();
         let truncates_all = self.config.bugs.has(Bug::TruncatesMatching);
-        // mutants(boundary): the last entry of the snapshot is committed, so its terms agree
         let is_new = |entry: &Entry| {
             entry.index > base && (truncates_all || self.log.term_at(entry.index) != Some(entry.term))
         };
@@ -113,7 +111,6 @@ impl Raft {
         }
         self.out.persist.push(Persist::Truncate(from));
         self.log.truncate(from);
-        // mutants(assignment left out, opposite): only a leader reads it, and its term resets it first
         self.durable_index = self.durable_index.min(self.log.last_index());
         self.observe(|server, _| Observation::Log { server, from, marks: Vec::new() });
         if !self.config.bugs.has(Bug::ConfigNotRolledBack) && self.membership.truncate(from) {

@@ -88,7 +88,6 @@ impl Raft {
         if self.config.noop {
             self.append(Payload::Noop);
         }
-        // mutants(call left out): the first round is due at once, so the next tick begins it
         self.begin_round();
     }
 
@@ -112,15 +111,12 @@ impl Raft {
         self.transfer_tick();
         let Some(leader_state) = &self.leader_state else { return };
         if self.now < leader_state.heartbeat_due {
-            // mutants(jump left out): one round would begin early when a transfer is given up
             return;
         }
         let since_contact = self.now.saturating_sub(leader_state.last_quorum_contact());
         let checks = self.config.check_quorum && !self.config.bugs.has(Bug::NoCheckQuorum);
-        // mutants(boundary): at the very end of the timeout either choice is right
         if checks && since_contact > *self.config.election.end() {
             self.become_follower(self.hard_state.term, None);
-            // mutants(jump left out): a follower begins no round
             return;
         }
         self.begin_round();
@@ -136,7 +132,6 @@ impl Raft {
         leader_state.reads.begin_round(leader_state.round, self.commit_index);
         let reply_timeout = *self.config.election.end();
         for progress in leader_state.peers.values_mut() {
-            // mutants: a guard; the server also reports each request that gets no reply, see `on_silence`
             if progress.is_waiting() && self.now > progress.sent_at.saturating_add(reply_timeout) {
                 progress.on_lost();
             }
@@ -160,7 +155,6 @@ impl Raft {
         let (round, lease_start) =
             bugs::acknowledged_round(self.config.bugs, round, current, now).unwrap_or((round, round));
         progress.unanswered = 0;
-        // mutants(boundary): to confirm a round again changes nothing
         if round > progress.acked_round {
             (progress.acked_round, progress.lease_start) = (round, lease_start);
             self.confirm_round();
@@ -188,7 +182,6 @@ impl Raft {
         let heartbeat = self.config.heartbeat;
         let Some(leader_state) = self.leader_state.as_deref_mut() else { return };
         let Some(progress) = leader_state.peers.get_mut(&from) else { return };
-        // mutants(boundary): at the very end of the time for the transfer either choice is right
         if self.now < progress.sent_at {
             // A heartbeat timed out behind a large entry that is still on its way.
             return;
@@ -196,7 +189,6 @@ impl Raft {
         progress.unanswered = progress.unanswered.saturating_add(1);
         progress.on_lost();
         // A peer that refuses connections fails at once. It is tried again no earlier than in the next round.
-        // mutants(boundary): at the very end of the interval either choice is right
         if self.now >= progress.sent_at.saturating_add(heartbeat) {
             self.replicate(from);
         }

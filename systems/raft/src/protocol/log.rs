@@ -13,8 +13,8 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    pub(super) fn new(base: (Index, Term), entries: Vec<Entry>) -> Log {
-        Log { base, entries: entries.into() }
+    pub(super) fn new(base_index: Index, base_term: Term, entries: Vec<Entry>) -> Log {
+        Log { base: (base_index, base_term), entries: entries.into() }
     }
 
     pub(crate) fn base_index(&self) -> Index {
@@ -67,7 +67,6 @@ impl Log {
     /// Returns the entries from `from` on for one message: at most `max_entries`, with at most `max_bytes` of
     /// commands unless the first command alone is longer.
     pub(super) fn batch(&self, from: Index, max_entries: usize, max_bytes: usize) -> Vec<Entry> {
-        // mutants(boundary): the entries from the end on are none, too
         let Some(start) = self.position(from).filter(|&start| start < self.entries.len()) else {
             return Vec::new();
         };

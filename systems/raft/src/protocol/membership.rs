@@ -16,8 +16,12 @@ use crate::spec::Observation;
 pub(super) struct Membership(Vec<(Index, Configuration)>);
 
 impl Membership {
-    pub(super) fn new(snapshot: (Index, Configuration), entries: &[Entry]) -> Membership {
-        let mut all = vec![snapshot];
+    pub(super) fn new(
+        snapshot_index: Index,
+        snapshot_config: Configuration,
+        entries: &[Entry],
+    ) -> Membership {
+        let mut all = vec![(snapshot_index, snapshot_config)];
         for entry in entries {
             if let Payload::Config(config) = &entry.payload {
                 all.push((entry.index, config.clone()));
@@ -48,25 +52,20 @@ impl Membership {
     /// Removes the configurations from index `from` on. Returns whether there were any.
     pub(super) fn truncate(&mut self, from: Index) -> bool {
         let before = self.0.len();
-        // mutants(boundary): a guard: the first configuration is committed, so it lies before `from`
         while self.0.len() > 1 && self.latest().0 >= from {
             self.0.pop();
         }
-        // mutants(boundary): the observer would only be told the same configuration again
         self.0.len() < before
     }
 
     /// Removes the configurations that were replaced up to `index`.
     pub(super) fn compact(&mut self, index: Index) {
-        // mutants(boundary): to keep one more configuration only takes memory
         let first = self.0.iter().rposition(|(at, _)| *at <= index).unwrap_or(0);
-        // mutants(call left out): saves memory
         self.0.drain(..first);
     }
 
     /// Replaces the configurations up to `index` by that of a snapshot.
     pub(super) fn install(&mut self, index: Index, config: Configuration) {
-        // mutants(boundary): a configuration at `index` equals that of the snapshot
         self.0.retain(|(at, _)| *at > index);
         self.0.insert(0, (index, config));
     }

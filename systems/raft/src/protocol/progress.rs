@@ -90,7 +90,6 @@ impl Progress {
             Mode::Probe { waiting } => {
                 *waiting = true;
                 // A follower that left two requests unanswered may be down: it is probed without entries.
-                // mutants(boundary): three requests would be as good a sign
                 NextMessage::Entries(if self.unanswered < 2 { max_entries } else { 0 })
             }
             Mode::Snapshot { offset, waiting, .. } => {
@@ -123,11 +122,9 @@ impl Progress {
 
     /// Records that the follower's log equals the leader's up to `index`. Returns whether this is news.
     pub(super) fn on_match(&mut self, index: Index) -> bool {
-        // mutants(boundary): what has not risen commits nothing
         let has_risen = index > self.match_index;
         let may_fall = self.bugs.has(Bug::MatchGoesBack);
         self.match_index = if may_fall { index } else { index.max(self.match_index) };
-        // mutants(assignment left out, off by one): pipelining has moved it there, or does when it begins
         self.next_index = self.next_index.max(self.match_index.saturating_add(1));
         match &mut self.mode {
             Mode::Probe { .. } if index.saturating_add(1) >= self.next_index => self.become_replicate(),

@@ -97,7 +97,7 @@ impl Raft {
         random: Box<dyn FnMut(u64) -> u64>,
     ) -> Raft {
         let Recovered { hard, snapshot, snapshot_length, entries } = recovered;
-        let membership = Membership::new((snapshot.last_index, snapshot.config.clone()), &entries);
+        let membership = Membership::new(snapshot.last_index, snapshot.config.clone(), &entries);
         // Just before a restart it may have promised a leader, which may rely on that for its lease, not to
         // vote.
         let refuse_votes_until =
@@ -107,7 +107,7 @@ impl Raft {
             now,
             hard_state: hard,
             saved_hard_state: hard,
-            log: Log::new((snapshot.last_index, snapshot.last_term), entries),
+            log: Log::new(snapshot.last_index, snapshot.last_term, entries),
             durable_index: 0,
             membership,
             snapshot_length,
@@ -200,7 +200,6 @@ impl Raft {
             if !self.config.bugs.has(Bug::IgnoresTermInReplies) {
                 self.become_follower(reply.term(), None);
             }
-            // mutants(jump left out): a follower ignores all replies
             return;
         }
         match reply {
@@ -216,11 +215,9 @@ impl Raft {
         self.stop_leading();
         if term > self.hard_state.term {
             self.enter_term(HardState { term, voted_for: None });
-            // mutants(call left out): the timeout drawn before is as random, and a campaign draws again
             self.randomize_election_timeout();
         }
         self.role = Role::Follower;
-        // mutants(assignment left out): a follower is ticked only to campaign, which begins with no votes
         self.campaign = Campaign::default();
         self.leader = leader;
     }
@@ -241,7 +238,6 @@ impl Raft {
     /// since.
     pub(super) fn enter_term(&mut self, hard_state: HardState) {
         self.hard_state = hard_state;
-        // mutants(assignment left out): whatever removes entries also lowers it
         self.durable_index = 0;
         self.observe(|id, raft| Observation::TermRose { server: id, term: raft.hard_state.term });
     }
@@ -254,7 +250,6 @@ impl Raft {
         if term != self.hard_state.term {
             return;
         }
-        // mutants(opposite): matters only to a caller that writes in the background; the server reports its whole log
         self.durable_index = self.durable_index.max(index.min(self.log.last_index()));
         match self.role {
             Role::Candidate => self.count_own_vote(),

@@ -76,7 +76,6 @@ impl Raft {
                     self.out.send_chunk.push(SendChunk { to, term, meta, offset, round });
                 }
             }
-            // mutants(assignment left out): a heartbeat beside an entry changes nothing
             has_sent = true;
         }
     }
@@ -175,7 +174,6 @@ impl Raft {
         }
         let is_current = match progress.mode {
             Mode::Probe { .. } => refused == progress.next_index.saturating_sub(1),
-            // mutants(boundary): an old refusal that is taken for a current one costs one probe
             Mode::Replicate { .. } => refused < progress.next_index,
             Mode::Snapshot { .. } => false,
         };
@@ -213,7 +211,6 @@ impl Raft {
             None => 0,
         };
         let replicated = self.quorum_value(match_index).min(self.log.last_index());
-        // mutants(boundary): to commit the same index again changes nothing
         if replicated > self.commit_index && self.is_committable(replicated) {
             self.set_commit_index(replicated);
             self.retry_early_reads();
@@ -252,7 +249,6 @@ impl Raft {
     pub(super) fn hand_out_committed(&mut self) {
         let last = self.commit_index.min(self.log.last_index());
         let first = self.handed_out.max(self.log.base_index());
-        // mutants(boundary, jump left out): a short cut: the range below would be empty
         if first >= last {
             return;
         }

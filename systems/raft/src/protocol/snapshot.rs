@@ -46,7 +46,6 @@ impl Raft {
             return;
         }
         self.log.compact(index, meta.last_term);
-        // mutants(call left out): saves memory
         self.membership.compact(index);
         (self.snapshot, self.snapshot_length) = (meta, length);
         self.out.persist.push(Persist::Compact(index));
@@ -83,7 +82,6 @@ impl Raft {
         let chunk = Persist::Chunk { meta: meta.clone(), total, offset, bytes: request.chunk };
         self.out.persist.push(chunk);
         if next >= total {
-            // mutants(assignment left out): saves memory: further chunks of it are ignored as old
             self.incoming = None;
             self.install_snapshot(meta, total);
         }
@@ -111,7 +109,6 @@ impl Raft {
             self.membership.reset(index, meta.config.clone());
         }
         (self.snapshot, self.snapshot_length) = (meta.clone(), total);
-        // mutants(assignment left out, opposite): only a leader reads it, and its term resets it first
         self.durable_index = self.durable_index.min(self.log.last_index());
         self.handed_out = self.handed_out.max(index);
         self.applied = self.applied.max(index);
@@ -152,7 +149,6 @@ impl Raft {
             if next >= total {
                 progress.match_index = progress.match_index.max(reply.last_index.min(last_index));
                 progress.become_replicate();
-                // mutants(call left out): what a snapshot replaces is committed already
                 self.advance_commit_index();
                 self.continue_transfer(from);
             }

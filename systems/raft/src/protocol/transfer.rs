@@ -26,7 +26,6 @@ impl Raft {
                 let deadline = self.now.saturating_add(*self.config.election.end());
                 let Some(leader_state) = self.leader_state.as_deref_mut() else { return };
                 leader_state.transfer = Some(Transfer { ticket, to, deadline });
-                // mutants(call left out): the next round sends what could be sent now
                 self.replicate(to);
                 self.continue_transfer(to);
             }

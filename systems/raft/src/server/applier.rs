@@ -44,7 +44,6 @@ impl Waiter {
         // The caller may have stopped waiting, here and below.
         match self {
             Waiter::Result(to) => _ = to.send(Err(error)),
-            // mutants(call left out): its only error is `Unknown`, which a dropped sender means, too
             Waiter::Index(to) => _ = to.send(Err(error)),
         }
     }
@@ -130,7 +129,6 @@ impl<S: StateMachine> Applier<S> {
             }
             Work::Restore(snapshot) => {
                 self.restore(&snapshot)?;
-                // mutants(call left out): the protocol counts an installed snapshot as applied, and no other is due
                 self.after_progress().await?;
             }
             Work::Await { index, term, waiter } => {
@@ -149,7 +147,6 @@ impl<S: StateMachine> Applier<S> {
             }
             Work::Deposed => {
                 for (_, (_, waiter)) in std::mem::take(&mut self.waiting) {
-                    // mutants(call left out): a dropped sender means `Unknown`, too
                     waiter.fail(SubmitError::Unknown);
                 }
             }
@@ -192,10 +189,8 @@ impl<S: StateMachine> Applier<S> {
         let index = snapshot.meta.last_index;
         restore(&self.config, &self.replica, snapshot)?;
         (self.snapshot_end, self.bytes) = (index, 0);
-        // mutants(early return, off by one): only a deposed leader has waiters here, and `Deposed` fails them all
         let later = self.waiting.split_off(&(index + 1));
         for (_, (_, waiter)) in std::mem::replace(&mut self.waiting, later) {
-            // mutants(call left out): a dropped sender means `Unknown`, too
             waiter.fail(SubmitError::Unknown);
         }
         Ok(())
@@ -226,7 +221,6 @@ impl<S: StateMachine> Applier<S> {
         });
         let snapshot = Snapshot { meta, bytes };
         storage::write_snapshot(&self.config.storage, &snapshot, self.bugs()).await?;
-        // mutants(await moved): only this task reads them, and an error ends it
         (self.snapshot_end, self.bytes) = (index, 0);
         let (meta, length) = (snapshot.meta, snapshot.bytes.len() as u64);
         self.report(Input::Snapshotted { meta, length }).await;

@@ -252,7 +252,6 @@ impl<S: StateMachine> EventLoop<S> {
                 Deferred::SendChunk(chunk) => self.send_chunk(chunk),
             }
         }
-        // mutants(assignment left out): saves an allocation
         self.spare = deferred;
         // Last, so that it also fails callers whose commands were proposed in the same group.
         if std::mem::take(&mut self.is_deposed) {
@@ -263,7 +262,6 @@ impl<S: StateMachine> EventLoop<S> {
 
     fn handle_call(&mut self, call: Call) {
         let unapplied = self.shared.raft.borrow().commit().saturating_sub(self.replica.applied.get());
-        // mutants(boundary): one entry more or less bounds the backlog as well
         let is_busy = self.leads.is_some() && unapplied > self.config.queue as u64;
         match call {
             Call::Propose { reply, .. } if is_busy => _ = reply.send(Err(Refusal::Busy.into())),
@@ -337,7 +335,6 @@ impl<S: StateMachine> EventLoop<S> {
             }
             Answer::NotTransferred { ticket } => {
                 if let Some(caller) = self.callers.remove(&ticket) {
-                    // mutants(call left out): a dropped sender means `Unknown`, too
                     caller.fail(SubmitError::Unknown);
                 }
             }

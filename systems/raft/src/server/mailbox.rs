@@ -42,7 +42,6 @@ impl<T> Sender<T> {
     /// Appends an item, or drops it if the receiver is gone.
     pub(super) fn send(&self, item: T) {
         let mut state = self.0.borrow_mut();
-        // mutants(jump left out): in a server, senders end with the receiver; a unit test checks this line
         if state.is_closed {
             return;
         }
@@ -54,7 +53,6 @@ impl<T> Sender<T> {
     pub(super) async fn send_or_wait(&self, item: T) {
         let was_full = self.is_full();
         self.send(item);
-        // mutants(negated condition, call left out): only changes when the sender waits; a unit test checks it
         if was_full {
             let (hold, released) = oneshot::channel();
             self.0.borrow_mut().held_back.push(hold);
@@ -90,7 +88,6 @@ impl<T> Receiver<T> {
     /// Takes the oldest item, if there is one.
     pub(super) fn try_receive(&mut self) -> Option<T> {
         let mut state = self.state.borrow_mut();
-        // mutants: in a server, no sender waits for this method; a unit test checks this line
         state.held_back.clear();
         state.items.pop_front()
     }
@@ -99,10 +96,8 @@ impl<T> Receiver<T> {
     pub(super) async fn receive(&mut self) -> T {
         loop {
             if self.in_a_row == IN_A_ROW {
-                // mutants: a missing yield costs no virtual time, so no story sees it; a unit test does
                 yield_now().await;
             } else if let Some(item) = self.try_receive() {
-                // mutants(assignment left out): only loses the yield above; a unit test checks it
                 self.in_a_row += 1;
                 return item;
             } else {
@@ -117,7 +112,6 @@ impl<T> Receiver<T> {
         poll_fn(|cx| self.poll_filled(cx)).await;
         let State { items, held_back, .. } = &mut *self.state.borrow_mut();
         held_back.clear();
-        // mutants(boundary): both branches move the same items; the first copies none
         if items.len() <= limit {
             std::mem::swap(items, group);
         } else {
@@ -137,7 +131,6 @@ impl<T> Receiver<T> {
 
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
-        // mutants(assignment left out): in a server, senders end with the receiver; a unit test checks this line
         self.state.borrow_mut().is_closed = true;
         while self.try_receive().is_some() {}
     }

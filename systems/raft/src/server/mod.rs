@@ -133,10 +133,10 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
     }
 
     let (events, waiting) = mailbox(config.queue.max(1));
-    transport::serve(&mut server, (config.cluster, id), &events);
+    transport::serve(&mut server, config.cluster, id, &events);
     (config.serve)(&mut server, &config.door);
     let transport =
-        Rc::new(Transport::new((config.cluster, id), &config.peers, config.patience, events.clone()));
+        Rc::new(Transport::new(config.cluster, id, &config.peers, config.patience, events.clone()));
     let (work, orders) = mailbox(usize::MAX);
     let mut tasks = JoinSet::new();
     let applier = Applier::new(config.clone(), shared.clone(), replica.clone(), orders, events.clone());

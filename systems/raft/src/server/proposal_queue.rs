@@ -179,7 +179,6 @@ impl Drop for Connection {
     fn drop(&mut self) {
         // Dropping the server may wake callers, who borrow the queue again. So the borrow must end first.
         let server = self.0.0.borrow_mut().take();
-        // mutants(call left out): the end of the function drops it, too
         drop(server);
     }
 }

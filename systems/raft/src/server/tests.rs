@@ -68,7 +68,7 @@ impl Fixture {
         let shared = Rc::new(Shared::new(1, raft, config.storage.clone()));
         let replica = Rc::new(Replica { machine: RefCell::new(Idle), applied: Cell::new(snapshot) });
         let (events, arriving) = mailbox(usize::MAX);
-        let transport = Rc::new(Transport::new((0, 1), &config.peers, config.patience, events.clone()));
+        let transport = Rc::new(Transport::new(0, 1, &config.peers, config.patience, events.clone()));
         let (orders, work) = mailbox(usize::MAX);
         let event_loop = EventLoop::new(config, shared, replica, storage, transport, orders, Instant::now());
         Fixture { event_loop, events, arriving, work }

@@ -92,18 +92,19 @@ impl Message for TimeoutNow {
 
 /// Passes requests of other servers to the event loop. A request is dropped if the queue is full or if it is meant
 /// for another server. Requests from another cluster cause one warning in all.
-pub(super) fn serve(server: &mut rpc::Server, own: (u64, ServerId), events: &Sender<Event>) {
+pub(super) fn serve(server: &mut rpc::Server, own_cluster: u64, id: ServerId, events: &Sender<Event>) {
     let has_warned = Rc::new(Cell::new(false));
-    serve_message::<PreVote>(server, own, events, &has_warned);
-    serve_message::<RequestVote>(server, own, events, &has_warned);
-    serve_message::<AppendEntries>(server, own, events, &has_warned);
-    serve_message::<InstallSnapshot>(server, own, events, &has_warned);
-    serve_message::<TimeoutNow>(server, own, events, &has_warned);
+    serve_message::<PreVote>(server, own_cluster, id, events, &has_warned);
+    serve_message::<RequestVote>(server, own_cluster, id, events, &has_warned);
+    serve_message::<AppendEntries>(server, own_cluster, id, events, &has_warned);
+    serve_message::<InstallSnapshot>(server, own_cluster, id, events, &has_warned);
+    serve_message::<TimeoutNow>(server, own_cluster, id, events, &has_warned);
 }
 
 fn serve_message<M: Message>(
     server: &mut rpc::Server,
-    own: (u64, ServerId),
+    own_cluster: u64,
+    id: ServerId,
     events: &Sender<Event>,
     has_warned: &Rc<Cell<bool>>,
 ) {
@@ -111,16 +112,14 @@ fn serve_message<M: Message>(
     server.on_maybe(move |sender, envelope: Envelope<M>| {
         let (reply, answer) = oneshot::channel();
         let Envelope { cluster, from, to, message } = envelope;
-        // mutants(negated condition): decides only about a warning; the message is refused below
-        if cluster != own.0 && !has_warned.replace(true) {
+        if cluster != own_cluster && !has_warned.replace(true) {
             tracing::warn!(
                 "refusing messages of server {from} of cluster {cluster} at {}: they are meant for its server {to}, but this \
-                 server belongs to cluster {}; correct its --peers",
-                sender.ip(),
-                own.0
+                 server belongs to cluster {own_cluster}; correct its --peers",
+                sender.ip()
             );
         }
-        if (cluster, to) == own && !events.is_full() {
+        if cluster == own_cluster && to == id && !events.is_full() {
             events.send(Event::Request { from, request: message.into_request(), reply });
         }
         // If the request was not queued, `reply` is dropped and the caller gets no answer.
@@ -139,7 +138,8 @@ pub(super) struct Transport {
 
 impl Transport {
     pub(super) fn new(
-        (cluster, id): (u64, ServerId),
+        cluster: u64,
+        id: ServerId,
         peers: &BTreeMap<ServerId, String>,
         reply_timeout: Duration,
         events: Sender<Event>,
@@ -182,7 +182,6 @@ impl Transport {
 
     /// Reports to the protocol that a request to this server had no reply, because it could not be sent.
     pub(super) fn report_silence(&self, to: ServerId) {
-        // mutants(call left out): the next round begins to send the later snapshot in any case
         self.events.send(Event::Input(Input::Silence(to)));
     }
 

@@ -23,9 +23,9 @@ pub fn log_matching(past: &Ghost, seen: &Observation) -> Result<(), String> {
                     format!("s{server} has entry {index} of term {term}, which no leader appended")
                 })?;
             }
-            check_predecessors(past, *server, (from - 1, before), marks)
+            check_predecessors(past, *server, from - 1, before, marks)
         }
-        Observation::Booted { server, snapshot, log, .. } => {
+        Observation::Booted { server, snapshot: (index, term), log, .. } => {
             let known = past.server(*server).is_some();
             for mark in log {
                 ensure(!known || past.link(mark.index, mark.term).is_some(), || {
@@ -33,7 +33,7 @@ pub fn log_matching(past: &Ghost, seen: &Observation) -> Result<(), String> {
                     format!("s{server} restarted with entry {index} of term {term}, which no server had")
                 })?;
             }
-            check_predecessors(past, *server, *snapshot, log)
+            check_predecessors(past, *server, *index, *term, log)
         }
         Observation::Installed { server, index, term, keep_suffix: true } => {
             let Some(mirror) = past.server(*server) else { return Ok(()) };
@@ -51,7 +51,8 @@ pub fn log_matching(past: &Ghost, seen: &Observation) -> Result<(), String> {
 fn check_predecessors(
     past: &Ghost,
     server: ServerId,
-    (mut index, mut before): (Index, Term),
+    mut index: Index,
+    mut before: Term,
     marks: &[Mark],
 ) -> Result<(), String> {
     for mark in marks {

@@ -20,7 +20,6 @@ pub(super) async fn open(config: Config, bugs: Bugs) -> Result<(Storage, Found),
     let names = fs::read_dir(directory).await.map_err(io_error("list", directory))?;
     let numbers = |of: fn(&str) -> Option<u64>| {
         let mut numbers: Vec<u64> = names.iter().filter_map(|entry| of(&entry.name)).collect();
-        // mutants(call left out): the names are sorted, and their numbers have 20 digits
         numbers.sort_unstable();
         numbers
     };
@@ -141,7 +140,6 @@ async fn read_log(directory: &Path, numbers: &[u64], bugs: Bugs) -> Result<Log, 
         for record in content.records {
             log.replay.apply(record).map_err(|reason| damaged(&path, reason))?;
         }
-        // mutants(opposite): only planted bugs depend on the order
         log.segments.push_back(CompleteSegment { number, length, last: log.replay.last() });
         before = Some(length);
     }

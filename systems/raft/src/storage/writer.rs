@@ -86,7 +86,6 @@ impl Storage {
         if records.is_empty() {
             return Ok(());
         }
-        // mutants(opposite, negated condition): only a planted bug depends on it
         let is_vote_only = records.iter().all(|record| matches!(record, Record::Hard(_)));
         let synced = !(self.bugs.has(Bug::VoteNotSynced) && is_vote_only);
         self.segments.append(&self.config, self.bugs, self.hard, records, synced).await
@@ -176,7 +175,6 @@ impl Segments {
     ) -> Result<(), StorageError> {
         // Most writes fit into the first allocation.
         let mut bytes = Vec::with_capacity(256);
-        // mutants(boundary): any limit is right
         let is_new = self.length >= config.segment;
         if is_new {
             self.create_next(config, hard, &mut bytes).await?;
@@ -187,7 +185,6 @@ impl Segments {
         self.length += bytes.len() as u64;
         for record in records {
             match record {
-                // mutants(assignment left out, off by one): the entries that replace the removed ones follow in this write
                 Record::Truncate(from) => self.last = from.saturating_sub(1),
                 Record::Append(entries) => self.last = entries.last().map_or(self.last, |entry| entry.index),
                 Record::Base(base) => self.last = *base,
@@ -243,7 +240,6 @@ impl Segments {
         while let Some(complete) = self.complete.front().filter(|complete| complete.last <= index) {
             let path = segment_path(directory, complete.number);
             fs::remove_file(&path).await.map_err(io_error("remove", &path))?;
-            // mutants(await moved): an error stops the server
             self.complete.pop_front();
         }
         Ok(())

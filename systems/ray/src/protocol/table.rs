@@ -278,7 +278,6 @@ impl Table {
                 || owned.is_some_and(|owned| matches!(owned.state, State::Gone))
         };
         let task = self.owned.get(&number).and_then(|owned| owned.task.as_ref());
-        // mutants(boundary): any large number will do
         if attempt >= ATTEMPTS || task.is_some_and(|task| task.objects().any(is_gone)) {
             self.give_up(number);
         } else {

@@ -112,7 +112,6 @@ impl Clerk {
         let mut tries = Tries::start(self.config.retry);
         let result = loop {
             let reply = self.send_write(&write, &tries).await;
-            // mutants: only a planted bug looks at the group
             call.sent_to(self.router.last_group());
             match reply {
                 GroupReply::Executed(answer) => break call.executed(answer),
@@ -127,9 +126,7 @@ impl Clerk {
                 GroupReply::NoReply => {
                     call.unanswered();
                     // The resend gets a new number: its version prevents a second execution.
-                    // mutants: with the old number the resend gets the first answer, which is right, too
                     self.last.number += 1;
-                    // mutants: a shard recognises a resend by its old number, too
                     write.by = self.last;
                 }
             }
@@ -193,7 +190,6 @@ impl Clerk {
                 GroupReply::Executed(answer) => break Ok(answer.is_ok()),
                 GroupReply::Forgotten { writes } => {
                     let known = self.record_writes(&mut write, writes);
-                    // mutants(negated condition): `doubt` matters only to the planted bug
                     if !known && (doubt || !self.config.bugs.has(Bug::ForgottenIsNotDone)) {
                         reachable!("shardkv: a clerk was forgotten while it sent");
                         break Err(WriteError::Forgotten);

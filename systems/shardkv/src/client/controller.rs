@@ -202,7 +202,7 @@ impl<K: VersionedKv> Controller<K> {
         let moves = moves.into_iter().filter_map(|(shard, from, to)| {
             // The old group is in the current configuration, in which every shard has a group.
             let (from, to) = (current.groups.get(&from)?, next.groups.get(&to)?);
-            Some(self.move_shard((shard, next.num), from, to, lease))
+            Some(self.move_shard(shard, next.num, from, to, lease))
         });
         if join_all(moves).await.contains(&false) {
             // Once the configuration is current, the group that still has the shard may be shut down.
@@ -215,7 +215,8 @@ impl<K: VersionedKv> Controller<K> {
     /// the shard, as when it was started with another number of shards.
     async fn move_shard(
         &self,
-        (shard, num): (Shard, Num),
+        shard: Shard,
+        num: Num,
         from: &[String],
         to: &[String],
         lease: LeaseRef<'_, K>,

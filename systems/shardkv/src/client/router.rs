@@ -57,7 +57,6 @@ impl Router {
 
     /// Returns the shard of a key, or `None` before the first configuration is known.
     pub(super) fn shard_of(&self, key: &str) -> Option<Shard> {
-        // mutants(opposite): all configurations have the same number of shards
         self.configs.first().map(|config| shard_of(key, config.shards.len()))
     }
 
@@ -67,10 +66,8 @@ impl Router {
         R: Request<Reply = Reply<Result<T, NotServed>>>,
     {
         if self.configs.is_empty() {
-            // mutants: without a configuration nothing is sent, and `prepare_retry` reads the directory
             self.read_directory(tries).await;
         }
-        // mutants(opposite): the index is valid unless there is no configuration
         let config = self.configs.get(self.config_index).or(self.configs.first());
         let Some((gid, servers)) = config.and_then(|config| config.group_of(key)) else {
             return GroupReply::Elsewhere;
@@ -128,7 +125,6 @@ impl Router {
         if matches!(reply, GroupReply::Elsewhere) {
             let owner = |config: &Config| config.group_of(key).map(|(gid, _)| gid);
             let was_tried = |config: &Config| owner(config) == Some(self.last_group);
-            // mutants(boundary): `send` takes the only configuration for any index
             self.config_index = usize::from(self.configs.len() > 1 && was_tried(&self.configs[0]));
             if self.configs != known {
                 return !tries.are_over();
@@ -140,7 +136,6 @@ impl Router {
     /// Reads the current configuration and the next one.
     async fn read_directory(&mut self, tries: &Tries) {
         self.configs = self.directory.ask(self.timeout, tries.left()).await;
-        // mutants(await moved): only this task reads the index, and not while it waits
         self.config_index = 0;
     }
 }

@@ -56,7 +56,6 @@ impl PutCall {
         if gid != self.group && self.bugs.has(Bug::CertainAfterSwitch) {
             self.doubt = false;
         }
-        // mutants: only a planted bug looks at the group
         self.group = gid;
     }
 

@@ -34,7 +34,6 @@ impl Default for Limits {
 
 /// Returns an upper bound of the encoded size of a key, its value and its version.
 fn encoded_size(key: &str, value: usize) -> u64 {
-    // mutants(off by one): any upper bound is right
     (key.len() + value + 20) as u64
 }
 
@@ -130,7 +129,6 @@ impl Content {
             }
             Change::Append(more) => found.value.push_str(more),
         }
-        // mutants(negated condition): the version matters here only to the planted bug
         let counts =
             found.version == 0 || !(bugs.has(Bug::SetsKeepTheVersion) && matches!(change, Change::Set(_)));
         found.version += Version::from(counts);
@@ -140,7 +138,6 @@ impl Content {
     /// Returns a hash of the content.
     pub fn digest(&self) -> u64 {
         let mut hasher = FxHasher::default();
-        // mutants: only the observer compares digests
         self.hash(&mut hasher);
         hasher.finish()
     }

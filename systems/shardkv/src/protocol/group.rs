@@ -289,7 +289,6 @@ impl Group {
     /// Returns a hash of the whole state, including what a snapshot may lack.
     pub fn digest(&self) -> u64 {
         let mut hasher = FxHasher::default();
-        // mutants: only the observer compares digests
         (&self.slots, &self.config).hash(&mut hasher);
         hasher.finish()
     }

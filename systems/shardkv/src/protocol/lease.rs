@@ -136,7 +136,6 @@ impl Lease {
     fn usable_time(&self) -> Duration {
         let drift =
             if self.bugs.has(Bug::LeaseWithoutDrift) { 0 } else { self.config.drift_ppm.min(1_000_000) };
-        // mutants(off by one): a millionth more or less is within the estimate of the drift
         self.config.duration * (1_000_000 - drift) / 1_000_000
     }
 

@@ -219,7 +219,6 @@ impl Slot {
 
     /// Changes the shard for a new configuration, in which group `owner` serves it and group `origin` has its content.
     fn adopt(&mut self, shard: Shard, num: Num, gid: Gid, owner: Gid, origin: Gid) -> Option<Effect> {
-        // mutants(boundary): a shard that has arrived for this configuration is served, and stays so below
         if self.num >= num {
             return None;
         }
@@ -245,7 +244,6 @@ impl Slot {
         self.phase = phase;
         if effect.is_some() {
             self.num = num;
-            // mutants(assignment left out): a guard; no parts arrive for a shard that an adoption changes
             self.arriving = self.arriving.take().filter(|arriving| arriving.num > num);
         }
         effect

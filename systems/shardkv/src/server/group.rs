@@ -97,7 +97,6 @@ impl StateMachine for GroupMachine {
     fn snapshot(&self) -> Vec<u8> {
         self.observe_state();
         let mut snapshot = encode(&(self.applied, self.group.save()));
-        // mutants: only a planted bug keeps bytes
         snapshot.extend(&self.kept);
         snapshot
     }

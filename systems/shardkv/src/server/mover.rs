@@ -61,7 +61,6 @@ impl Mover {
     /// Does one round of work. Returns whether the next round should follow at once.
     async fn round(self: &Rc<Self>, controller: &mut Client, moves: &mut JoinSet<()>) -> Result<bool, Error> {
         if !self.raft.leads() {
-            // mutants: only the leader gets an answer to the query below
             return Ok(false);
         }
         while moves.try_join_next().is_some() {}
@@ -115,7 +114,6 @@ impl Mover {
             }
             _ if answers => None,
             None => Some((Instant::now(), false)),
-            // mutants(boundary): the limit is an estimate
             Some((since, false)) if since.elapsed() >= SILENCE_LIMIT => {
                 tracing::warn!(
                     "no controller answers at {} (--controller): group {gid} cannot follow changes of the configuration",
@@ -187,7 +185,6 @@ impl Mover {
                 }
                 CallOutcome::Done(StepResult::Never) | CallOutcome::Refused | CallOutcome::Silence => {}
             }
-            // mutants: only a planted bug counts failures
             failures += 1;
             if bugs.has(Bug::HandsOverInRounds) && failures > to.len() {
                 return None;

@@ -180,7 +180,7 @@ impl Group {
             in_doubt.timestamp <= at && in_doubt.part.appends.iter().any(|(key, _)| keys.contains(key))
         };
         let is_blocked = self.prepared.values().any(may_write) && !self.bugs.has(Bug::IgnoresPrepared);
-        at <= self.closed && !is_blocked // mutants(boundary): otherwise the leader answers
+        at <= self.closed && !is_blocked
     }
 
     /// Returns a list as it was at a time, and the timestamp of its last number.

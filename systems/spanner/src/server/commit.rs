@@ -133,7 +133,7 @@ impl Server {
         if let Decision::Commit(timestamp) = decision
             && !self.replica.config.bugs.has(Bug::ReleasesDuringWait)
         {
-            self.replica.truetime.passes(timestamp).await; // mutants: no harm, as `Bug::ReleasesDuringWait` shows
+            self.replica.truetime.passes(timestamp).await;
         }
         self.during(term, |_, leader, _| {
             leader.end(tid);

@@ -72,7 +72,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
             ended = log => ended,
             never = lead => match never {},
         };
-        replica.resign(); // mutants: only ends tasks that have nothing to do
+        replica.resign();
         ended
     })
 }
@@ -136,7 +136,7 @@ impl Replica {
     fn resign(&self) {
         let state = &mut *self.state.borrow_mut();
         (state.holder, state.leader) = (random_u64(), None);
-        self.changed.notify_waiters(); // mutants: otherwise the next command that is executed here wakes them
+        self.changed.notify_waiters();
     }
 
     /// Reports a command that was executed, and what it has changed.

@@ -27,7 +27,7 @@ pub enum Alarm {
 
 impl Alarm {
     /// Reports two operations that cannot be in one history.
-    pub(super) fn fork((one, other): (&Version, &Version)) -> Alarm {
+    pub(super) fn fork(one: &Version, other: &Version) -> Alarm {
         Alarm::Fork(one.to_string(), other.to_string())
     }
 }

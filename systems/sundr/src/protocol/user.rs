@@ -112,7 +112,7 @@ impl User {
             versions.structures.values().chain(&self.heard).map(|structure| &structure.value.version);
         let shown = signed.chain(versions.pending.iter().map(|pending| &pending.version));
         match fork(shown.chain([&version]), bugs) {
-            Some(pair) => Err(Alarm::fork(pair)),
+            Some((one, other)) => Err(Alarm::fork(one, other)),
             None => Ok(View { version, versions, bugs }),
         }
     }
@@ -146,8 +146,8 @@ impl User {
         }
         let known = [self.last(), self.heard.as_ref(), Some(&shown)];
         let known = known.into_iter().flatten().map(|structure| &structure.value.version);
-        if let Some(pair) = fork(known, self.settings.bugs) {
-            return Err(Alarm::fork(pair));
+        if let Some((one, other)) = fork(known, self.settings.bugs) {
+            return Err(Alarm::fork(one, other));
         }
         let both = [self.heard.take(), Some(shown)].into_iter().flatten();
         self.heard = both.max_by_key(|structure| structure.value.version.position());

@@ -29,7 +29,7 @@ fn operation(user: u32, content: Option<&str>, seen: &[&Version]) -> (Certificat
 struct Run(Ghost);
 
 /// Returns what a server says about a history that has only one pending operation, signed with this key.
-fn shown((certificate, version): (Certificate, Version), key: u64) -> Observation {
+fn shown(certificate: Certificate, version: Version, key: u64) -> Observation {
     let certificate = Signed::new(version.user, &SecretKey::simulated(key), certificate);
     let pending = vec![Pending { certificate, version }];
     Observation::Shown(0, Versions { pending, ..Versions::default() })
@@ -88,7 +88,7 @@ fn a_fetch_returns_the_last_signed_change() {
     let (certificate, pending) = operation(2, Some("d"), &[&first, &second, &read]);
     run.see(Observation::Stored(inode("d"), b"d".to_vec()));
     run.see(Observation::Announced(2, certificate.clone()));
-    assert_eq!(run.see(shown((certificate, pending.clone()), 2)), None);
+    assert_eq!(run.see(shown(certificate, pending.clone(), 2)), None);
     let (later, _) = run.operate(0, None, &[&second, &read, &pending]);
     assert_eq!(run.fetch(&later, (2, 1), "d"), Some("U8 only_signed_is_read"));
 }
@@ -174,10 +174,10 @@ fn only_what_others_have_signed_is_believed() {
     let mut run = Run::new();
     let wrong = Some("U11 histories_are_signed");
     let (certificate, version) = operation(1, Some("a"), &[]);
-    assert_eq!(run.see(shown((certificate.clone(), version.clone()), 1)), None);
-    assert_eq!(run.see(shown((certificate.clone(), version.clone()), 2)), wrong);
+    assert_eq!(run.see(shown(certificate.clone(), version.clone(), 1)), None);
+    assert_eq!(run.see(shown(certificate.clone(), version.clone(), 2)), wrong);
     let later = Version { number: 2, ..version.clone() };
-    assert_eq!(run.see(shown((certificate, later), 1)), wrong);
+    assert_eq!(run.see(shown(certificate, later, 1)), wrong);
 
     let mut structure = |version: &Version, owner| {
         let handles = [(Principal::User(owner), Default::default())].into();

@@ -14,7 +14,7 @@ fn membership() -> Membership {
     Membership::new("a".into(), 1, Config::default(), |below| below - 1, Bugs::NONE)
 }
 
-fn update(member: &str, (starts, refutations): (u32, u32), state: State) -> Update {
+fn update(member: &str, starts: u32, refutations: u32, state: State) -> Update {
     Update {
         member: member.into(),
         status: Status { incarnation: Incarnation { starts, refutations }, state },
@@ -24,7 +24,7 @@ fn update(member: &str, (starts, refutations): (u32, u32), state: State) -> Upda
 /// Creates the view of "a" of these members, which are alive.
 fn knowing(members: &[&str]) -> Membership {
     let mut view = membership();
-    view.merge(members.iter().map(|member| update(member, (1, 0), State::Alive)).collect(), SECOND);
+    view.merge(members.iter().map(|member| update(member, 1, 0, State::Alive)).collect(), SECOND);
     view.changes();
     view
 }
@@ -37,18 +37,18 @@ fn said(view: &Membership, member: &str) -> Option<(u32, u32, State)> {
 }
 
 fn hear(view: &mut Membership, updates: Vec<Update>, now: Duration) {
-    view.receive(Gossip { from: update("b", (1, 0), State::Alive), you: None, updates }, now);
+    view.receive(Gossip { from: update("b", 1, 0, State::Alive), you: None, updates }, now);
 }
 
 #[test]
 fn the_newer_of_two_updates_wins() {
     let order = [
-        update("c", (1, 0), State::Alive),
-        update("c", (1, 0), State::Suspect),
-        update("c", (1, 0), State::Faulty),
-        update("c", (1, 0), State::Left),
-        update("c", (1, 1), State::Alive),
-        update("c", (2, 0), State::Alive),
+        update("c", 1, 0, State::Alive),
+        update("c", 1, 0, State::Suspect),
+        update("c", 1, 0, State::Faulty),
+        update("c", 1, 0, State::Left),
+        update("c", 1, 1, State::Alive),
+        update("c", 2, 0, State::Alive),
     ];
     for (older, newer) in order.iter().zip(&order[1..]) {
         let mut view = knowing(&["b", "c"]);
@@ -64,17 +64,17 @@ fn the_newer_of_two_updates_wins() {
 #[test]
 fn a_member_refutes_what_is_said_of_it() {
     let mut view = knowing(&["b"]);
-    hear(&mut view, vec![update("a", (1, 0), State::Alive)], SECOND);
+    hear(&mut view, vec![update("a", 1, 0, State::Alive)], SECOND);
     assert_eq!(said(&view, "a"), Some((1, 0, State::Alive)), "there is nothing to refute");
-    hear(&mut view, vec![update("a", (1, 0), State::Suspect)], SECOND);
+    hear(&mut view, vec![update("a", 1, 0, State::Suspect)], SECOND);
     assert_eq!(said(&view, "a"), Some((1, 1, State::Alive)));
     // It has lost its disk, and others know it from before.
-    let you = Some(update("a", (4, 2), State::Alive).status);
-    view.receive(Gossip { from: update("b", (1, 0), State::Alive), you, updates: Vec::new() }, SECOND);
+    let you = Some(update("a", 4, 2, State::Alive).status);
+    view.receive(Gossip { from: update("b", 1, 0, State::Alive), you, updates: Vec::new() }, SECOND);
     assert_eq!(said(&view, "a"), Some((4, 3, State::Alive)));
     assert_eq!(view.gossip("b").updates[0], view.own());
     view.leave();
-    hear(&mut view, vec![update("a", (5, 0), State::Suspect)], SECOND);
+    hear(&mut view, vec![update("a", 5, 0, State::Suspect)], SECOND);
     assert_eq!(said(&view, "a"), Some((4, 3, State::Left)), "a member that leaves refutes nothing");
 }
 
@@ -93,7 +93,7 @@ fn suspected_members_are_faulty_after_the_time_and_then_forgotten() {
     assert_eq!(said(&view, "c"), Some((1, 0, State::Faulty)));
     view.expire(SECOND * 3607);
     assert_eq!(said(&view, "c"), None);
-    let gone = [State::Faulty, State::Left].map(|state| update("c", (1, 0), state));
+    let gone = [State::Faulty, State::Left].map(|state| update("c", 1, 0, state));
     hear(&mut view, gone.to_vec(), SECOND * 3607);
     view.merge(gone.to_vec(), SECOND * 3607);
     assert_eq!(said(&view, "c"), None, "members that still remember it do not bring it back");
@@ -102,7 +102,7 @@ fn suspected_members_are_faulty_after_the_time_and_then_forgotten() {
 #[test]
 fn a_late_suspicion_does_not_count() {
     let mut view = knowing(&["b", "c"]);
-    hear(&mut view, vec![update("c", (1, 1), State::Alive)], SECOND);
+    hear(&mut view, vec![update("c", 1, 1, State::Alive)], SECOND);
     view.suspect("c".into(), Incarnation { starts: 1, refutations: 0 }, SECOND);
     assert_eq!(said(&view, "c"), Some((1, 1, State::Alive)));
 }
@@ -110,17 +110,17 @@ fn a_late_suspicion_does_not_count() {
 #[test]
 fn members_that_another_gave_up_are_only_suspected() {
     let mut view = knowing(&["b", "c"]);
-    view.merge(vec![update("a", (1, 0), State::Faulty), update("c", (1, 0), State::Faulty)], SECOND);
+    view.merge(vec![update("a", 1, 0, State::Faulty), update("c", 1, 0, State::Faulty)], SECOND);
     assert_eq!(said(&view, "c"), Some((1, 0, State::Suspect)));
     assert_eq!(said(&view, "a"), Some((1, 1, State::Alive)));
-    view.merge(vec![update("c", (1, 0), State::Left)], SECOND);
+    view.merge(vec![update("c", 1, 0, State::Left)], SECOND);
     assert_eq!(said(&view, "c"), Some((1, 0, State::Left)));
 }
 
 #[test]
 fn all_members_are_probed_in_turn_except_those_that_are_gone() {
     let mut view = knowing(&["b", "c", "d", "e"]);
-    hear(&mut view, vec![update("c", (1, 0), State::Suspect), update("e", (1, 0), State::Faulty)], SECOND);
+    hear(&mut view, vec![update("c", 1, 0, State::Suspect), update("e", 1, 0, State::Faulty)], SECOND);
     for _ in 0..3 {
         let mut turn: Vec<String> = (0..3).map(|_| view.next_target().unwrap().0).collect();
         turn.sort();
@@ -132,7 +132,7 @@ fn all_members_are_probed_in_turn_except_those_that_are_gone() {
 #[test]
 fn helpers_are_others() {
     let mut view = knowing(&["b", "c", "d", "e", "f"]);
-    hear(&mut view, vec![update("f", (1, 0), State::Left)], SECOND);
+    hear(&mut view, vec![update("f", 1, 0, State::Left)], SECOND);
     assert_eq!(view.helpers("b"), ["e", "c", "d"]);
     assert_eq!(view.helpers("").len(), 3);
     assert_eq!(knowing(&["b"]).helpers("b"), [""; 0]);
@@ -147,7 +147,7 @@ fn any_member_may_be_reachable_again() {
     assert_eq!(partner(&membership(), &["a", "b"]).as_deref(), Some("b"));
     for state in [State::Alive, State::Faulty, State::Left] {
         let mut view = knowing(&["b", "c"]);
-        hear(&mut view, vec![update("c", (1, 0), state)], SECOND);
+        hear(&mut view, vec![update("c", 1, 0, state)], SECOND);
         assert_eq!(partner(&view, &["a", "b"]).as_deref(), Some("c"));
     }
 }
@@ -155,14 +155,14 @@ fn any_member_may_be_reachable_again() {
 #[test]
 fn an_update_is_sent_a_few_times_and_the_least_sent_first() {
     let mut news = News::new(Bugs::NONE);
-    let [b, c, d] = ["b", "c", "d"].map(|member| update(member, (1, 0), State::Alive));
+    let [b, c, d] = ["b", "c", "d"].map(|member| update(member, 1, 0, State::Alive));
     news.add(&b);
     news.add(&c);
     assert_eq!(news.take(1, 3), from_ref(&b));
     assert_eq!(news.take(1, 3), from_ref(&c));
     news.add(&d);
     assert_eq!(news.take(2, 3), [d.clone(), b.clone()]);
-    let newer = update("b", (1, 0), State::Suspect);
+    let newer = update("b", 1, 0, State::Suspect);
     news.add(&newer);
     assert_eq!(news.take(9, 3), [newer.clone(), c.clone(), d.clone()]);
     assert_eq!(news.take(9, 3), [newer.clone(), c, d]);

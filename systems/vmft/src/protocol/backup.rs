@@ -98,7 +98,6 @@ impl Backup {
 
     /// Returns whether it has all entries whose output the world has seen.
     pub(super) fn is_complete(&self) -> bool {
-        // mutants(boundary): another entry, of the timer, follows soon
         self.needed.is_some_and(|needed| self.received >= needed) || self.bugs.has(Bug::CountsEarly)
     }
 

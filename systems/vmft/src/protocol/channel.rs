@@ -63,7 +63,6 @@ impl Channel {
         let Received { received, replayed, time } = reply;
         self.time = Duration::from_micros(time);
         self.received = self.received.max(received);
-        // mutants(boundary): keeps one entry more
         while self.entries.front().is_some_and(|entry| entry.number <= replayed) {
             self.entries.pop_front();
         }

@@ -45,7 +45,6 @@ impl History {
     /// Returns what a server with this last transaction needs to have the same history. The part that both have ends with
     /// the last transaction that both can have, because the leader of each epoch proposed one after the other.
     pub(crate) fn difference(&self, last: Zxid) -> Difference {
-        // mutants(boundary): the whole history is right, too
         if last < self.oldest || self.bugs.has(Bug::SendsSnapshots) {
             return self.content();
         }

@@ -51,7 +51,7 @@ impl Server {
 
     /// Sends the leader's history to a server that has accepted the epoch, if a quorum has (phase 2). Those that were too
     /// early ask again. If one has a later history, this server cannot lead.
-    pub(super) fn epoch_accepted(&mut self, from: u32, epoch: u64, (current, last, _): Vote) {
+    pub(super) fn epoch_accepted(&mut self, from: u32, epoch: u64, current: u64, last: Zxid) {
         let Some(leading) = self.leading.as_mut().filter(|leading| leading.epoch == epoch) else { return };
         if (current, last) > (self.current, self.history.last()) && !self.bugs.has(Bug::ElectsById) {
             return self.look();

@@ -83,7 +83,9 @@ impl Server {
         let is_current = |epoch| is_leader && self.is_synced && epoch == self.current;
         match message {
             Message::Vote { vote, accepted } => self.voted(from, vote, accepted),
-            Message::AckEpoch { epoch, vote } => self.epoch_accepted(from, epoch, vote),
+            Message::AckEpoch { epoch, vote: (current, last, _) } => {
+                self.epoch_accepted(from, epoch, current, last)
+            }
             Message::Ack { epoch, last, sessions } => self.acknowledged(from, epoch, last, sessions),
             Message::Request { epoch, writes } => self.requested(epoch, writes),
             // Epochs of two leaders differ, so this one may be accepted again.
@@ -127,7 +129,6 @@ impl Server {
         self.idle += 1;
         self.forward(None);
         match self.leader {
-            // mutants(boundary): the limit is an estimate
             _ if self.idle > LIMIT => self.look(),
             None => self.elect(),
             Some(leader) if !self.is_synced => self.promise(leader),
@@ -164,7 +165,6 @@ impl Server {
         self.accept(self.id, epoch);
         // They must not hear of the epoch before this server is certain to remember it, or it could use it twice.
         let others = self.votes.keys().filter(|id| **id != self.id);
-        // mutants: they vote again in the next tick, and get this answer
         self.effects.promises.extend(others.map(|id| (*id, Message::NewEpoch { epoch })));
     }
 
