@@ -10,6 +10,7 @@ mod chain_reads;
 mod chardonnay_locks;
 mod ci;
 mod conformance;
+mod costs;
 mod crosscheck;
 mod dfs_staleness;
 mod dynamo_versions;
@@ -62,6 +63,7 @@ enum Command {
     ChardonnayLocks(chardonnay_locks::ChardonnayLocks),
     Ci(ci::Ci),
     Conformance(conformance::Conformance),
+    Costs(costs::Costs),
     Crosscheck(crosscheck::Crosscheck),
     DynamoVersions(dynamo_versions::DynamoVersions),
     DynamodbThrottling(dynamodb_throttling::DynamodbThrottling),
@@ -106,6 +108,7 @@ fn main() -> ExitCode {
         Command::ChardonnayLocks(locks) => locks.run(),
         Command::Ci(ci) => ci.run(),
         Command::Conformance(conformance) => conformance.run(),
+        Command::Costs(costs) => costs.run(),
         Command::Crosscheck(crosscheck) => crosscheck.run(),
         Command::DynamoVersions(versions) => versions.run(),
         Command::DynamodbThrottling(throttling) => throttling.run(),

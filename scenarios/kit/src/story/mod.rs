@@ -15,7 +15,7 @@ mod traffic;
 pub mod values;
 
 pub use clients::{ClientHandle, Clients, some_patience};
-pub use costs::{Budget, check_costs, check_outage};
+pub use costs::{Costs, Meter};
 pub use disk_errors::fail_disk;
 pub use losses::{Loss, check_losses};
 pub use observer::{

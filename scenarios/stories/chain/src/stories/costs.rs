@@ -7,7 +7,7 @@ use stormglass_chain::message::Change;
 use stormglass_chain::spec::Ghost;
 use stormglass_harness::{Stage, Story};
 use stormglass_kit::objects::{Client, Slowest};
-use stormglass_kit::{Budget, Loss, check_costs, check_losses, check_outage};
+use stormglass_kit::{Loss, check_losses, stored_costs};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
@@ -34,17 +34,17 @@ async fn run(stage: Stage) {
 
     let failed = world.stream("failure").below(cluster.servers.len() as u64) as usize;
     world.crash(cluster.servers[failed]);
-    let (start, before) = (world.now(), cluster.sent(&["Forward", "Ack"]));
+    let before = cluster.sent(&["Forward", "Ack"]);
+    let meter = stored_costs!(&stage).start();
     cluster.client_with(None, |mut client| async move { client.update("a", append()).await });
     stage.clients_finish(Duration::from_secs(20)).await;
-    let took = world.now() - start;
-    stage.claim(took <= Duration::from_millis(3000), "a server that fails is soon replaced", || {
-        format!("after server {failed} had failed, the next update took {took:?}")
-    });
+    meter.check("a server that fails is soon replaced", &["ms"]);
     let sent = cluster.sent(&["Forward", "Ack"]) - before;
-    stage.claim(sent <= 45, "the neighbours of a server that fails wait between their messages", || {
-        format!("they sent {sent} messages in {took:?}")
-    });
+    stored_costs!(&stage).check(
+        "the neighbours of a server that fails wait between their messages",
+        "requests",
+        sent,
+    );
     let before = cluster.sent(&["Fetch"]);
     world.restart(cluster.servers[failed]);
     let has_settled =
@@ -71,7 +71,7 @@ async fn run(stage: Stage) {
     cluster.client_with(None, |client| client.work(2, 20));
     cluster.client_with(None, |client| client.work(2, 20));
     sleep(Duration::from_millis(500)).await;
-    check_outage(&stage, &cluster.servers, 200..=700, Duration::from_secs(10)).await;
+    stored_costs!(&stage).outage(&cluster.servers, Duration::from_secs(10)).await;
     cluster.finish().await;
 }
 
@@ -109,10 +109,8 @@ async fn stream_of_updates(cluster: &Cluster) {
     }
     cluster.stage.clients_finish(Duration::from_secs(10)).await;
     // Each server may first have to wait for the reply to its last message, in both directions.
-    let limit = Duration::from_millis(160) * cluster.servers.len() as u32;
-    cluster.stage.claim(slowest.time() <= limit, "an update does not wait for later ones", || {
-        format!("one took {:?}, and {limit:?} are enough", slowest.time())
-    });
+    let costs = stored_costs!(&cluster.stage).setup(format_args!("{} servers", cluster.servers.len()));
+    costs.check_time("an update does not wait for later ones", slowest.time());
 }
 
 /// One client changes and reads an object, while nothing fails, and while single messages are lost.
@@ -120,22 +118,9 @@ async fn operations(stage: Stage, mut client: Client<Ghost>, servers: Vec<NodeId
     // It finds the head, and a server that answers queries.
     client.update("a", append()).await;
     client.get("a").await;
-    let length = servers.len() as u64;
-    let budget = Budget {
-        steps: 2 * length as u32,
-        requests: &[
-            ("Update", 1, 0),
-            ("Forward", length - 1, 0),
-            ("Ack", length - 1, 0),
-            ("Heartbeat", 0, 5 * length),
-        ],
-        writes: 3 * length..=8 * length,
-    };
-    check_costs(&stage, &servers, (10, "an update"), budget, async |_| client.update("a", append()).await)
-        .await;
-    let budget =
-        Budget { steps: 2, requests: &[("Query", 1, 0), ("Heartbeat", 0, 5 * length)], writes: 0..=0 };
-    check_costs(&stage, &servers, (20, "a query"), budget, async |_| client.get("a").await).await;
+    let costs = stored_costs!(&stage).disks(&servers).setup(format_args!("{} servers", servers.len()));
+    costs.operation("an update", 10, async |_| client.update("a", append()).await).await;
+    costs.operation("a query", 20, async |_| client.get("a").await).await;
     // A client waits half a second for a reply, and then pauses for up to 100 ms.
     let loss = Loss { time: Duration::from_millis(700), messages: 100 };
     check_losses(&stage, "an update", loss, async || {

@@ -7,9 +7,7 @@ use stormglass_dfs::client::Caching;
 use stormglass_dfs::manager;
 use stormglass_dfs::memory::Memory;
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{
-    Budget, Clients, Loss, check_costs, check_losses, check_outage, idle_traffic, observer, start_server,
-};
+use stormglass_kit::{Clients, Loss, check_losses, observer, start_server, stored_costs};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 
@@ -28,34 +26,27 @@ pub(super) fn story() -> Story {
 async fn run(stage: Stage) {
     let cluster = Cluster::new(&stage);
     let servers = [cluster.server];
+    let costs = stored_costs!(&stage).disks(&servers);
     let mut writer = cluster.client(Caching::Asks, None);
     _ = writer.write("f", "content").await;
     let (promised, asks) = (cluster.client(Caching::Promises, None), cluster.client(Caching::Asks, None));
     _ = (promised.read("f").await, asks.read("f").await);
 
     // The promise ends after some time.
-    let budget = Budget { steps: 0, requests: &[], writes: 0..=0 };
     let read = async |_: u32| _ = promised.read("f").await;
-    check_costs(&stage, &servers, (20, "a read with a promise"), budget, read).await;
-    let budget = Budget { steps: 2, requests: &[("GetAttributes", 1, 0)], writes: 0..=0 };
+    costs.operation("a read with a promise", 20, read).await;
     let read = async |_: u32| _ = asks.read("f").await;
-    check_costs(&stage, &servers, (10, "a read of a copy"), budget, read).await;
-    let budget = Budget { steps: 2, requests: &[("ChangeFile", 1, 0)], writes: 2..=6 };
+    costs.operation("a read of a copy", 10, read).await;
     // The promise has ended.
     stormglass_sim::time::sleep(Duration::from_secs(3)).await;
     let write = async |n: u32| _ = writer.write("f", &n.to_string()).await;
-    check_costs(&stage, &servers, (10, "a write"), budget, write).await;
+    costs.operation("a write", 10, write).await;
     // Of two reads, the second has a promise; of two writes, the second breaks none.
-    let budget = Budget {
-        steps: 8,
-        requests: &[("ReadFile", 1, 0), ("ChangeFile", 2, 0), ("BreakPromise", 1, 0)],
-        writes: 4..=12,
-    };
     let share = async |n: u32| {
         _ = (promised.read("f").await, promised.read("f").await);
         _ = (writer.write("f", &n.to_string()).await, writer.write("f", "").await);
     };
-    check_costs(&stage, &servers, (10, "reads, and writes by another client"), budget, share).await;
+    costs.operation("reads, and writes by another client", 10, share).await;
     let loss = Loss { time: Duration::from_millis(700), messages: 4 };
     let share = async || {
         _ = promised.read("f").await;
@@ -73,11 +64,10 @@ async fn run(stage: Stage) {
     let expected = Duration::from_millis(1800)..Duration::from_millis(3000);
     stage.claim(expected.contains(&took), "a promise ends by itself", || format!("a write took {took:?}"));
 
-    let sent = idle_traffic(&stage, Duration::from_secs(1), Duration::from_secs(10)).await.messages;
-    stage.claim(sent == 0, "nothing is sent at rest", || format!("{sent} messages in 10 s"));
+    costs.idle("nothing is sent at rest", Duration::from_secs(1), Duration::from_secs(10)).await;
     cluster.work(Caching::Promises, 1, 20);
     cluster.work(Caching::Asks, 1, 20);
-    check_outage(&stage, &servers, 20..=500, Duration::from_secs(15)).await;
+    stored_costs!(&stage).outage(&servers, Duration::from_secs(15)).await;
 }
 
 /// The number of writes in [`run_memory`].
@@ -95,6 +85,7 @@ pub(super) fn memory() -> Story {
 /// In each round node 0 writes a cell, and then nodes 1 and 2 read it twice.
 async fn run_memory(stage: Stage) {
     let (world, clients, probe) = (stage.world(), Clients::new(&stage), observer(&stage));
+    let meter = stored_costs!(&stage).start();
     let message = Duration::from_millis(5);
     world.links(LinkConfig::with_latency(Latency::Constant(message)));
     let nodes = (0..3).map(|node| format!("c{node}:7000")).collect();
@@ -127,13 +118,5 @@ async fn run_memory(stage: Stage) {
         });
     }
     stage.clients_finish(Duration::from_secs(20)).await;
-    let kinds = world.counters().kinds;
-    // The first writer need not wait for anyone.
-    let rounds = u64::from(ROUNDS);
-    for (kind, expected) in [("Fault", 3 * rounds), ("Confirm", 3 * rounds), ("Restrict", 3 * rounds - 2)] {
-        let sent = kinds.get(kind).map_or(0, |tally| tally.messages);
-        stage.claim(sent == expected, "pages cost no needless messages", || {
-            format!("{sent} messages of type {kind} were sent; expected: {expected}")
-        });
-    }
+    meter.check("pages cost no needless messages", &["Fault", "Confirm", "Restrict"]);
 }

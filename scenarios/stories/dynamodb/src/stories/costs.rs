@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stormglass_dynamodb::message::{DescribeLoad, ItemWrite, Outcome, TransactWriteItems, WriteId};
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::idle_traffic;
+use stormglass_kit::stored_costs;
 use stormglass_sim::net::{Latency, LinkConfig, rpc};
 use stormglass_sim::time::sleep;
 
@@ -33,23 +33,12 @@ pub(super) fn stories() -> [Story; 2] {
     ]
 }
 
-/// What one kind of operation may take: round trips, and messages by their name.
-struct Cost {
-    operation: &'static str,
-    trips: u32,
-    messages: &'static [(&'static str, u64)],
-}
-
-const COSTS: [Cost; 4] = [
-    Cost { operation: "read", trips: 2, messages: &[("ReadItem", 1), ("GetMap", 0)] },
-    Cost { operation: "write", trips: 2, messages: &[("Execute", 1), ("Begin", 0)] },
-    Cost { operation: "read of two items", trips: 3, messages: &[("ReadItem", 4), ("Execute", 0)] },
-    // The ledger, the votes, the decision, the commits, and the client.
-    Cost {
-        operation: "transaction",
-        trips: 5,
-        messages: &[("Begin", 1), ("Execute", 4), ("Decide", 1), ("Complete", 1)],
-    },
+/// The kinds of operations, and the requests that are counted for each.
+const OPERATIONS: [(&str, &[&str]); 4] = [
+    ("a read", &["ReadItem", "GetMap"]),
+    ("a write", &["Execute", "Begin"]),
+    ("a read of two items", &["ReadItem", "Execute"]),
+    ("a transaction", &["Begin", "Execute", "Decide", "Complete"]),
 ];
 
 /// The number of operations of each kind.
@@ -59,31 +48,19 @@ async fn run(stage: Stage) {
     let cluster = Cluster::new(&stage, &Plan::small());
     stage.world().links(LinkConfig::with_latency(Latency::Constant(TRIP / 2)));
     cluster.client_named("client", async |mut client| {
-        let world = client.handle.world();
         // Leaders are elected, and the routers find them.
         sleep(Duration::from_secs(1)).await;
         client.transact_get(&KEYS).await;
-        let messages = |name: &str| world.counters().kinds.get(name).map_or(0, |tally| tally.messages);
-        for (index, cost) in COSTS.iter().enumerate() {
-            let before: Vec<u64> = cost.messages.iter().map(|(name, _)| messages(name)).collect();
-            let start = world.now();
+        for (index, (name, requests)) in OPERATIONS.into_iter().enumerate() {
+            let meter =
+                stored_costs!(client.handle.stage()).setup(format_args!("{name}, {COUNT} times")).start();
             for _ in 0..COUNT {
                 operate(&mut client, index).await;
             }
-            let took = (world.now() - start) / COUNT;
-            // The rest is for disks: up to three writes, one after the other.
-            let allowed = TRIP * cost.trips..=TRIP * cost.trips + millis(8);
-            client.handle.stage().claim(allowed.contains(&took), "operations take their round trips", || {
-                format!("a {} took {took:?}, not {} round trips of {TRIP:?}", cost.operation, cost.trips)
-            });
+            meter.check("operations take their round trips", &["ms"]);
             // The last message of a transaction leaves after its answer.
             sleep(TRIP).await;
-            for ((name, each), before) in cost.messages.iter().zip(before) {
-                let (sent, expected) = (messages(name) - before, each * u64::from(COUNT));
-                client.handle.stage().claim(sent == expected, "each message is sent once", || {
-                    format!("{COUNT} times a {}: {sent} messages {name}, not {expected}", cost.operation)
-                });
-            }
+            meter.check("each message is sent once", requests);
         }
         let failing = ItemWrite { expected: Some(vec![-1]), ..client.append("a") };
         let writes = vec![failing.clone(), client.append("d")];
@@ -95,11 +72,9 @@ async fn run(stage: Stage) {
         invalid(&mut client).await;
     });
     stage.clients_finish(Duration::from_secs(20)).await;
-    let idle = idle_traffic(&stage, Duration::from_secs(2), Duration::from_secs(10)).await;
     // Two routers scan the ledger twice per second.
-    stage.claim((60..=90).contains(&idle.messages), "servers without work only scan the ledger", || {
-        format!("{} messages in 10 s, long after the last operation", idle.messages)
-    });
+    let claim = "servers without work only scan the ledger";
+    stored_costs!(&stage).idle(claim, Duration::from_secs(2), Duration::from_secs(10)).await;
 }
 
 /// Transactions that name an item twice, or whose token was used for another one.
@@ -149,7 +124,7 @@ async fn leaders(stage: Stage) {
     stage.clients_finish(Duration::from_secs(20)).await;
 }
 
-/// Executes an operation of [`COSTS`].
+/// Executes an operation of [`OPERATIONS`].
 async fn operate(client: &mut Client, index: usize) {
     let outcome = match index {
         0 => client.get("a", true).await.map(|_| Outcome::Written),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use stormglass_farm::message::Ending;
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::check_outage;
+use stormglass_kit::stored_costs;
 use stormglass_sim::fs::{Disk, Fault, FaultRule};
 use stormglass_sim::time::sleep;
 
@@ -79,6 +79,6 @@ async fn run(stage: Stage) {
     }
     sleep(Duration::from_millis(100)).await;
     // Two clients give up every five seconds, and begin again with short pauses.
-    check_outage(&stage, &cluster.nodes(), 50..=250, Duration::from_secs(20)).await;
+    stored_costs!(&stage).outage(&cluster.nodes(), Duration::from_secs(20)).await;
     cluster.finish(&KEYS).await;
 }

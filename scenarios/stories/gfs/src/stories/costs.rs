@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, check_outage};
+use stormglass_kit::stored_costs;
 use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::LinkConfig;
 use stormglass_sim::time::sleep;
@@ -29,26 +29,19 @@ async fn run(stage: Stage) {
     let Ok(Some(file)) = client.open("/logs/a").await else { return };
     // The first one needs a chunk and a lease.
     _ = client.append(&file, b"first").await;
-    let heartbeats = ("Heartbeat", 0, 3 * 2);
+    let costs = stored_costs!(&stage).disks(&nodes);
     // The data pass three chunkservers, and their replies come back. Then the primary asks the others.
-    let budget = Budget {
-        steps: 6 + 4,
-        requests: &[("PushData", 3, 0), ("Mutate", 1, 0), ("Apply", 2, 0), heartbeats],
-        writes: 3 * 9..=3 * 12,
-    };
     let append = async |_: u32| _ = client.append(&file, b"record").await;
-    check_costs(&stage, &nodes, (10, "an append"), budget, append).await;
+    costs.operation("an append", 10, append).await;
     // Opening a file, reading it and closing it count as changes.
-    let budget = Budget { steps: 2, requests: &[("Read", 1, 0), heartbeats], writes: 0..=3 };
     _ = client.read(&file, 0, 10).await;
     // The files are synced for good.
     sleep(Duration::from_secs(2)).await;
     let read = async |_: u32| _ = client.read(&file, 0, 10).await;
-    check_costs(&stage, &nodes, (10, "a read"), budget, read).await;
+    costs.operation("a read", 10, read).await;
 
-    let budget = Budget { steps: 2, requests: &[("Create", 1, 0), heartbeats], writes: 2..=6 };
     let create = async |n: u32| _ = client.create(&format!("/{n}")).await;
-    check_costs(&stage, &nodes, (5, "the creation of a file"), budget, create).await;
+    costs.operation("the creation of a file", 5, create).await;
 
     // One chunkserver fails. The client notices it, and the master must replace it as the primary when its lease is over.
     cluster.world().links(LinkConfig::default());
@@ -62,12 +55,9 @@ async fn run(stage: Stage) {
     } else {
         cluster.world().crash(failed);
     }
-    let start = cluster.world().now();
+    let meter = costs.start();
     _ = client.append(&file, b"next").await;
-    let took = cluster.world().now() - start;
-    stage.claim(took <= Duration::from_secs(6), "appends soon go on without a chunkserver", || {
-        format!("the next one took {took:?}")
-    });
+    meter.check("appends soon go on without a chunkserver", &["ms"]);
     if hangs {
         sleep(Duration::from_secs(20)).await;
     }
@@ -75,6 +65,6 @@ async fn run(stage: Stage) {
 
     cluster.append(3, 2, 20);
     sleep(Duration::from_millis(500)).await;
-    check_outage(&stage, &nodes, 60..=400, Duration::from_secs(10)).await;
+    stored_costs!(&stage).outage(&nodes, Duration::from_secs(10)).await;
     cluster.finish().await;
 }

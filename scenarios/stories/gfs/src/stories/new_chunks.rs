@@ -7,23 +7,10 @@ use stormglass_base::retry::{Backoff, Retry};
 use stormglass_gfs::client::Client;
 use stormglass_gfs::message::Opened;
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs};
+use stormglass_kit::stored_costs;
 use stormglass_sim::time::sleep;
 
 use super::cluster::{Cluster, MASTER};
-
-/// The heartbeats of three chunkservers.
-const HEARTBEATS: (&str, u64, u64) = ("Heartbeat", 0, 3 * 2);
-
-/// What the master does for a new chunk: it lets the chunkservers create it, and grants a lease, for which the primary sends a
-/// heartbeat.
-const CHUNK: [(&str, u64, u64); 5] = [
-    ("FindLeaseHolder", 1, 0),
-    ("CreateReplica", 3, 0),
-    ("RaiseVersion", 3, 0),
-    ("GrantLease", 1, 0),
-    ("Heartbeat", 1, 3 * 2),
-];
 
 pub(super) fn story() -> Story {
     Story::new(
@@ -66,26 +53,18 @@ async fn append(client: &mut Client, file: &Opened, count: u32) -> Vec<u64> {
     offsets
 }
 
-/// Returns the requests of so many appends. The data are pushed in four parts.
-fn appends(count: u64) -> [(&'static str, u64, u64); 3] {
-    [("PushData", 4 * 3 * count, 0), ("Mutate", count, 0), ("Apply", 2 * count, 0)]
-}
-
 async fn check_chunks(cluster: &Cluster, client: &mut Client) {
-    let (stage, nodes) = (&cluster.stage, cluster.nodes());
-    let requests = [&CHUNK[..], &appends(1), &[("Create", 1, 0), ("Open", 1, 0)]].concat();
-    let budget = Budget { steps: 4 + 10 + 10, requests: &requests, writes: 95..=125 };
+    let stage = &cluster.stage;
+    let costs = stored_costs!(stage).disks(&cluster.nodes());
     let first = async |n: u32| {
         let Some(file) = create(client, &format!("/{n}")).await else { return };
         append(client, &file, 1).await;
     };
-    check_costs(stage, &nodes, (5, "the first append to a file"), budget, first).await;
+    costs.operation("the first append to a file", 5, first).await;
 
     let Some(file) = create(client, "/full").await else { return };
     append(client, &file, 4).await;
     // The first record finds no place, and is sent again. All disk writes together take the time of one more message.
-    let requests = [&CHUNK[..], &appends(5)].concat();
-    let budget = Budget { steps: 10 + 5 * 10 + 1, requests: &requests, writes: 215..=260 };
     let fill = async |n: u32| {
         let offsets = append(client, &file, 4).await;
         let expected: Vec<u64> = (0..4).map(|record| u64::from(n + 1) * 1024 + record * 256).collect();
@@ -93,41 +72,26 @@ async fn check_chunks(cluster: &Cluster, client: &mut Client) {
         // So that a few disk writes more or less do not count as a message.
         sleep(Duration::from_millis(10)).await;
     };
-    check_costs(stage, &nodes, (4, "the next chunk"), budget, fill).await;
+    costs.operation("the next chunk", 4, fill).await;
 
     // Another client fills some chunks. This one does not try one after the other.
     sleep(Duration::from_secs(10)).await;
     append(&mut patient_client(cluster), &file, 11).await;
-    let requests = [&appends(1)[..], &[("FindLeaseHolder", 1, 0), HEARTBEATS]].concat();
-    let budget = Budget { steps: 2 + 10, requests: &requests, writes: 27..=60 };
     let next = async |_: u32| _ = append(client, &file, 1).await;
-    check_costs(stage, &nodes, (1, "an append after a while"), budget, next).await;
+    costs.operation("an append after a while", 1, next).await;
 }
 
 async fn check_snapshots(cluster: &Cluster, client: &mut Client) {
-    let (stage, nodes) = (&cluster.stage, cluster.nodes());
+    let stage = &cluster.stage;
+    let costs = stored_costs!(stage).disks(&cluster.nodes());
     let Some(source) = create(client, "/source").await else { return };
     append(client, &source, 1).await;
     // The client asks the former primary first. Then each chunkserver copies its replica.
-    let requests = [
-        ("Snapshot", 1, 0),
-        ("RevokeLease", 1, 0),
-        ("CopyChunk", 3, 0),
-        ("FindLeaseHolder", 1, 0),
-        ("RaiseVersion", 3, 0),
-        ("GrantLease", 1, 0),
-        ("Heartbeat", 1, 3 * 2),
-        ("PushData", 2 * 4 * 3, 0),
-        ("Mutate", 2, 0),
-        ("Apply", 2, 0),
-    ];
-    // How often a disk is read depends on the pieces in which chunks are copied.
-    let budget = Budget { steps: 4 + 8 + 10 + 10, requests: &requests, writes: 100..=185 };
     let copy = async |n: u32| {
         _ = client.snapshot(&source, &format!("/copy/{n}")).await;
         append(client, &source, 1).await;
     };
-    check_costs(stage, &nodes, (3, "a snapshot, and the next append"), budget, copy).await;
+    costs.operation("a snapshot, and the next append", 3, copy).await;
     for (path, count) in [("/copy/0", 1), ("/copy/1", 2), ("/copy/2", 3), ("/source", 4)] {
         let Ok(Some(file)) = client.open(path).await else { return };
         let records = client.records(&file).await.unwrap_or_default();

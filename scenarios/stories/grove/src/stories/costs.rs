@@ -7,8 +7,7 @@ use stormglass_base::objects::Change;
 use stormglass_grove::spec::Ghost;
 use stormglass_harness::{Stage, Story};
 use stormglass_kit::objects::{Client, Slowest};
-use stormglass_kit::{Budget, Loss, check_costs, check_losses, check_outage};
-use stormglass_sim::NodeId;
+use stormglass_kit::{Costs, Loss, check_losses, stored_costs};
 use stormglass_sim::time::sleep;
 
 use super::cluster::Cluster;
@@ -27,9 +26,10 @@ async fn run(stage: Stage) {
     cluster.settles(Duration::from_secs(10)).await;
     // Until then the servers have leases.
     sleep(Duration::from_secs(1)).await;
-    let (servers, work) = (cluster.servers.clone(), stage.clone());
-    let service = cluster.service.len() as u64;
-    cluster.client(None, move |client| operations(work, client, servers, service));
+    let setup = format!("{} servers, service of {}", cluster.servers.len(), cluster.service.len());
+    let costs = stored_costs!(&stage).disks(&cluster.servers).setup(setup);
+    let work = stage.clone();
+    cluster.client(None, move |client| operations(work, client, costs));
     stage.clients_finish(Duration::from_secs(20)).await;
 
     // The reconfigurer may just have missed a server, whose reply was lost.
@@ -41,13 +41,10 @@ async fn run(stage: Stage) {
     for _ in 0..2 {
         let failed = world.stream("failure").below(cluster.servers.len() as u64) as usize;
         world.crash(cluster.servers[failed]);
-        let start = world.now();
+        let meter = stored_costs!(&stage).start();
         cluster.client(None, |mut client| async move { client.update("a", append()).await });
         stage.clients_finish(Duration::from_secs(20)).await;
-        let took = world.now() - start;
-        stage.claim(took <= Duration::from_secs(6), "a server that fails is soon replaced", || {
-            format!("after server {failed} had failed, the next update took {took:?}")
-        });
+        meter.check("a server that fails is soon replaced", &["ms"]);
         world.restart(cluster.servers[failed]);
         cluster.settles(Duration::from_secs(5)).await;
     }
@@ -56,7 +53,7 @@ async fn run(stage: Stage) {
     cluster.client(None, |client| client.work(2, 20));
     sleep(Duration::from_millis(500)).await;
     let all = cluster.nodes();
-    check_outage(&stage, &all, 180..=700, Duration::from_secs(15)).await;
+    stored_costs!(&stage).outage(&all, Duration::from_secs(15)).await;
     cluster.finish().await;
 }
 
@@ -84,10 +81,7 @@ async fn stream_of_updates(cluster: &Cluster) {
     }
     cluster.stage.clients_finish(Duration::from_secs(10)).await;
     // The primary may first have to wait for the reply to its last message.
-    let limit = Duration::from_millis(300);
-    cluster.stage.claim(slowest.time() <= limit, "an update does not wait for later ones", || {
-        format!("one took {:?}, and {limit:?} are enough", slowest.time())
-    });
+    stored_costs!(&cluster.stage).check_time("an update does not wait for later ones", slowest.time());
 }
 
 fn append() -> Change {
@@ -95,29 +89,13 @@ fn append() -> Change {
 }
 
 /// One client changes and reads an object, while nothing fails, and while single messages are lost.
-async fn operations(stage: Stage, mut client: Client<Ghost>, servers: Vec<NodeId>, service: u64) {
+async fn operations(stage: Stage, mut client: Client<Ghost>, costs: Costs) {
     // It finds the primary, and a server that answers queries.
     client.update("a", append()).await;
     client.get("a").await;
-    let count = servers.len() as u64;
-    // Leases, and what the reconfigurer asks.
-    let (leases, polls) = (5 * count, 5);
-    let accepts = (service - 1) * (10 + leases + polls);
-    let others = [
-        ("GetLease", 0, leases),
-        ("GetConfig", 0, polls),
-        ("GetStatus", 0, polls * count),
-        ("Accept", 0, accepts),
-    ];
     // Each backup gets the update, and then hears that it is committed.
-    let requests = [&others[..], &[("Update", 1, 0), ("ApplyAsBackup", 2 * (count - 1), 2 * count)]].concat();
-    let budget = Budget { steps: 4, requests: &requests, writes: 4 * count..=9 * count };
-    check_costs(&stage, &servers, (10, "an update"), budget, async |_| client.update("a", append()).await)
-        .await;
-    let requests = [&others[..], &[("Query", 1, 0), ("ApplyAsBackup", 0, 2 * count)]].concat();
-    // The last commit may not be on all disks yet.
-    let budget = Budget { steps: 2, requests: &requests, writes: 0..=1 };
-    check_costs(&stage, &servers, (20, "a query"), budget, async |_| client.get("a").await).await;
+    costs.operation("an update", 10, async |_| client.update("a", append()).await).await;
+    costs.operation("a query", 20, async |_| client.get("a").await).await;
     // A client waits half a second for a reply, and then pauses for up to 100 ms.
     let loss = Loss { time: Duration::from_millis(700), messages: 500 };
     check_losses(&stage, "an update", loss, async || {

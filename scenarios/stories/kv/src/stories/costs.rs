@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, values};
+use stormglass_kit::{stored_costs, values};
 use stormglass_kv::client::{Clerk, Config};
 use stormglass_kv::server::Storage;
 use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule};
@@ -15,9 +15,6 @@ use super::power_loss::small_log;
 const KEYS: u64 = 40;
 
 const PUTS: u64 = 400;
-
-/// More than the log and its successor need, and much less than all values together.
-const MOST_BYTES: u64 = 32 << 10;
 
 pub(super) fn stories() -> Vec<Story> {
     let quiet =
@@ -49,35 +46,28 @@ async fn costs(stage: Stage) {
         }
     });
     cluster.finish(Duration::from_secs(60)).await;
-    let messages = stage.world().counters().total().messages;
-    stage.claim(messages <= 2 * PUTS, "a put costs two messages", || {
-        format!("{PUTS} puts cost {messages} messages, though none was lost")
-    });
+    let costs = stored_costs!(&stage);
+    costs.check("a put costs two messages", "messages", stage.world().counters().total().messages);
     let (used, changes) = stage.world().disk(cluster.server, |disk| (disk.used(), disk.revision()));
-    stage.claim(used <= MOST_BYTES, "the log does not keep old values", || {
-        format!("the disk has {used} bytes for {KEYS} values of 200 bytes")
-    });
-    stage.claim(changes <= 5 * PUTS + 100, "the log is rewritten only when it has doubled", || {
-        format!("{PUTS} puts changed the disk {changes} times")
-    });
+    // The disk needs room for the log and its compacted copy, not for every value ever written.
+    costs.check("the log does not keep old values", "bytes", used);
+    costs.check("the log is rewritten only when it has doubled", "writes", changes);
     together(&stage, &cluster).await;
     free_lock(&stage, &cluster).await;
 }
 
 /// To take a free lock and to free it again cost a get and a put each.
 async fn free_lock(stage: &Stage, cluster: &Cluster) {
-    let stage = stage.clone();
+    let costs = stored_costs!(stage);
     cluster.client(|clerk| async move {
-        let budget = Budget { steps: 8, requests: &[("Get", 2, 0), ("Put", 2, 0)], writes: 0..=0 };
         let turn = async |n| {
             let lock = clerk.lock(values::KEYS[n as usize % 2]);
             lock.release(lock.acquire().await).await;
         };
-        check_costs(&stage, &[], (40, "a turn with a lock"), budget, turn).await;
+        costs.operation("a turn with a lock", 40, turn).await;
         // The put of a clerk would be taken for a copy if an earlier clerk had drawn the same id.
-        let budget = Budget { steps: 2, requests: &[("Put", 1, 0)], writes: 0..=0 };
         let put = async |_| _ = Clerk::new("server:7000", Config::default()).put("missing", "", 1).await;
-        check_costs(&stage, &[], (400, "the put of a new clerk"), budget, put).await;
+        costs.operation("the put of a new clerk", 400, put).await;
     });
     cluster.finish(Duration::from_secs(60)).await;
 }
@@ -88,12 +78,9 @@ async fn together(stage: &Stage, cluster: &Cluster) {
     for n in 0..40 {
         let stage = stage.clone();
         cluster.client(move |clerk| async move {
-            let start = stage.world().now();
+            let meter = stored_costs!(&stage).start();
             _ = clerk.put(&format!("new{n}"), "", 0).await;
-            let took = stage.world().now() - start;
-            stage.claim(took <= Duration::from_millis(35), "puts at the same time share syncs", || {
-                format!("one of 40 puts took {took:?}")
-            });
+            meter.check("puts at the same time share syncs", &["ms"]);
         });
     }
     cluster.finish(Duration::from_secs(10)).await;
@@ -133,24 +120,18 @@ async fn outage(stage: Stage) {
     });
     sleep(Duration::from_millis(500)).await;
     world.crash(cluster.server);
-    let before = world.counters().total().messages;
+    let meter = stored_costs!(&stage).start();
     sleep(Duration::from_secs(20)).await;
-    let sent = world.counters().total().messages - before;
     // The first pauses are shorter than half a second, all others last half a second or more. Each request is refused.
-    stage.claim((20..=70).contains(&sent), "a clerk repeats its request, but not too often", || {
-        format!("it sent {sent} messages in 20 s without a server")
-    });
-    let back = world.now();
+    meter.check("a clerk repeats its request, but not too often", &["messages"]);
+    let meter = stored_costs!(&stage).start();
     world.restart(cluster.server);
     cluster.finish(Duration::from_secs(10)).await;
-    let took = world.now() - back;
-    stage.claim(took <= Duration::from_millis(3500), "a clerk finds a server that has returned", || {
-        format!("the last puts took {took:?}")
-    });
+    meter.check("a clerk finds a server that has returned", &["ms"]);
 }
 
 async fn patient(stage: Stage) {
-    let (world, cluster) = (stage.world(), Cluster::new(&stage, Storage::Volatile));
+    let cluster = Cluster::new(&stage, Storage::Volatile);
     for n in 0..3 {
         cluster.client(move |clerk| async move {
             sleep(Duration::from_millis(50 * n)).await;
@@ -161,12 +142,9 @@ async fn patient(stage: Stage) {
         });
     }
     sleep(Duration::from_secs(1)).await;
-    let before = world.counters().total().messages;
+    let meter = stored_costs!(&stage).start();
     sleep(Duration::from_secs(19)).await;
-    let sent = world.counters().total().messages - before;
     // Two clerks ask once or twice a second.
-    stage.claim((60..=170).contains(&sent), "waiting clerks ask less and less often", || {
-        format!("two clerks and the server sent {sent} messages in 19 s")
-    });
+    meter.check("waiting clerks ask less and less often", &["messages"]);
     cluster.finish(Duration::from_secs(10)).await;
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Loss, check_losses};
+use stormglass_kit::{Loss, check_losses, stored_costs};
 use stormglass_kvraft::message::ReadPath;
 use stormglass_kvraft::spec::Ghost;
 use stormglass_sim::net::{Latency, LinkConfig};
@@ -14,9 +14,6 @@ use stormglass_stories_raft::{Plan, millis};
 use super::cluster::{Client, Cluster};
 
 const CALM: Duration = Duration::from_secs(20);
-
-/// A message to the leader and the reply, with a latency of 5 ms.
-const ROUND_TRIP: Duration = Duration::from_millis(11);
 
 pub(super) fn stories() -> Vec<Story> {
     vec![
@@ -49,24 +46,21 @@ async fn costs(stage: Stage) {
     stage.world().links(LinkConfig::with_latency(Latency::Constant(millis(5))));
     cluster.agree(&cluster.all(), CALM).await;
     // By the log and by a quorum a read needs a round trip among the servers, too; one by lease does not.
-    for (path, round_trips) in [(ReadPath::Log, 2), (ReadPath::Quorum, 2), (ReadPath::Lease, 1)] {
+    for path in [ReadPath::Log, ReadPath::Quorum, ReadPath::Lease] {
+        let read = if path == ReadPath::Lease { "a read by lease" } else { "a read" };
         let raft = cluster.clone();
         cluster.client(path, move |mut client| async move {
-            let (value, before) = (client.fresh(), opened(&raft));
+            let value = client.fresh();
+            let meter = stored_costs!(&raft.stage).start();
             _ = client.put("k", &value).await;
-            let asked = opened(&raft) - before;
-            raft.stage.claim(asked <= 2, "a server that does not lead names the leader", || {
-                format!("a client asked {asked} servers for a session")
-            });
-            let before = requests(&raft);
+            meter.check("a server that does not lead names the leader", &["Open"]);
+            let meter = stored_costs!(&raft.stage).start();
             for _ in 0..5 {
                 let value = client.fresh();
-                timed(&mut client, 2, async |client| _ = client.append("k", &value).await).await;
-                timed(&mut client, round_trips, async |client| _ = client.get("k").await).await;
+                timed(&mut client, "a write", async |client| _ = client.append("k", &value).await).await;
+                timed(&mut client, read, async |client| _ = client.get("k").await).await;
             }
-            let sent = requests(&raft) - before;
-            raft.stage
-                .claim(sent <= 10, "a request is sent once", || format!("10 requests took {sent} messages"));
+            meter.check("a request is sent once", &["Get", "Write"]);
         });
         cluster.stage.clients_finish(CALM).await;
     }
@@ -90,14 +84,11 @@ async fn impatient(cluster: &Cluster) {
     cluster.finish(CALM).await;
 }
 
-/// Checks that an operation takes at most this many round trips, with a write on both sides.
-async fn timed(client: &mut Client, round_trips: u32, operation: impl AsyncFnOnce(&mut Client)) {
-    let start = client.world().now();
+/// Checks the time of an operation.
+async fn timed(client: &mut Client, name: &str, operation: impl AsyncFnOnce(&mut Client)) {
+    let meter = stored_costs!(client.stage()).setup(name).start();
     operation(client).await;
-    let took = client.world().now() - start;
-    client.stage().claim(took <= ROUND_TRIP * round_trips + millis(5), "a request is served at once", || {
-        format!("a request that needs {round_trips} round trips took {took:?}")
-    });
+    meter.check("a request is served at once", &["ms"]);
 }
 
 /// A client waits half a second for a reply, and then pauses for up to 100 ms.
@@ -122,12 +113,6 @@ fn opened(cluster: &Cluster) -> u64 {
     cluster.world.counters().kinds.get("Open").map_or(0, |tally| tally.messages)
 }
 
-/// Returns the number of requests of clients so far, without those for a session.
-fn requests(cluster: &Cluster) -> u64 {
-    let kinds = cluster.world.counters().kinds;
-    ["Get", "Write"].iter().filter_map(|kind| kinds.get(*kind)).map(|tally| tally.messages).sum()
-}
-
 async fn outage(stage: Stage) {
     let cluster = Cluster::new(&stage, Plan::of(&stage, 3), 64);
     cluster.client(ReadPath::Quorum, |mut client| async move { client.mix(&["k"], 10, 200).await });
@@ -147,14 +132,10 @@ async fn outage(stage: Stage) {
     });
     sleep(millis(800)).await;
     cluster.all().into_iter().for_each(|at| cluster.crash(at));
-    let messages = || cluster.world.counters().total().messages;
-    let before = messages();
+    let meter = stored_costs!(&stage).start();
     sleep(Duration::from_secs(20)).await;
-    let sent = messages() - before;
     // Each client asks three servers, which refuse, and then pauses; the longer it waits, the longer.
-    stage.claim((50..=400).contains(&sent), "a client repeats its request, but not too often", || {
-        format!("it sent {sent} messages in 20 s without servers")
-    });
+    meter.check("a client repeats its request, but not too often", &["messages"]);
     cluster.restart_all();
     cluster.finish(Duration::from_secs(40)).await;
 }

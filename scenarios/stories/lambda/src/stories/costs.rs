@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, check_outage, idle_traffic};
+use stormglass_kit::stored_costs;
 use stormglass_lambda::client::{self, Client, Uploaded};
 use stormglass_lambda::message::{Failure, Tiers};
 use stormglass_sim::net::{Latency, LinkConfig};
@@ -22,19 +22,14 @@ pub(super) fn story() -> Story {
 
 async fn run(stage: Stage) {
     let cluster = Cluster::new(&stage, &Settings { workers: 1, ..Settings::default() });
+    let costs = stored_costs!(&stage).disks(&[cluster.origin]);
     let mut client = Client::new(cluster.client(None));
     _ = client.put("f", "a value").await;
     _ = client.get("f", b"").await;
-    let budget = Budget {
-        steps: 6,
-        requests: &[("FindRoot", 1, 0), ("FindMissing", 1, 0), ("Publish", 1, 0)],
-        writes: 2..=6,
-    };
     let upload = async |_: u32| _ = client.put("f", "a value").await;
-    check_costs(&stage, &[cluster.origin], (10, "an upload of known chunks"), budget, upload).await;
-    let budget = Budget { steps: 4, requests: &[("Invoke", 1, 0), ("GetManifest", 1, 0)], writes: 0..=0 };
+    costs.operation("an upload of known chunks", 10, upload).await;
     let invoke = async |_: u32| _ = client.get("f", b"").await;
-    check_costs(&stage, &[cluster.origin], (10, "a run with all chunks"), budget, invoke).await;
+    costs.operation("a run with all chunks", 10, invoke).await;
     check_upload(&cluster, &mut client).await;
     check_owner(&cluster).await;
     check_tiers(&cluster, &client, b"", Tiers { worker: 2, ..Tiers::default() }).await;
@@ -43,10 +38,9 @@ async fn run(stage: Stage) {
     check_slow_cache(&cluster, &client).await;
     check_cold_start(&cluster).await;
 
-    let sent = idle_traffic(&stage, Duration::from_secs(2), Duration::from_secs(10)).await.messages;
-    stage.claim(sent == 0, "nothing is sent at rest", || format!("{sent} messages in 10 s"));
+    costs.idle("nothing is sent at rest", Duration::from_secs(2), Duration::from_secs(10)).await;
     cluster.work(2, 1, 20);
-    check_outage(&stage, &cluster.servers(), 20..=500, Duration::from_secs(10)).await;
+    stored_costs!(&stage).outage(&cluster.servers(), Duration::from_secs(10)).await;
 }
 
 /// Only new chunks are sent, eight at a time, and equal ones once.
@@ -54,14 +48,9 @@ async fn check_upload(cluster: &Cluster, client: &mut Client) {
     let (stage, text) = (&cluster.stage, |n: u32| {
         (0..1000).map(|part| format!("{:08}", n * 1000 + part)).collect::<String>()
     });
-    let budget = Budget {
-        steps: 12,
-        requests: &[("FindRoot", 1, 0), ("FindMissing", 1, 0), ("PutChunk", 20, 0), ("Publish", 1, 0)],
-        writes: 4..=70,
-    };
     _ = client.put("large", &text(0)).await;
     let upload = async |n: u32| _ = client.put("large", &text(n + 1)).await;
-    check_costs(stage, &[cluster.origin], (5, "an upload of 20 chunks"), budget, upload).await;
+    stored_costs!(stage).disks(&[cluster.origin]).operation("an upload of 20 chunks", 5, upload).await;
     let sent = || requests(cluster, "PutChunk");
     let before = sent();
     let uploaded = client.put("large", &"x".repeat(8000)).await;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, check_outage};
-use stormglass_mutex::protocol::{Algorithm, quorum};
+use stormglass_kit::stored_costs;
+use stormglass_mutex::protocol::Algorithm;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 
@@ -22,30 +22,11 @@ pub(super) fn story() -> Story {
 async fn run(stage: Stage) {
     let (world, count) = (stage.world(), stage.server_count(2, stage.world().stream("members").below(6)));
     let cluster = Cluster::new(&stage, &Algorithm::ALL, count);
-    let others = count - 1;
-    let arbiters = quorum(0, count as u32).len() as u64 - 1;
-    let needed = match cluster.algorithm {
-        Algorithm::Lamport => Some(3 * others),
-        Algorithm::RicartAgrawala => Some(2 * others),
-        Algorithm::Maekawa => Some(3 * arbiters),
-        Algorithm::RingBully | Algorithm::RingChangRoberts => None,
-    };
-    if let Some(needed) = needed {
-        let (servers, work) = (cluster.servers(), stage.clone());
+    if matches!(cluster.algorithm, Algorithm::Lamport | Algorithm::RicartAgrawala | Algorithm::Maekawa) {
+        let setup = format!("{:?}, {count} members", cluster.algorithm);
+        let costs = stored_costs!(&stage).disks(&cluster.servers()).setup(setup);
         cluster.client_of(0, "alone", move |mut client| async move {
-            let budget = Budget {
-                // To enter, read, write and leave, and a request to other members with its answer.
-                steps: 10,
-                requests: &[
-                    ("Acquire", 1, 0),
-                    ("Leave", 1, 0),
-                    ("Read", 1, 0),
-                    ("Write", 1, 0),
-                    ("Mutex", needed, 0),
-                ],
-                writes: 3..=9,
-            };
-            check_costs(&work, &servers, (5, "an entry"), budget, async |_| _ = client.append().await).await;
+            costs.operation("an entry", 5, async |_| _ = client.append().await).await;
         });
         stage.clients_finish(Duration::from_secs(20)).await;
     } else {
@@ -55,7 +36,7 @@ async fn run(stage: Stage) {
     cluster.work(3, 2, 30, Duration::ZERO);
     sleep(Duration::from_millis(500)).await;
     // If all clients are at one member, each of their 90 entries takes a round of the token: up to 420 ms.
-    check_outage(&stage, &cluster.servers(), 100..=800, Duration::from_secs(45)).await;
+    stored_costs!(&stage).outage(&cluster.servers(), Duration::from_secs(45)).await;
     cluster.finish().await;
 }
 

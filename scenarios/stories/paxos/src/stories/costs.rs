@@ -1,13 +1,11 @@
 //! What commands and reads cost while nothing fails, how soon a leader that fails is replaced, and what clients send while no
 //! server runs.
 
-use std::cell::Cell;
-use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, Loss, check_costs, check_losses, check_outage};
+use stormglass_kit::{Loss, check_losses, stored_costs};
 use stormglass_kvraft::message::ReadPath;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
@@ -33,18 +31,13 @@ async fn run(stage: Stage) {
 
     let leader = group.leader();
     group.crash(leader);
-    let failed = stage.world().now();
-    let answered = Rc::new(Cell::new(Duration::MAX));
-    let (world, at) = (stage.world(), answered.clone());
+    let meter = stored_costs!(&stage).start();
     group.client_with(ReadPath::Quorum, Retry::default(), move |mut client| async move {
         _ = client.clerk.append("k", "next,").await;
-        at.set(world.now() - failed);
+        meter.check("a leader that fails is soon replaced", &["ms"]);
     });
     group.elects_other_than(leader, millis(1000)).await;
     stage.clients_finish(Duration::from_secs(10)).await;
-    stage.claim(answered.get() <= millis(1500), "a leader that fails is soon replaced", || {
-        format!("the next command took {:?}", answered.get())
-    });
     group.restart(leader);
     cut_off_leader(&group).await;
 
@@ -52,7 +45,7 @@ async fn run(stage: Stage) {
         group.client_with(ReadPath::Quorum, Retry::default(), |client| client.work(2, 8, millis(200)));
     }
     sleep(millis(500)).await;
-    check_outage(&stage, &group.nodes(), 180..=450, Duration::from_secs(5)).await;
+    stored_costs!(&stage).outage(&group.nodes(), Duration::from_secs(5)).await;
     group.finish(Duration::from_secs(10)).await;
 }
 
@@ -91,14 +84,10 @@ async fn operations(stage: Stage, client: Client, servers: Vec<NodeId>, path: Re
     let mut clerk = client.clerk;
     // It opens its session at the leader.
     _ = clerk.put("k", "").await;
-    // Each of two followers gets a heartbeat every 70 ms. No operation takes a multiple of that, so one that waits for them is late.
-    let budget = Budget { steps: 4, requests: &[("Write", 1, 0), ("Accept", 2, 32)], writes: 9..=10 };
-    check_costs(&stage, &servers, (10, "a command"), budget, async |_| _ = clerk.append("k", "x").await)
-        .await;
-    let (steps, accepts) = if path == ReadPath::Lease { (2, 0) } else { (4, 2) };
-    let writes = if path == ReadPath::Log { 9..=10 } else { 0..=0 };
-    let budget = Budget { steps, requests: &[("Get", 1, 0), ("Accept", accepts, 32)], writes };
-    check_costs(&stage, &servers, (10, "a read"), budget, async |_| _ = clerk.get("k").await).await;
+    // No operation takes a multiple of the 70 ms between heartbeats, so one that waits for them is late.
+    let costs = stored_costs!(&stage).disks(&servers);
+    costs.operation("a command", 10, async |_| _ = clerk.append("k", "x").await).await;
+    costs.setup(format_args!("{path:?}")).operation("a read", 10, async |_| _ = clerk.get("k").await).await;
     // A client waits half a second for a reply, and then pauses for up to 100 ms.
     let loss = Loss { time: millis(700), messages: 100 };
     check_losses(&stage, "a command", loss, async || _ = clerk.append("k", "x").await).await;

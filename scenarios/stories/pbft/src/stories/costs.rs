@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, check_outage, objects};
+use stormglass_kit::{objects, stored_costs};
 use stormglass_pbft::message::Change;
 use stormglass_pbft::spec::Observation;
 use stormglass_sim::time::sleep;
@@ -23,18 +23,15 @@ pub(super) fn story() -> Story {
 
 async fn run(stage: Stage) {
     let cluster = Cluster::new(&stage, 1, 0);
-    let (nodes, work) = (cluster.replicas.nodes(), stage.clone());
     // All replicas send a checkpoint to three others, and each asks once a second whether it lacks something.
-    let others = 12 * (10 / cluster.settings.checkpoint_every + 1) + 4;
+    let checkpoints = 10 / cluster.settings.checkpoint_every + 1;
+    let costs = stored_costs!(&stage)
+        .disks(&cluster.replicas.nodes())
+        .setup(format_args!("up to {checkpoints} checkpoints"));
     cluster.client(None, move |_, mut client| async move {
         // Each replica gets the request. Pre-prepares, prepares and commits are packets.
-        let requests = &[("Request", 4, 0), ("Packet", 3 + 9 + 12, others)];
-        let budget = Budget { steps: 5, requests, writes: 20..=50 };
-        let change = || Change::Append("x".to_owned());
-        check_costs(&work, &nodes, (10, "an update"), budget, async |_| {
-            _ = client.update("a", change()).await
-        })
-        .await;
+        let update = async |_| _ = client.update("a", Change::Append("x".to_owned())).await;
+        costs.operation("an update", 10, update).await;
     });
     stage.clients_finish(Duration::from_secs(20)).await;
     cluster.rest().await;
@@ -50,7 +47,7 @@ async fn run(stage: Stage) {
     }
     sleep(Duration::from_millis(500)).await;
     // Each client asks four replicas, about every 750 ms, and their hosts answer that no replica runs.
-    check_outage(&stage, &cluster.replicas.nodes(), 350..=520, Duration::from_secs(10)).await;
+    stored_costs!(&stage).outage(&cluster.replicas.nodes(), Duration::from_secs(10)).await;
     cluster.finish().await;
     replace_backups(&cluster).await;
     // Directly after a checkpoint none lacks the state.
@@ -103,10 +100,7 @@ async fn replace_primary(cluster: &Cluster, fails: bool) {
         cluster.replicas.isolate(failed);
     }
     stage.clients_finish(Duration::from_secs(20)).await;
-    let took = world.now() - start;
-    stage.claim(took <= Duration::from_millis(1800), "a primary that fails is soon replaced", || {
-        format!("after replica {failed} had failed, the next request took {took:?}")
-    });
+    stored_costs!(stage).check_time("a primary that fails is soon replaced", world.now() - start);
     cluster.replicas.reconnect(failed);
     cluster.replicas.restart(failed);
     // It asks for the view once a second.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, idle_traffic};
+use stormglass_kit::stored_costs;
 use stormglass_ray::driver::Driver;
 use stormglass_ray::programs::Program;
 
@@ -32,20 +32,7 @@ async fn run_costs(stage: Stage) {
         }
         let program = Program { height: 2, seed: 1 };
         // A task for the references to both children, two to join them, and four for each child, which has two itself.
-        let budget = Budget {
-            steps: 14,
-            // Some are sent when the program has ended.
-            requests: &[
-                ("Execute", 11, 0),
-                ("Finish", 11, 0),
-                ("Fetch", 2, 0),
-                ("Borrow", 3, 4),
-                ("Free", 6, 4),
-                ("Heartbeat", 0, 10),
-            ],
-            writes: 0..=0,
-        };
-        check_costs(&work, &[], (10, "a program"), budget, async |_| _ = driver.run(program).await).await;
+        stored_costs!(&work).operation("a program", 10, async |_| _ = driver.run(program).await).await;
         keep(driver);
     });
     cluster.finish().await;
@@ -54,12 +41,9 @@ async fn run_costs(stage: Stage) {
 
 /// Checks what so many workers and drivers send while there is no program.
 async fn check_rest(stage: &Stage, workers: u64) {
-    let sent = idle_traffic(stage, Duration::from_secs(2), Duration::from_secs(10)).await.messages;
     // A heartbeat and its reply, five times a second.
-    let expected = 80 * workers..=102 * workers;
-    stage.claim(expected.contains(&sent), "workers at rest only send heartbeats", || {
-        format!("{sent} messages in 10 s; expected: {expected:?}")
-    });
+    let costs = stored_costs!(stage).setup(format_args!("{workers} processes"));
+    costs.idle("workers at rest only send heartbeats", Duration::from_secs(2), Duration::from_secs(10)).await;
 }
 
 pub(super) fn spread() -> Story {

@@ -1,9 +1,7 @@
 //! What a sharded store costs while nothing fails, in messages and time. Repeated or delayed work makes no result wrong.
 
-use std::time::Duration;
-
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, Loss, check_costs, check_losses, idle_traffic};
+use stormglass_kit::{Loss, check_losses, stored_costs};
 use stormglass_shardkv::client::ChangeOutcome;
 use stormglass_shardkv::message::ConfigChange;
 use stormglass_shardkv::protocol::LeaseConfig;
@@ -15,12 +13,6 @@ use super::controllers;
 use super::moves::{CALM, GROUPS, plan};
 use super::plan::Plan;
 use super::scripted::expect;
-
-/// The longest time of an operation whose group is known: two round trips of 10 ms, one of them within the group, and writes.
-const OPERATION: Duration = Duration::from_millis(30);
-
-/// The longest time in which shards move: groups ask for the next configuration every 100 ms.
-const MOVE: Duration = Duration::from_millis(500);
 
 pub(super) fn stories() -> Vec<Story> {
     vec![
@@ -61,48 +53,32 @@ async fn costs(stage: Stage) {
         let keys = admin.client.keys();
         admin.client.set_all(&keys).await;
         for (gids, moved) in [(&GROUPS[1..2], 5), (&GROUPS[2..], 3)] {
-            let (world, sent) = (admin.client.world(), admin.client.cluster.requests("Install"));
+            let costs = stored_costs!(admin.client.stage());
+            let sending = costs.setup(format_args!("{moved} shards")).start();
             admin.join(gids).await;
-            let joined = world.now();
+            let joined = admin.client.world().now();
             admin.settles().await;
-            let took = world.now() - joined;
-            let claim =
-                |holds, what: &str, witness: String| admin.client.stage().claim(holds, what, || witness);
-            claim(took <= MOVE, "shards move at once", format!("{moved} shards needed {took:?}"));
-            let sent = admin.client.cluster.requests("Install") - sent;
-            claim(sent <= 2 * moved, "a shard is sent once", format!("{sent} messages sent {moved} shards"));
+            // Groups ask for the next configuration every 100 ms.
+            let took = admin.client.world().now() - joined;
+            admin.client.stage().claim(took <= millis(500), "shards move at once", || {
+                format!("{moved} shards needed {took:?}")
+            });
+            sending.check("a shard is sent once", &["Install"]);
             // The first round finds the new groups, the second knows them.
             admin.client.set_all(&keys).await;
             admin.client.read_all(&keys).await;
-            let (start, writes) = (world.now(), admin.client.cluster.requests("Write"));
+            let meter = costs.setup(format_args!("{} keys", keys.len())).start();
             admin.client.set_all(&keys).await;
             admin.client.read_all(&keys).await;
-            let (took, writes) = (world.now() - start, admin.client.cluster.requests("Write") - writes);
-            let operations = 2 * keys.len() as u32;
-            let claim =
-                |holds, what: &str, witness: String| admin.client.stage().claim(holds, what, || witness);
-            claim(
-                took <= OPERATION * operations,
-                "an operation takes two round trips",
-                format!("{operations} took {took:?}"),
-            );
-            claim(
-                writes <= keys.len() as u64,
-                "a write is sent once",
-                format!("{} writes took {writes} messages", keys.len()),
-            );
+            meter.check("an operation takes two round trips", &["ms"]);
+            meter.check("a write is sent once", &["Write"]);
         }
     });
     cluster.finish(CALM).await;
-    let idle = idle_traffic(&stage, millis(500), millis(1000)).await;
     // In a second each group asks the controller ten times, and each leader sends ten heartbeats to two followers.
-    let servers = cluster.servers().len() as u64;
-    let most = if servers > 4 { 12 * (6 + 4 * 4) } else { 12 * 6 };
-    stage.claim(
-        idle.messages <= most,
-        "idle groups only exchange heartbeats and ask for the next configuration",
-        || format!("{servers} servers sent {} messages in a second", idle.messages),
-    );
+    let setup = if cluster.servers().len() > 4 { "replicated" } else { "single servers" };
+    let claim = "idle groups only exchange heartbeats and ask for the next configuration";
+    stored_costs!(&stage).setup(setup).idle(claim, millis(500), millis(1000)).await;
 }
 
 /// A shard moves between two groups, and a client uses it.
@@ -157,26 +133,17 @@ async fn controller_costs(stage: Stage) {
         let (stage, cluster) = (operator.client.stage().clone(), operator.client.cluster.clone());
         // The lease is read and written, and both configurations are read to complete an earlier change. In the end the
         // lease is released.
-        let (reads, writes) = if cluster.plan.lease.is_some() { (3, 2) } else { (0, 0) };
+        let setup = if cluster.plan.lease.is_some() { "lease" } else { "no lease" };
+        let costs = stored_costs!(&stage).disks(&cluster.servers()).setup(setup);
         _ = operator.change(&ConfigChange::Move(0, 1)).await;
-        let budget = Budget {
-            steps: 2 * (4 + 2 + 3 + reads as u32 + writes as u32),
-            requests: &[
-                ("Get", 4 + reads, 0),
-                ("Put", 2 + writes, 0),
-                ("Freeze", 1, 0),
-                ("Install", 1, 0),
-                ("Delete", 1, 0),
-            ],
-            writes: 0..=1000,
-        };
-        check_costs(&stage, &cluster.servers(), (6, "a change of the configuration"), budget, async |n| {
-            let outcome = operator.change(&ConfigChange::Move(0, 2 - u64::from(n) % 2)).await;
-            stage.claim(outcome == ChangeOutcome::Changed, "a possible change is made", || {
-                format!("change {n} ended with {outcome:?}")
-            });
-        })
-        .await;
+        costs
+            .operation("a change of the configuration", 6, async |n| {
+                let outcome = operator.change(&ConfigChange::Move(0, 2 - u64::from(n) % 2)).await;
+                stage.claim(outcome == ChangeOutcome::Changed, "a possible change is made", || {
+                    format!("change {n} ended with {outcome:?}")
+                });
+            })
+            .await;
         let key = operator.client.keys().remove(0);
         operator.client.append(&key).await;
     });

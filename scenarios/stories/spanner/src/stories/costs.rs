@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::idle_traffic;
+use stormglass_kit::stored_costs;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_spanner::message::{Ending, Op};
@@ -43,26 +43,18 @@ async fn costs(stage: Stage) {
         for _ in 0..25 {
             client.transact(&[client.append("a"), client.append("b"), client.append("c")]).await;
         }
-        let handle = client.handle.clone();
-        let before = sent(&handle.world());
+        let meter = stored_costs!(client.handle.stage()).start();
         measure(&mut client, 2 * uncertainty).await;
-        let names = ["Read", "Commit", "PrepareTransaction", "Prepared", "SnapshotRead", "Abort"];
-        let after = sent(&handle.world());
-        let sent: Vec<u64> = after.iter().zip(before).map(|(after, before)| after - before).collect();
-        let expected = [2, 3, 2, 2, 1, 0].map(|each| each * COUNT);
-        handle.stage().claim(sent == expected, "each message is sent once", || {
-            format!("{names:?}: {sent:?} were sent, not {expected:?}")
-        });
+        let requests = ["Read", "Commit", "PrepareTransaction", "Prepared", "SnapshotRead", "Abort"];
+        meter.check("each message is sent once", &requests);
         read_past(&mut client, Duration::from_secs(1)).await;
     });
     world.skew(client, ClockFault::Offset(0));
     stage.clients_finish(Duration::from_secs(60)).await;
 
     // Two groups of three: heartbeats every 100 ms, and a longer lease every 500 ms, each to two servers.
-    let idle = idle_traffic(&stage, Duration::from_secs(15), Duration::from_secs(5)).await;
-    stage.claim((350..=550).contains(&idle.messages), "servers without work only extend leases", || {
-        format!("{} messages in 5 s", idle.messages)
-    });
+    let claim = "servers without work only extend leases";
+    stored_costs!(&stage).idle(claim, Duration::from_secs(15), Duration::from_secs(5)).await;
     // Leaders go on to promise that later timestamps will be higher.
     cluster.client_named("reader", |mut client| async move {
         read_past(&mut client, Duration::from_secs(2)).await;
@@ -101,31 +93,27 @@ async fn measure(client: &mut Client, wait: Duration) {
     for _ in 0..COUNT {
         let [first, second] = [client.append(&keys[0]), client.append(&keys[1])];
         // To the leader and back, and from there to the others and back: during that time the commit waits.
-        let one = millis(10) + wait.max(millis(10));
-        timed(client, &[first], one).await;
+        timed(client, &[first], "one group", wait).await;
         // Both groups replicate one after the other. The commit request has arrived 15 ms before the last vote.
-        let two = millis(25) + (wait.saturating_sub(millis(15))).max(millis(10));
         let [first, other] = [client.append(&keys[0]), second];
-        timed(client, &[first, other], two).await;
+        timed(client, &[first, other], "two groups", wait).await;
         let [first, other] = [client.append(&keys[0]), client.append(&keys[1])];
-        timed(client, &[read(0), read(1), first, other], millis(20) + two).await;
-        timed(client, &[read(0)], millis(10)).await;
+        timed(client, &[read(0), read(1), first, other], "two groups and reads", wait).await;
+        timed(client, &[read(0)], "a read", Duration::ZERO).await;
     }
 }
 
-/// Checks that a transaction takes this long, and at most 6 ms more for disks. With two groups it may take 16 ms more: when the
-/// coordinator extends its lease before the last vote arrives, the commit gets a later timestamp.
-async fn timed(client: &mut Client, ops: &[Op], expected: Duration) {
+/// Checks the time of a transaction, which must commit and not end before its commit wait.
+async fn timed(client: &mut Client, ops: &[Op], name: &str, wait: Duration) {
     sleep(millis(100)).await;
     let (world, begun) = (client.handle.world(), client.handle.world().now());
     let ending = client.transact(ops).await;
     let took = world.now() - begun;
-    let slack = if ops.len() > 1 { millis(22) } else { millis(6) };
-    let is_right =
-        matches!(ending, Some(Ending::Committed { .. })) && (expected..=expected + slack).contains(&took);
-    client.handle.stage().claim(is_right, "a transaction takes its round trips", || {
-        format!("{ops:?} took {took:?}, not {expected:?}: {ending:?}")
-    });
+    let claim = "a transaction takes its round trips";
+    let is_right = matches!(ending, Some(Ending::Committed { .. })) && took >= wait;
+    client.handle.stage().claim(is_right, claim, || format!("{ops:?} took {took:?}: {ending:?}"));
+    let costs = stored_costs!(client.handle.stage()).setup(format_args!("{name}, commit wait {wait:?}"));
+    costs.check_time(claim, took);
 }
 
 /// Returns the number of messages of each kind so far.
@@ -152,11 +140,8 @@ async fn outage(stage: Stage) {
     let before = requests();
     sleep(Duration::from_secs(20)).await;
     let now = requests();
-    let sent = [0, 1].map(|group| now[group] - before[group]);
-    let is_right = sent.iter().any(|sent| *sent >= 24) && sent.iter().all(|sent| *sent <= 40);
-    stage.claim(is_right, "a client repeats its request, but not too often", || {
-        format!("it sent {sent:?} requests to the groups in 20 s without servers")
-    });
+    let most = (now[0] - before[0]).max(now[1] - before[1]);
+    stored_costs!(&stage).check("a client repeats its request, but not too often", "requests", most);
     cluster.servers().iter().for_each(|server| world.restart(*server));
     cluster.finish(Duration::from_secs(15)).await;
 }

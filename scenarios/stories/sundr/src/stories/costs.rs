@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, Clients, check_costs, check_outage, idle_traffic};
+use stormglass_kit::{Clients, stored_costs};
 use stormglass_sim::time::sleep;
 use stormglass_sundr::client::{Client, Config, Error};
 use stormglass_sundr::message::{File, Principal};
@@ -12,12 +12,6 @@ use super::cluster::Cluster;
 
 /// The mean time between two talks of a user: so long that they do not hide what else is sent.
 const TALKS: Duration = Duration::from_secs(10);
-
-/// The messages by which users compare what they have seen. They are sent beside the operations.
-const TALK: (&str, u64, u64) = ("Exchange", 0, 5);
-
-/// The same during a single operation, into which the talks of all users may fall.
-const TALK_AT_ONCE: (&str, u64, u64) = ("Exchange", 0, 30);
 
 pub(super) fn story() -> Story {
     Story::new(
@@ -37,18 +31,13 @@ async fn run(stage: Stage) {
         let Ok(mut client) = Client::open(config).await else { return };
         let file = File { owner: Principal::User(3), name: "notes".to_owned() };
         _ = client.modify(&file, b"0").await;
-        let budget = Budget {
-            steps: 6,
-            requests: &[("Put", 1, 0), ("Update", 1, 0), ("Commit", 1, 0), TALK],
-            writes: 9..=9,
-        };
-        check_costs(&work, &[server], (10, "a change"), budget, async |n| {
-            _ = client.modify(&file, format!("change {n}").as_bytes()).await
-        })
-        .await;
-        let budget =
-            Budget { steps: 4, requests: &[("Update", 1, 0), ("Commit", 1, 0), TALK], writes: 6..=6 };
-        check_costs(&work, &[server], (10, "a fetch"), budget, async |_| _ = client.fetch(&file).await).await;
+        let costs = stored_costs!(&work).disks(&[server]);
+        costs
+            .operation("a change", 10, async |n| {
+                _ = client.modify(&file, format!("change {n}").as_bytes()).await
+            })
+            .await;
+        costs.operation("a fetch", 10, async |_| _ = client.fetch(&file).await).await;
         let others = File { owner: Principal::User(0), name: "notes".to_owned() };
         let denied = client.modify(&others, b"").await;
         work.claim(denied == Err(Error::Denied(others)), "users change only their own files", || {
@@ -62,14 +51,12 @@ async fn run(stage: Stage) {
     stage.clients_finish(Duration::from_secs(20)).await;
 
     // About 126 talks of a question and an answer. Their number is random: 184 were seen in one of 5,000 runs.
-    let sent = idle_traffic(&stage, Duration::from_secs(1), Duration::from_secs(400)).await;
-    stage.claim((130..=430).contains(&sent.messages), "users at rest only talk, once in 10 s each", || {
-        format!("three users sent {} messages in 400 s", sent.messages)
-    });
+    let claim = "users at rest only talk, once in 10 s each";
+    stored_costs!(&stage).idle(claim, Duration::from_secs(1), Duration::from_secs(400)).await;
 
     cluster.add_work(20);
     sleep(Duration::from_millis(300)).await;
-    check_outage(&stage, &[cluster.server], 100..=300, Duration::from_secs(10)).await;
+    stored_costs!(&stage).outage(&[cluster.server], Duration::from_secs(10)).await;
     cluster.finish().await;
     world.note("the users have finished");
 }
@@ -80,22 +67,13 @@ async fn check_large_file(stage: &Stage, mut writer: Client, reader: Config) {
     let content: Vec<u8> = (0..375_000_u32).flat_map(u32::to_le_bytes).collect();
     let Ok(mut reader) = Client::open(reader).await else { return };
     _ = reader.fetch(&file).await;
-    let budget = Budget {
-        steps: 8,
-        requests: &[("Put", 2, 0), ("Update", 1, 0), ("Commit", 1, 0), TALK_AT_ONCE],
-        writes: 0..=0,
-    };
+    let costs = stored_costs!(stage);
     let modify = async |_| _ = writer.modify(&file, &content).await;
-    check_costs(stage, &[], (1, "a large change"), budget, modify).await;
+    costs.operation("a large change", 1, modify).await;
     // The table, the i-node, and the blocks.
-    let budget = Budget {
-        steps: 12,
-        requests: &[("Get", 4, 0), ("Update", 1, 0), ("Commit", 1, 0), TALK_AT_ONCE],
-        writes: 0..=0,
-    };
     let mut found = None;
     let fetch = async |_| found = reader.fetch(&file).await.ok().flatten();
-    check_costs(stage, &[], (1, "a large fetch"), budget, fetch).await;
+    costs.operation("a large fetch", 1, fetch).await;
     stage.claim(found.as_ref() == Some(&content), "a large file is read as it was written", || {
         format!("{:?} bytes", found.map(|found| found.len()))
     });

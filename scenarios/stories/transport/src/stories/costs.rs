@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
 use stormglass_kit as kit;
-use stormglass_kit::{Budget, check_costs, check_outage};
+use stormglass_kit::stored_costs;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 use stormglass_transport::bugs::Bug;
@@ -62,7 +62,7 @@ async fn run(stage: Stage) {
     }
     sleep(Duration::from_millis(500)).await;
     // A client asks for a connection in each epoch.
-    check_outage(&stage, &[server], 190..=210, Duration::from_secs(10)).await;
+    stored_costs!(&stage).outage(&[server], Duration::from_secs(10)).await;
 }
 
 /// The number of messages that an end keeps for a program that does not read.
@@ -101,17 +101,11 @@ async fn call(stage: &Stage, config: Config, server: NodeId) {
     let mut client = Client::new("server:7000", Semantics::ExactlyOnce, config);
     let add = || Request::Add { counter: "a".into(), by: 1 };
     _ = client.call(add()).await;
-    for (name, request, writes) in [
-        ("a call that adds", add(), 2..=3),
-        ("a call that reads", Request::Read { counter: "a".into() }, 0..=0),
-    ] {
-        // The call, the reply, and an acknowledgement for each. Both ends send a reminder in each epoch.
-        let budget = Budget { steps: 2, requests: &[("udp", 4, 10)], writes };
-        check_costs(stage, &[server], (10, name), budget, async |_| {
-            _ = client.call(request.clone()).await;
-        })
-        .await;
-    }
+    // The call, the reply, and an acknowledgement for each. Both ends send a reminder in each epoch.
+    let costs = stored_costs!(stage).disks(&[server]);
+    costs.operation("a call that adds", 10, async |_| _ = client.call(add()).await).await;
+    let read = || Request::Read { counter: "a".into() };
+    costs.operation("a call that reads", 10, async |_| _ = client.call(read()).await).await;
 }
 
 /// Sends eight windows of messages to a server that sends them back.
@@ -123,8 +117,8 @@ async fn write(stage: &Stage, config: Config) {
     }
     _ = connection.close().await;
     let took = stage.world().now() - start;
-    let expected = Duration::from_millis(8 * 40);
-    stage.claim(took == expected, "a window takes a round trip", || {
-        format!("64 messages took {took:?}, and {expected:?} are expected")
-    });
+    // A sender that is faster than eight round trips does not keep to its window.
+    let claim = "a window takes a round trip";
+    stage.claim(took >= Duration::from_millis(8 * 40), claim, || format!("64 messages took only {took:?}"));
+    stored_costs!(stage).check_time(claim, took);
 }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, check_outage, idle_traffic};
+use stormglass_kit::{idle_traffic, stored_costs};
 use stormglass_sim::NodeId;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
@@ -42,21 +42,18 @@ async fn run(stage: Stage) {
     is_silent(&stage, "servers that restart without transactions are silent").await;
 
     // Transactions that want the same key follow one after the other.
-    let start = world.now();
+    let meter = stored_costs!(&stage).start();
     for n in 0..5 {
         cluster.client_of(n % 2, &format!("queue{n}"), |client| client.commit(&["a"]));
     }
     stage.clients_finish(Duration::from_secs(20)).await;
-    let took = world.now() - start;
-    stage.claim(took <= Duration::from_millis(1200), "a lock is soon free", || {
-        format!("5 transactions on one key took {took:?}")
-    });
+    meter.check("a lock is soon free", &["ms"]);
 
     for n in 0..3 {
         cluster.client_of(n % 2, &format!("patient{n}"), |client| client.compete(&KEYS[..2], 12));
     }
     sleep(Duration::from_millis(500)).await;
-    check_outage(&stage, &cluster.servers(), 80..=350, Duration::from_secs(10)).await;
+    stored_costs!(&stage).outage(&cluster.servers(), Duration::from_secs(10)).await;
     rivals(&cluster).await;
     cluster.finish(Duration::from_secs(10)).await;
 }
@@ -80,11 +77,8 @@ async fn rivals(cluster: &Cluster) {
         });
     }
     stage.clients_finish(Duration::from_secs(30)).await;
-    let longest = longest.get();
     // A lost reply, a lock that is not given on or a deadlock would take 500 ms or more.
-    stage.claim(longest <= Duration::from_millis(300), "transactions wait only for others", || {
-        format!("one took {longest:?}")
-    });
+    stored_costs!(stage).check_time("transactions wait only for others", longest.get());
 }
 
 async fn is_silent(stage: &Stage, claim: &str) {
@@ -101,35 +95,13 @@ async fn operations(stage: Stage, mut client: Client, servers: Vec<NodeId>) {
     stage.claim(used.len() >= participants.min(2), "keys are spread over the participants", || {
         format!("all keys are at {used:?}")
     });
+    let costs = stored_costs!(&stage).disks(&servers).setup(format_args!("{participants} participants"));
     for (name, reads, writes) in [
         ("a transaction on one key", &KEYS[..1], &KEYS[..1]),
         ("a transaction that reads", &KEYS[..2], &[][..]),
         ("a transaction on all keys", &[][..], &KEYS[..]),
     ] {
-        let involved = |keys: &[&str]| {
-            keys.iter().map(|key| participant_of(key, participants)).collect::<BTreeSet<_>>().len() as u64
-        };
-        let (steps, all, written) = (
-            (reads.len() + writes.len()) as u64,
-            involved(&KEYS[..reads.len().max(writes.len())]),
-            involved(writes),
-        );
-        let budget = Budget {
-            // The client's request, the steps, the votes, and the reply.
-            steps: 2 * steps as u32 + 4,
-            requests: &[
-                ("Transact", 1, 0),
-                ("Exec", steps, 0),
-                ("Prepare", all, 0),
-                ("Decide", written, 0),
-                ("Inquire", 0, 5 * participants as u64),
-            ],
-            writes: 6 * written..=16 * written,
-        };
-        check_costs(&stage, &servers, (5, name), budget, async |_| {
-            transact(&stage, &mut client, reads, writes).await
-        })
-        .await;
+        costs.operation(name, 5, async |_| transact(&stage, &mut client, reads, writes).await).await;
     }
     // The last decision arrives everywhere.
     sleep(Duration::from_millis(100)).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, Loss, check_costs, check_losses};
+use stormglass_kit::{Loss, check_losses, stored_costs};
 use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule};
 use stormglass_sim::time::sleep;
 use stormglass_vmft::message::Change;
@@ -42,13 +42,10 @@ async fn requests(cluster: &Cluster) {
         // Queries have to find the primary, too.
         client.get("b").await;
         // The reply waits until the backup has the entry, but not for the disk. The log also has the timer and the end of the write.
-        let requests = [("Update", 1, 0), ("DiskWrites", 1, 0), ("Log", 2, 21), ("Offer", 0, 5)];
-        let budget = Budget { steps: 4, requests: &requests, writes: 2..=3 };
+        let costs = stored_costs!(&stage).disks(&[disk]);
         let put = async |_| client.update("b", Change::Put("x".to_owned())).await;
-        check_costs(&stage, &[disk], (10, "an update"), budget, put).await;
-        let budget =
-            Budget { steps: 4, requests: &[("Query", 1, 0), ("Log", 1, 21), ("Offer", 0, 5)], writes: 0..=0 };
-        check_costs(&stage, &[disk], (10, "a query"), budget, async |_| client.get("b").await).await;
+        costs.operation("an update", 10, put).await;
+        costs.operation("a query", 10, async |_| client.get("b").await).await;
         // A client waits half a second for a reply, and then pauses for up to 100 ms.
         let loss = Loss { time: Duration::from_millis(700), messages: 100 };
         check_losses(&stage, "an update", loss, async || {
@@ -142,29 +139,16 @@ async fn without_disk(cluster: &Cluster) {
         }
     });
     sleep(Duration::from_secs(5)).await;
-    let sent = || {
-        let kinds = world.counters().kinds;
-        ["DiskWrites", "TestAndSet"].map(|kind| kinds.get(kind).map_or(0, |tally| tally.messages))
-    };
-    let before = sent();
+    let meter = stored_costs!(&cluster.stage).start();
     sleep(Duration::from_secs(20)).await;
-    let now = sent();
-    let [writes, tests] = [now[0] - before[0], now[1] - before[1]];
-    cluster.stage.claim(
-        (200..=400).contains(&writes) && tests == 0,
-        "a write is repeated, but not too often",
-        || format!("{writes} times, with {tests} questions who may go on, in 20 s without the disk"),
-    );
+    meter.check("a write is repeated, but not too often", &["DiskWrites", "TestAndSet"]);
     let machine = |ghost: &Ghost| Some(ghost.host(ghost.primary()?)?.machine.writes.len());
     let waiting = cluster.probe.ghost(machine).flatten();
     cluster.stage.claim(waiting == Some(QUEUE), "the machine waits for the disk when many writes do", || {
         format!("{waiting:?} writes wait, and the limit is {QUEUE}")
     });
-    let before = sent()[0];
+    let meter = stored_costs!(&cluster.stage).start();
     world.restart(cluster.disk);
     clients_finish(cluster).await;
-    let writes = sent()[0] - before;
-    cluster.stage.claim(writes <= 30, "writes that have waited are sent together", || {
-        format!("{QUEUE} waiting writes and 20 more took {writes} messages")
-    });
+    meter.check("writes that have waited are sent together", &["DiskWrites"]);
 }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_kit::{Budget, check_costs, check_outage};
+use stormglass_kit::stored_costs;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 use stormglass_zookeeper::message::{Change, Op, TICK};
@@ -22,7 +22,7 @@ pub(super) fn story() -> Story {
 }
 
 async fn run(stage: Stage) {
-    let (world, cluster) = (stage.world(), Cluster::new(&stage, 3));
+    let cluster = Cluster::new(&stage, 3);
     sleep(Duration::from_secs(1)).await;
     let leader = cluster.leader();
     for server in [leader, (leader + 1) % 3] {
@@ -40,20 +40,17 @@ async fn run(stage: Stage) {
     let leader = cluster.leader();
 
     cluster.servers.crash(leader);
-    let start = world.now();
+    let meter = stored_costs!(&stage).start();
     cluster.client(|mut client| async move { drop(client.insist(&[set("/node")]).await) });
     stage.clients_finish(Duration::from_secs(20)).await;
-    let took = world.now() - start;
-    stage.claim(took <= TICK * 30, "a leader that fails is soon replaced", || {
-        format!("the next write took {took:?}")
-    });
+    meter.check("a leader that fails is soon replaced", &["ms"]);
     cluster.servers.restart(leader);
 
     for _ in 0..2 {
         cluster.client(|client| client.work(15));
     }
     sleep(Duration::from_millis(700)).await;
-    check_outage(&stage, &cluster.servers.nodes(), 300..=800, Duration::from_secs(15)).await;
+    stored_costs!(&stage).outage(&cluster.servers.nodes(), Duration::from_secs(15)).await;
     cluster.finish(Duration::from_secs(20)).await;
 }
 
@@ -65,20 +62,11 @@ fn set(path: &str) -> Op {
 async fn operations(stage: Stage, mut client: Client, servers: Vec<NodeId>, is_leader: bool) {
     // It opens its session.
     client.insist(&[Op::Write(vec![create("/node", "", false, false)])]).await;
-    // A follower passes the write on, and learns from the leader that it is committed. Each heartbeat and its reply go to two
-    // followers, and a write that is not done is passed on again.
-    let budget = Budget {
-        steps: if is_leader { 4 } else { 6 },
-        requests: &[("Request", 1, 0), ("Packet", if is_leader { 6 } else { 7 }, 60)],
-        writes: 9..=9,
-    };
-    check_costs(&stage, &servers, (10, "a write"), budget, async |_| {
-        drop(client.insist(&[set("/node")]).await)
-    })
-    .await;
-    let budget = Budget { steps: 2, requests: &[("Request", 1, 0), ("Packet", 0, 50)], writes: 0..=0 };
+    // A follower passes a write on, and learns from the leader that it is committed.
+    let costs = stored_costs!(&stage).disks(&servers).setup(if is_leader { "leader" } else { "follower" });
+    costs.operation("a write", 10, async |_| drop(client.insist(&[set("/node")]).await)).await;
     let read = [read("/node", false, false)];
-    check_costs(&stage, &servers, (10, "a read"), budget, async |_| drop(client.insist(&read).await)).await;
+    costs.operation("a read", 10, async |_| drop(client.insist(&read).await)).await;
 }
 
 /// A client leaves its server, so that its next operation first opens a connection to another one. Then it is silent for longer
