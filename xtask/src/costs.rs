@@ -51,7 +51,10 @@ impl Costs {
             let measured = parse(runs.values().flatten().map(String::as_str))?;
             let stored = parse(text.lines().filter(|line| !self.reset && !line.starts_with('#')))?;
             let new = rewrite(stored, &measured);
-            program::write(&path, &new)?;
+            // The table is compiled in, so writing it causes a build.
+            if new != text {
+                program::write(&path, &new)?;
+            }
             let changed = new.lines().filter(|line| !text.lines().any(|old| old == *line)).count();
             println!(
                 "{system}: {} rows measured with {} seeds, {changed} changed",
