@@ -16,7 +16,7 @@ pub mod values;
 
 pub use clients::{ClientHandle, Clients, Work, some_patience};
 pub use cluster::{Cluster, addresses_of};
-pub use costs::{Budget, check_costs, check_outage};
+pub use costs::{Costs, Meter};
 pub use disk_errors::fail_disk;
 pub use losses::{Loss, check_losses};
 pub use observer::{
