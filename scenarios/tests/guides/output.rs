@@ -91,7 +91,7 @@ fn story_programs_print_what_the_guides_show() {
         &found.expect("it is there").1
     };
     let folder = tempfile::tempdir().expect("a folder");
-    let seen = story_program(guide("first-test.md"), names[0], &turnstile, folder.path());
+    let seen = story_program(guide("stories.md"), names[0], &turnstile, folder.path());
     assert_eq!(seen, 2, "commands");
     let (before, after) = guide("models.md").split_once("## Fix it").expect("a section with the fix");
     let seen = story_program(before, names[1], &numbers, folder.path());

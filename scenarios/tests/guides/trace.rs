@@ -1,4 +1,4 @@
-//! The page on traces.
+//! The page on files: JSON and traces.
 
 use super::{fixed, guides};
 
@@ -41,7 +41,8 @@ fn trace_of_every_event() -> String {
 
 #[test]
 fn trace_page_lists_every_event_and_field() {
-    let (_, guide) = guides().into_iter().find(|(name, _)| name.ends_with("/trace.md")).expect("it is there");
+    let (_, guide) = guides().into_iter().find(|(name, _)| name.ends_with("/files.md")).expect("it is there");
+    let (_, guide) = guide.split_once("## The trace").expect("a section");
     let (fields, rows) = guide.split_once("| `event` | what happened |").expect("two tables");
     let mut events = std::collections::BTreeSet::new();
     for line in trace_of_every_event().lines() {
@@ -62,4 +63,17 @@ fn trace_page_lists_every_event_and_field() {
     }
     let rare = 18 - events.len();
     assert!(rare <= 1, "all but `log` are seen: {events:?}");
+}
+
+#[test]
+fn files_page_names_every_released_key() {
+    let (_, guide) = guides().into_iter().find(|(name, _)| name.ends_with("/files.md")).expect("it is there");
+    let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
+    let named: Vec<&str> =
+        guide.split('`').skip(1).step_by(2).flat_map(|code| code.split(is_separator)).collect();
+    let missing = include_str!("../compatibility/json.txt").lines().filter(|line| {
+        let path = line.split(' ').nth(1).expect("a command, a path and a type");
+        path.split(is_separator).any(|key| !key.is_empty() && !named.contains(&key))
+    });
+    assert_eq!(missing.collect::<Vec<_>>(), [""; 0]);
 }

@@ -12,8 +12,8 @@ use crate::root;
 #[derive(clap::Args)]
 pub(super) struct Instructions {
     /// Another program to count beside ours, with the same workloads
-    #[arg(long, value_name = "NAME=PATH")]
-    beside: Vec<Peer>,
+    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    against: Vec<Peer>,
     /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
@@ -35,13 +35,13 @@ const WORKLOADS: [Workload; 7] = [
 impl Instructions {
     pub(super) fn run(&self) -> Result<(), String> {
         let ours = example("stormglass-sim", "workloads")?;
-        let names: String = self.beside.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
+        let names: String = self.against.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
         let mut table =
-            format!("| | Stormglass |{names}\n|---|---|{}\n", "---|---|".repeat(self.beside.len()));
+            format!("| | Stormglass |{names}\n|---|---|{}\n", "---|---|".repeat(self.against.len()));
         for (title, [name, elsewhere], sizes) in WORKLOADS {
             let own = count(&ours, name, sizes)?.ok_or_else(|| format!("{name} has no result"))?;
             let others = self
-                .beside
+                .against
                 .iter()
                 .map(|peer| Ok(count(&peer.path, elsewhere, sizes)?.map(|other| (other, other / own))));
             let others: Vec<Option<(f64, f64)>> = others.collect::<Result<_, String>>()?;

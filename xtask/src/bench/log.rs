@@ -15,8 +15,8 @@ pub(super) struct Log {
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
     seconds: u32,
     /// The same servers on another simulator. The program takes the virtual seconds and prints a RESULT line
-    #[arg(long, value_name = "NAME=PATH")]
-    beside: Vec<Peer>,
+    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    against: Vec<Peer>,
     /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
@@ -32,7 +32,7 @@ struct Measured {
 impl Log {
     pub(super) fn run(&self) -> Result<(), String> {
         let ours = build(&["--release"], &root().join("sim/benches/log"))?;
-        let others = self.beside.iter().map(|peer| (peer.name.as_str(), peer.path.as_path()));
+        let others = self.against.iter().map(|peer| (peer.name.as_str(), peer.path.as_path()));
         let programs: Vec<(&str, &Path)> =
             [("Stormglass", ours.as_path())].into_iter().chain(others).collect();
         let mut measured: Vec<Measured> = programs.iter().map(|_| Measured::default()).collect();

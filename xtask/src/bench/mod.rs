@@ -4,9 +4,9 @@
 //! the workload. Programs take turns, so that a change of the machine's speed affects all of them; medians are printed.
 
 mod cases;
+mod checker;
 mod growth;
 mod instructions;
-mod judge;
 mod log;
 mod raft;
 mod sim;
@@ -27,7 +27,8 @@ pub(crate) struct Bench {
 enum What {
     Sim(sim::Sim),
     Instructions(instructions::Instructions),
-    Judge(judge::Judge),
+    #[command(alias = "judge")]
+    Checker(checker::Checker),
     Growth(growth::Growth),
     Log(log::Log),
     Raft(raft::Raft),
@@ -38,7 +39,7 @@ impl Bench {
         match &self.what {
             What::Sim(sim) => sim.run(),
             What::Instructions(instructions) => instructions.run(),
-            What::Judge(judge) => judge.run(),
+            What::Checker(checker) => checker.run(),
             What::Growth(growth) => growth.run(),
             What::Log(log) => log.run(),
             What::Raft(raft) => raft.run(),

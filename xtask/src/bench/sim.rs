@@ -17,8 +17,8 @@ pub(super) struct Sim {
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Another program to run in turn with ours. It takes a workload's name and numbers and prints a RESULT line
-    #[arg(long, value_name = "NAME=PATH")]
-    beside: Vec<Peer>,
+    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    against: Vec<Peer>,
     /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
@@ -62,8 +62,8 @@ impl Sim {
     pub(super) fn run(&self) -> Result<(), String> {
         whole(self.write.is_some(), &self.only)?;
         let ours = example("stormglass-sim", "workloads")?;
-        let names: String = self.beside.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
-        let rule = "---|---|".repeat(self.beside.len());
+        let names: String = self.against.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
+        let rule = "---|---|".repeat(self.against.len());
         let mut table = format!("| ns per operation | Stormglass |{names}\n|---|---|{rule}\n");
         print!("median of {} runs\n\n{table}", self.runs);
         for workload in &WORKLOADS {
@@ -87,7 +87,7 @@ impl Sim {
         let mut checks = BTreeMap::new();
         for _ in 0..self.runs {
             let peers =
-                self.beside.iter().map(|peer| (peer.path.as_path(), (workload.names[1], workload.theirs)));
+                self.against.iter().map(|peer| (peer.path.as_path(), (workload.names[1], workload.theirs)));
             let own = (ours, (workload.names[0], workload.ours));
             for (place, (program, (name, numbers))) in [own].into_iter().chain(peers).enumerate() {
                 let Some(result) = result(program, name, numbers)? else { continue };
@@ -102,7 +102,7 @@ impl Sim {
         let median = |place| times.get(&place).cloned().map(median);
         let own = median(0).ok_or_else(|| format!("{} has no result", workload.names[0]))?;
         let others: Vec<_> =
-            (1..=self.beside.len()).map(|place| median(place).map(|other| (other, other / own))).collect();
+            (1..=self.against.len()).map(|place| median(place).map(|other| (other, other / own))).collect();
         Ok(row(workload.title, own, &others))
     }
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask bench judge`: the speed of the checker, beside another checker.
+//! `cargo xtask bench checker`: the speed of the checker, beside another checker.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use crate::root;
 
 /// Measures time and memory of the checker on recorded and generated histories
 #[derive(clap::Args)]
-pub(super) struct Judge {
+pub(super) struct Checker {
     /// A folder with recorded histories; those that are not in it are generated, or left out
     #[arg(long)]
     data: Option<PathBuf>,
@@ -19,12 +19,12 @@ pub(super) struct Judge {
     runs: u32,
     /// Another checker to run in turn with this one: a program that takes a model and files, and prints a line with
     /// RESULT, cpu_ms, rss_mb and verdict
-    #[arg(long, value_name = "NAME=PATH")]
-    beside: Vec<Peer>,
+    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    against: Vec<Peer>,
     /// Prints the rows as JSON
     #[arg(long)]
     json: bool,
-    /// Writes the table into docs/reference/checker-speed.md, after this description of the machine
+    /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }
@@ -80,7 +80,7 @@ struct Row {
     theirs: Vec<Measured>,
 }
 
-impl Judge {
+impl Checker {
     pub(super) fn run(&self) -> Result<(), String> {
         let ours = benchmark("stormglass-checker", "judging")?;
         let mut rows = Vec::new();
@@ -100,7 +100,7 @@ impl Judge {
         let Some(machine) = &self.write else { return Ok(()) };
         let lines: Vec<String> = rows.iter().map(|row| self.line(row)).collect();
         let table = format!("{machine}\n\n{}{}\n", self.head(), lines.join("\n"));
-        write_between(&root().join("docs/reference/checker-speed.md"), "bench judge", &table)
+        write_between(&root().join("docs/reference/performance.md"), "bench checker", &table)
     }
 
     /// Returns the files of a case; `None` if there are none.
@@ -129,13 +129,13 @@ impl Judge {
             result_line(program, &arguments)
         };
         let mut first = Measured::default();
-        let mut theirs: Vec<Measured> = self.beside.iter().map(|_| Measured::default()).collect();
+        let mut theirs: Vec<Measured> = self.against.iter().map(|_| Measured::default()).collect();
         for _ in 0..self.runs {
             if !first.is_complete() {
                 run(ours)?.iter().for_each(|line| first.add(line));
             }
             for (peer, measured) in
-                self.beside.iter().zip(&mut theirs).filter(|(_, theirs)| !theirs.is_complete())
+                self.against.iter().zip(&mut theirs).filter(|(_, theirs)| !theirs.is_complete())
             {
                 run(&peer.path)?.iter().for_each(|line| measured.add(line));
             }
@@ -148,8 +148,8 @@ impl Judge {
     }
 
     fn head(&self) -> String {
-        let peers: String = self.beside.iter().map(|peer| format!(" {0} | {0}, MB |", peer.name)).collect();
-        let columns = 5 + 2 * self.beside.len();
+        let peers: String = self.against.iter().map(|peer| format!(" {0} | {0}, MB |", peer.name)).collect();
+        let columns = 5 + 2 * self.against.len();
         format!(
             "| history | operations |{peers} Stormglass | MB | operations per second |\n|{}\n",
             "---|".repeat(columns)
