@@ -5,6 +5,7 @@
 
 mod descriptions;
 mod layers;
+mod links;
 mod modules;
 mod names;
 mod plain_words;
@@ -24,10 +25,11 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 13] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 14] = [
     layers::dependencies_point_down,
     layers::every_test_is_built,
     layers::only_specs_use_the_checker,
+    links::links_resolve,
     modules::no_import_cycles,
     names::a_system_has_its_parts,
     names::a_file_is_named_after_what_it_holds,

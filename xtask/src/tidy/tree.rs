@@ -20,25 +20,33 @@ pub(super) struct File {
 /// All text files, by path.
 pub(super) struct Tree {
     files: Vec<File>,
+    /// The paths of binary and large files, whose content is not read.
+    others: Vec<String>,
 }
 
 impl Tree {
     /// Reads every UTF-8 file in the folder and its subfolders.
     pub(super) fn read(root: &Path) -> io::Result<Self> {
-        let mut files = Vec::new();
-        read_folder(root, "", &mut files)?;
-        files.sort_by(|a, b| a.path.cmp(&b.path));
-        Ok(Self { files })
+        let mut tree = Self { files: Vec::new(), others: Vec::new() };
+        read_folder(root, "", &mut tree)?;
+        tree.files.sort_by(|a, b| a.path.cmp(&b.path));
+        Ok(tree)
     }
 
     #[cfg(test)]
     pub(super) fn of(files: &[(&str, &str)]) -> Self {
         let file = |&(path, text): &(&str, &str)| File { path: path.to_owned(), text: text.to_owned() };
-        Self { files: files.iter().map(file).collect() }
+        Self { files: files.iter().map(file).collect(), others: Vec::new() }
     }
 
     pub(super) fn files(&self) -> impl Iterator<Item = &File> {
         self.files.iter()
+    }
+
+    /// Returns whether a file of any kind, or a folder, has this path.
+    pub(super) fn contains(&self, path: &str) -> bool {
+        let mut paths = self.files().map(|file| &file.path).chain(&self.others);
+        paths.any(|known| Path::new(known).starts_with(path))
     }
 
     /// Returns the Rust files.
@@ -47,7 +55,7 @@ impl Tree {
     }
 }
 
-fn read_folder(folder: &Path, prefix: &str, files: &mut Vec<File>) -> io::Result<()> {
+fn read_folder(folder: &Path, prefix: &str, tree: &mut Tree) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let Ok(name) = entry.file_name().into_string() else { continue };
@@ -57,12 +65,14 @@ fn read_folder(folder: &Path, prefix: &str, files: &mut Vec<File>) -> io::Result
         let path = format!("{prefix}{name}");
         let kind = entry.file_type()?;
         if kind.is_dir() {
-            read_folder(&entry.path(), &format!("{path}/"), files)?;
+            read_folder(&entry.path(), &format!("{path}/"), tree)?;
         } else if kind.is_file()
             && entry.metadata()?.len() <= LARGE
             && let Ok(text) = String::from_utf8(fs::read(entry.path())?)
         {
-            files.push(File { path, text });
+            tree.files.push(File { path, text });
+        } else {
+            tree.others.push(path);
         }
     }
     Ok(())

@@ -1,0 +1,103 @@
+//! Relative links in Markdown lead to files and headings that exist.
+
+use super::Violation;
+use super::tree::{File, Tree};
+
+pub(super) fn links_resolve(tree: &Tree) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for page in tree.files().filter(|file| file.path.ends_with(".md")) {
+        for (number, line) in prose(&page.text) {
+            found.extend(links(line).filter(|link| !resolves(tree, page, link)).map(|link| {
+                let remedy = "link to a file, folder or heading that exists";
+                page.violation(number, format!("links to `{link}`"), remedy)
+            }));
+        }
+    }
+    found
+}
+
+/// Returns the lines outside of code blocks, with their numbers.
+fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let mut in_code = false;
+    (1..).zip(text.lines()).filter(move |(_, line)| {
+        in_code ^= line.trim_start().starts_with("```");
+        !in_code
+    })
+}
+
+/// Returns the relative targets of the links and images in a line.
+fn links(line: &str) -> impl Iterator<Item = &str> {
+    let targets = line.match_indices("](").filter_map(|(at, _)| {
+        let in_code = line[..at].matches('`').count() % 2 == 1;
+        line[at + 2..].split_once(')').filter(|_| !in_code).map(|(target, _)| target)
+    });
+    targets.filter(|target| !target.contains(':'))
+}
+
+fn resolves(tree: &Tree, page: &File, link: &str) -> bool {
+    let (relative, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let path = if relative.is_empty() { Some(page.path.clone()) } else { join(&page.path, relative) };
+    let Some(path) = path else { return false };
+    if anchor.is_empty() {
+        return tree.contains(&path);
+    }
+    let target = tree.files().find(|file| file.path == path);
+    target.is_some_and(|file| prose(&file.text).any(|(_, line)| anchor_of(line).as_deref() == Some(anchor)))
+}
+
+/// Resolves a path against the folder of `page`; `None` if it leaves the workspace.
+fn join(page: &str, relative: &str) -> Option<String> {
+    let mut parts: Vec<&str> = page.split('/').collect();
+    parts.pop();
+    for part in relative.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => _ = parts.pop()?,
+            name => parts.push(name),
+        }
+    }
+    Some(parts.join("/"))
+}
+
+/// Returns the anchor that GitHub gives a heading; `None` for other lines.
+fn anchor_of(line: &str) -> Option<String> {
+    let title = line.strip_prefix('#')?.trim_start_matches('#').trim();
+    let title = title.split_once("](").map_or(title, |(text, _)| text);
+    let kept = title.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+    Some(kept.collect::<String>().to_lowercase().replace(' ', "-"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tidy::caught;
+
+    fn is_accepted(text: &str) -> bool {
+        let target = "# Top\n## The `check` command: exit codes\n```\n# a comment\n```";
+        let files = [("docs/a/from.md", text), ("docs/to.md", target), ("sim/src/lib.rs", "")];
+        caught(links_resolve, &files).is_empty()
+    }
+
+    #[test]
+    fn links_to_files_folders_and_headings_are_accepted() {
+        for text in [
+            "[a](../to.md) and [`b`](../../sim/src/lib.rs)",
+            "[a](../../sim/)",
+            "[a](../to.md#the-check-command-exit-codes)",
+            "# Here\n[a](#here)",
+            "[a](https://example.org/missing.md)",
+            "`tasks[0](missing)`\n```\n[a](missing.md)\n```",
+        ] {
+            assert!(is_accepted(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn broken_links_are_found() {
+        for link in
+            ["to.md", "../../si", "../to.md#bottom", "../to.md#a-comment", "#top", "../../../docs/to.md"]
+        {
+            assert!(!is_accepted(&format!("[a](../to.md), ![b]({link})")), "{link}");
+        }
+    }
+}
