@@ -11,7 +11,7 @@ use crate::operators;
 pub(crate) struct Accepted(Vec<Comment>);
 
 struct Comment {
-    /// The line to which it applies, counted from 1.
+    /// The line that the comment applies to, from 1.
     line: usize,
     operators: Vec<String>,
     reason: String,
@@ -55,7 +55,7 @@ impl Accepted {
         Ok(Accepted(found))
     }
 
-    /// Returns the comments that apply to code which begins on these lines: operators and reason of each.
+    /// Returns the operators and reason of each comment that applies to code beginning on these lines.
     pub(crate) fn on(&self, lines: RangeInclusive<usize>) -> Vec<(Vec<String>, String)> {
         let found = self.0.iter().filter(|comment| lines.contains(&comment.line));
         found.map(|comment| (comment.operators.clone(), comment.reason.clone())).collect()

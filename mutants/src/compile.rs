@@ -1,4 +1,4 @@
-//! Builds the program from copies of its crates, without the changes that do not compile.
+//! Builds the program from copies of its crates, dropping the mutants that do not compile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -25,8 +25,8 @@ pub(crate) struct Built {
 
 /// Builds the program.
 ///
-/// An error names the code that causes it. So one build finds all changes with wrong types, and a second one those that use a
-/// value twice; the next time these changes are known.
+/// Compiler errors point at the mutants to drop: a first build finds the type errors, a second the borrow
+/// errors. The dropped mutants are cached for the next time.
 pub(crate) fn program(request: &Request, workspace: &Workspace, crates: &[Crate]) -> Result<Built, String> {
     let output = workspace.output();
     let known = output.join("uncompilable.json");
@@ -94,7 +94,7 @@ fn copy(
     Ok((copies, parts))
 }
 
-/// Lets cargo build the program. Returns its file, or the errors in the code.
+/// Runs `cargo build`. Returns the executable, or the compiler's errors.
 fn build(
     request: &Request,
     crates: &[Crate],
@@ -126,8 +126,8 @@ fn build(
     }
 }
 
-/// Returns the settings of a package with mutants. An unusual number of codegen units keeps cargo from using the result in
-/// other builds.
+/// Returns the profile settings of a mutated package. An unusual number of codegen units keeps cargo from
+/// reusing the artifacts in other builds.
 fn settings(arguments: &[String], package: &str) -> Vec<String> {
     let profile = arguments.iter().find_map(|argument| argument.strip_prefix("--profile="));
     let of_package = format!("profile.{}.package.{package}", profile.unwrap_or("dev"));
@@ -139,8 +139,7 @@ fn settings(arguments: &[String], package: &str) -> Vec<String> {
     settings
 }
 
-/// Returns the copied files from which a program was built, as paths in the workspace. Cargo lists them beside the program, for
-/// `make`.
+/// Returns the copied files that the program was built from, as workspace paths, from cargo's dep-info file.
 fn sources(program: &Path, copy: &Path) -> Result<BTreeSet<String>, String> {
     let list = program.with_extension("d");
     let text = fs::read_to_string(&list).map_err(|error| format!("{}: {error}", list.display()))?;

@@ -1,10 +1,10 @@
-//! A change as a person reads it: the lines that it removes and adds.
+//! A mutant as a diff: the lines that it removes and adds.
 
 use std::ops::Range;
 
 use crate::place::{Edit, apply};
 
-/// The lines of a change, without the indentation that all of them have.
+/// The lines of a diff, without their common indentation.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Lines {
     /// The first line that differs, counted from 1.

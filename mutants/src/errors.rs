@@ -64,8 +64,8 @@ impl Diagnostic {
         self.rendered.as_deref().unwrap_or_default()
     }
 
-    /// Returns the mutants that cause the error. `parts_of` returns the parts of the file that a message names, `left` are the
-    /// mutants in the program.
+    /// Returns the mutants that cause the error. `parts_of` returns the parts of a file; `left` are the
+    /// mutants still in the program.
     pub(crate) fn mutants<'a>(
         &self,
         parts_of: &impl Fn(&str) -> &'a [Part],
@@ -77,13 +77,14 @@ impl Diagnostic {
         if !is_moved_or_borrowed {
             return self.by_place(parts_of, false);
         }
-        // Without a `return`, a later line uses a value that was moved before. The error is in neither's code.
+        // A removed `return` causes a use after move on a later line, outside of any mutant's code.
         let (between, own, in_function) =
             (self.jumps_between(left), self.by_place(parts_of, true), self.in_function(left));
         [between, own, in_function].into_iter().find(|found| !found.is_empty()).unwrap_or_default()
     }
 
-    /// Returns the mutants in whose code the error is; `single`: not those of a place whose unchanged code has it.
+    /// Returns the mutants whose code contains the error. With `single`, ignores errors in the unchanged code
+    /// of a site.
     fn by_place<'a>(&self, parts_of: &impl Fn(&str) -> &'a [Part], single: bool) -> BTreeSet<u32> {
         let is_primary = |wanted: bool| self.spans.iter().filter(move |span| span.is_primary == wanted);
         let spans: Vec<&Span> =
@@ -98,13 +99,14 @@ impl Diagnostic {
                 blamed.min_by_key(|part| part.range.len()).map(|part| part.mutants.iter().copied().collect())
             })
         };
-        // The smallest part with the error in it; or else one within the code that the compiler points at.
+        // The smallest part that contains the error, or else one inside the error's span.
         found(&|part, span| contains(part, span))
             .or_else(|| found(&|part, span| contains(span, part)))
             .unwrap_or_default()
     }
 
-    /// Returns the mutants that leave out a jump or an assignment on the lines that the error mentions, or between them.
+    /// Returns the mutants that remove a jump or an assignment on or between the lines that the error
+    /// mentions.
     fn jumps_between(&self, left: &[&Mutant]) -> BTreeSet<u32> {
         let Some(primary) = self.spans.iter().find(|span| span.is_primary) else { return BTreeSet::new() };
         let lines = || {
@@ -117,7 +119,7 @@ impl Diagnostic {
         between.filter(is_jump).map(|mutant| mutant.number).collect()
     }
 
-    /// Returns the mutants of the function with the error: those that leave out a jump, if there are any.
+    /// Returns the mutants of the function with the error; only those that remove a jump, if there are any.
     fn in_function(&self, left: &[&Mutant]) -> BTreeSet<u32> {
         let Some(primary) = self.spans.iter().find(|span| span.is_primary) else { return BTreeSet::new() };
         let in_file = || left.iter().filter(|mutant| mutant.file == primary.file_name);

@@ -3,13 +3,13 @@
 //! `stormglass mutants` starts this program with a [`request`], and then runs the program that it has built:
 //!
 //! 1. [`workspace`] asks cargo where the crates are, and [`modules`] reads their modules.
-//! 2. [`finder`] finds the places to change, [`operators`] the changes. [`numbering`] numbers them: a number depends on
-//!    the source alone.
-//! 3. [`writer`] writes each file with a switch at each place (`switch.rs`), and [`mirror`] puts these files into a copy
-//!    of the crate in the target folder.
-//! 4. [`compile`] lets cargo build the program. Cargo calls [`wrapper`] in place of rustc, which compiles the copy instead
-//!    of the crate. So no manifest changes, and the dependencies are those of the normal build. A change that does not
-//!    compile is dropped.
+//! 2. [`finder`] finds the mutation sites, [`operators`] their mutants. [`numbering`] gives each a number
+//!    that depends only on the source.
+//! 3. [`writer`] writes each file with a switch at each site (`switch.rs`), and [`mirror`] puts these files
+//!    into a copy of the crate in the target folder.
+//! 4. [`compile`] runs `cargo build`, with [`wrapper`] in place of rustc, which compiles the copy instead of
+//!    the crate. So no manifest changes, and the dependencies are those of the normal build. Mutants that do
+//!    not compile are dropped.
 
 mod accepted;
 mod compile;

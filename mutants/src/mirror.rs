@@ -1,5 +1,5 @@
-//! The copy of a workspace, in which some files have other contents. Everything else in it is a link to the original, so that
-//! code can include it.
+//! A mirror of a workspace with some files replaced. Everything else is a symbolic link to the original, so
+//! that `include!` works.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -7,8 +7,8 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-/// Brings the copy of a folder up to date. `files` are the new contents by their original paths. What is the same already
-/// is not written again, so that cargo builds only what has changed.
+/// Updates the mirror of a folder. `files` maps original paths to new contents. Unchanged files are not
+/// rewritten, so that cargo rebuilds only what has changed.
 pub(crate) fn update(original: &Path, copy: &Path, files: &BTreeMap<PathBuf, String>) -> io::Result<()> {
     if copy.is_symlink() {
         fs::remove_file(copy)?;

@@ -7,7 +7,7 @@ use syn::{Attribute, Expr, Item, ItemMod, Lit, Meta};
 
 /// A file with the module that it contains.
 pub(crate) struct Module {
-    /// The names from the crate's root, which has none: `["kv", "server"]`.
+    /// The module path from the crate's root: `["kv", "server"]`.
     pub(crate) path: Vec<String>,
     pub(crate) file: PathBuf,
     pub(crate) text: String,
@@ -26,7 +26,7 @@ pub(crate) fn read(root: &Path) -> Result<Vec<Module>, String> {
 struct Declared {
     path: Vec<String>,
     file: PathBuf,
-    /// The folder in which the files of its own modules are.
+    /// The folder of its submodules.
     children: PathBuf,
 }
 
@@ -45,7 +45,7 @@ fn read_file(declared: Declared, found: &mut Vec<Module>) -> Result<(), String> 
     inner.into_iter().try_for_each(|declared| read_file(declared, found))
 }
 
-/// Finds the modules that these items declare in other files. `folder` is where a `#[path]` begins.
+/// Finds the out-of-line modules that these items declare. `#[path]` is relative to `folder`.
 fn declarations(items: &[Item], path: &[String], children: &Path, folder: &Path, found: &mut Vec<Declared>) {
     for item in items {
         let Item::Mod(module) = item else { continue };

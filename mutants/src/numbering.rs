@@ -1,4 +1,5 @@
-//! Numbers the changes of all crates. A number depends on the source alone: also a change that does not compile has one.
+//! Numbers the mutants of all crates. Numbers depend only on the source, so mutants that do not compile have
+//! one too.
 
 use std::path::{Path, PathBuf};
 
@@ -20,7 +21,7 @@ pub(crate) struct Crate {
     pub(crate) files: Vec<Source>,
 }
 
-/// A source file with its places.
+/// A source file with its mutation sites.
 pub(crate) struct Source {
     pub(crate) file: PathBuf,
     /// The path in the workspace, with slashes.
@@ -29,7 +30,7 @@ pub(crate) struct Source {
     pub(crate) places: Vec<Numbered>,
 }
 
-/// A place, and each change with its number and its code.
+/// A site, with the number and code of each of its mutants.
 pub(crate) struct Numbered {
     pub(crate) place: Place,
     pub(crate) changes: Vec<(u32, Change, String)>,
@@ -79,7 +80,7 @@ pub(crate) fn read(workspace: &Workspace, packages: &[Package]) -> Result<Vec<Cr
     }
 }
 
-/// Leaves out the places outside of these files and folders, unless there are none.
+/// Keeps only the sites in these files and folders; all, if none are given.
 ///
 /// # Errors
 /// If there is nothing to change in one of them.
@@ -116,8 +117,8 @@ fn number(text: &str, place: Place, next: &mut u32) -> Numbered {
     Numbered { place, changes }
 }
 
-/// Returns the code in one line and without comments, so that the lines of the file keep their numbers. `None` if a text in
-/// it has several lines.
+/// Returns the code on one line and without comments, to keep the file's line numbers. `None` if it contains
+/// a multi-line string.
 fn one_line(code: &str) -> Option<String> {
     let line = code.parse::<TokenStream>().ok()?.to_string();
     (!line.contains('\n')).then_some(line)
@@ -155,7 +156,7 @@ impl Source {
 }
 
 impl Mutant {
-    /// Returns what identifies the mutant after other code has changed.
+    /// Returns an identity of the mutant that survives changes of other code.
     pub(crate) fn identity(&self) -> String {
         [&[self.file.clone(), self.function.clone()], &self.removed[..], &["→".to_owned()], &self.added]
             .concat()

@@ -1,4 +1,4 @@
-//! The changes that can be made to an expression: mistakes that distributed systems suffer from.
+//! Mutation operators for expressions, modelled on common mistakes in distributed systems.
 
 use std::ops::Range;
 
@@ -81,7 +81,7 @@ const OPPOSITES: [(&str, &str); 7] = [
     ("push_back", "push_front"),
 ];
 
-/// Returns the part of the file that a piece of syntax takes.
+/// Returns the byte range of a piece of syntax.
 pub(crate) fn range(syntax: &impl Spanned) -> Range<usize> {
     syntax.span().byte_range()
 }
@@ -171,7 +171,7 @@ pub(crate) fn closure_conditions(expression: &Expr) -> Vec<&Expr> {
     closures.collect()
 }
 
-/// Finds the parts of a condition that can be negated, and are no comparisons.
+/// Finds the parts of a condition that can be negated, other than comparisons.
 pub(crate) fn negations(condition: &Expr, found: &mut Vec<Found>) {
     match condition {
         Expr::Paren(inner) => negations(&inner.expr, found),
@@ -203,12 +203,12 @@ pub(crate) fn negations(condition: &Expr, found: &mut Vec<Found>) {
     }
 }
 
-/// Returns what it means to leave out a statement that consists of this expression.
+/// Returns the operator for removing a statement that consists of this expression.
 pub(crate) fn left_out(expression: &Expr) -> Option<&'static str> {
     match expression {
         Expr::Call(_) | Expr::MethodCall(_) | Expr::Await(_) | Expr::Try(_) => Some(CALL),
         Expr::Assign(assignment) if matches!(*assignment.left, Expr::Infer(_)) => Some(CALL),
-        // A binary operation without a value is one like `+=`.
+        // A binary operation in statement position is a compound assignment, such as `+=`.
         Expr::Assign(_) | Expr::Binary(_) => Some(ASSIGNMENT),
         Expr::Return(_) | Expr::Break(_) | Expr::Continue(_) => Some(JUMP),
         _ => None,

@@ -1,4 +1,4 @@
-//! Places of a source file, and what can be changed there.
+//! Mutation sites and their mutants.
 
 use std::ops::Range;
 
@@ -32,7 +32,7 @@ pub(crate) fn apply(text: &str, part: Range<usize>, edits: &[Edit]) -> String {
     changed + &text[at..part.end]
 }
 
-/// One mistake at a place.
+/// One mutant of a site.
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
     /// What the mistake is, in a few words.
@@ -41,12 +41,12 @@ pub(crate) struct Change {
     pub(crate) edits: Vec<Edit>,
 }
 
-/// How a place asks for its changes.
+/// How the switch of a site is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
-    /// Nothing can be switched: the edits are always made, and change nothing by themselves.
+    /// No switch: the edits are always applied, and preserve behaviour.
     Always,
-    /// A statement is inserted at the place, which is empty.
+    /// A statement is inserted at an empty range.
     Insertion,
     /// A statement, or an expression without a value, is replaced.
     Statement,
@@ -54,7 +54,7 @@ pub(crate) enum Kind {
     Expression,
 }
 
-/// A part of a file with the changes that are possible there.
+/// A mutation site: a range of a file with its possible mutants.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
     pub(crate) range: Range<usize>,
@@ -62,12 +62,12 @@ pub(crate) struct Place {
     /// The function that contains it: `Store::write`.
     pub(crate) function: String,
     pub(crate) changes: Vec<Change>,
-    /// Why the changes of some operators are accepted. No operator means all of them.
+    /// The reasons for accepting mutants, by operator. No operator means all.
     pub(crate) accepted: Vec<(Vec<String>, String)>,
 }
 
 impl Place {
-    /// Orders places so that each comes before those that it contains, and an insertion before what follows it.
+    /// Sorts sites: outer before inner, and an insertion before the code that follows it.
     pub(crate) fn order(&self) -> (usize, bool, std::cmp::Reverse<usize>, Kind) {
         let is_part = self.kind >= Kind::Statement;
         (self.range.start, is_part, std::cmp::Reverse(self.range.end), self.kind)

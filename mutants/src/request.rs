@@ -1,4 +1,4 @@
-//! What the command asks for, and the answer.
+//! The request of the command, and the response.
 
 use std::path::PathBuf;
 
@@ -43,7 +43,7 @@ struct Catalogue {
     mutants: Vec<numbering::Mutant>,
     /// The number of changes that do not compile.
     uncompilable: usize,
-    /// The number of mutants on other lines than those asked for.
+    /// The number of mutants outside of the requested lines.
     unchanged: usize,
 }
 

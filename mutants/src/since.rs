@@ -8,11 +8,11 @@ use std::process::Command;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct ChangedLines {
     lines: BTreeMap<String, BTreeSet<usize>>,
-    /// Files that git does not know yet.
+    /// Untracked files.
     new: BTreeSet<String>,
 }
 
-/// Asks git for the lines that were changed since the commit from which the current one and `commit` both come.
+/// Returns the lines changed since the merge base of `HEAD` and `commit`.
 pub(crate) fn changed_lines(root: &Path, commit: &str) -> Result<ChangedLines, String> {
     let known =
         git(root, &["rev-parse", "--verify", "--quiet", "--end-of-options", &format!("{commit}^{{commit}}")]);

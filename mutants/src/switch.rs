@@ -7,8 +7,8 @@ mod stormglass_mutants_switch {
         fn stormglass_mutant_is_selected(mutant: u32) -> bool;
     }
 
-    /// Returns whether a mutant is in effect. One comparison decides almost always: the difference is zero if the mutant is
-    /// selected, and negative while the reached places are recorded.
+    /// Returns whether a mutant is active. One comparison almost always decides: the difference is zero if
+    /// the mutant is selected, and negative while recording.
     #[inline(always)]
     pub(crate) fn on(mutant: u32) -> bool {
         // SAFETY: the symbols have these types in the simulator, which changes the number between runs only.

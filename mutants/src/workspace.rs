@@ -44,8 +44,7 @@ pub(crate) struct Settings {
     packages: Vec<String>,
     /// Modules that are not changed, with all that they contain; `*` stands for one name: `*::spec`.
     pub(crate) exclude: Vec<String>,
-    /// Names of variables, functions and types that code under test has for its tests: expressions with them are not
-    /// changed.
+    /// Names of test-only variables, functions and types. Expressions that use them are not mutated.
     pub(crate) ignore: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Compiles the copy of a crate when cargo wants to compile the crate.
+//! A rustc wrapper that compiles the mutated copy of a crate instead of the crate.
 //!
 //! Cargo starts this program in place of rustc (`RUSTC_WRAPPER`).
 
@@ -29,7 +29,7 @@ pub(crate) fn is_wanted() -> bool {
     env::var_os(VARIABLE).is_some()
 }
 
-/// Becomes rustc, with the arguments of cargo: the program, and what follows it.
+/// Executes rustc with cargo's arguments.
 pub(crate) fn compile(arguments: &[OsString]) -> Result<(), String> {
     let crates = env::var(VARIABLE).map_err(|error| format!("{VARIABLE}: {error}"))?;
     let crates: Vec<Copied> =

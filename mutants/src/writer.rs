@@ -1,10 +1,10 @@
-//! Writes a source file with a switch at each place.
+//! Writes a source file with a switch at each mutation site.
 //!
-//! `a < b` becomes `(if on(1) { (a <= b) } else if on(2) { (a >= b) } else { (a < b) })`, where only the last branch contains
-//! further places: two mutants are never in effect together. Every line keeps its number.
+//! `a < b` becomes `(if on(1) { (a <= b) } else if on(2) { (a >= b) } else { (a < b) })`, where only the last
+//! branch contains nested sites, since only one mutant is active at a time. Every line keeps its number.
 //!
-//! Some mistakes make a difference for few values only: `<=` in place of `<` if both sides are equal, an ignored error if there
-//! is one. The last branch asks for these mutants, and only with such values. So a run in which they change nothing does not
+//! Some mutants matter only for particular values: `<=` for `<` if both sides are equal, an ignored error if
+//! one occurs. Their switch is in the last branch and is consulted only for such values, so other runs do not
 //! count as reaching them.
 
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ use crate::numbering::{Numbered, Source};
 use crate::operators::{BOUNDARY, ERROR};
 use crate::place::{Change, Edit, Kind};
 
-/// The call with which a place asks for its mutant.
+/// The call that tests whether a mutant is active.
 const ON: &str = "crate::stormglass_mutants_switch::on";
 
 /// The call that returns whether a value is an error.
@@ -30,7 +30,7 @@ pub(crate) struct Written {
 /// A part of the written text.
 pub(crate) struct Part {
     pub(crate) range: Range<usize>,
-    /// The mutant whose code this is; or all mutants of a place, if it is the whole place.
+    /// The mutant that this code belongs to; for a whole site, all its mutants.
     pub(crate) mutants: Vec<u32>,
     /// Whether this is the code of one mutant.
     pub(crate) is_mutant: bool,
@@ -49,14 +49,14 @@ type Mutant = (u32, Change, String);
 struct Writer<'a> {
     source: &'a Source,
     dropped: &'a BTreeSet<u32>,
-    /// The index of the next place.
+    /// The index of the next site.
     next: usize,
     text: String,
     parts: Vec<Part>,
 }
 
 impl Writer<'_> {
-    /// Copies a part of the file, with the places that it contains.
+    /// Copies a part of the file, with switches at the sites in it.
     fn copy(&mut self, part: Range<usize>) {
         let mut at = part.start;
         let is_inside = |range: &Range<usize>| range.start < part.end && range.end <= part.end;
@@ -103,10 +103,11 @@ impl Writer<'_> {
         self.parts.push(Part { range: start..self.text.len(), mutants, is_mutant: false });
     }
 
-    /// Writes the unchanged code of a place, and in it the mutant that makes a difference for few values only.
+    /// Writes the original code of a site, with the switch of a mutant that matters only for particular
+    /// values.
     fn unchanged(&mut self, range: Range<usize>, rare: Option<&&Mutant>) {
         let Some((number, change, _)) = rare else { return self.copy(range) };
-        // The sign of the comparison, or the question mark.
+        // The comparison operator, or the question mark.
         let Some(sign) = change.edits.last().map(|edit| edit.range.clone()) else { return self.copy(range) };
         let start = self.text.len();
         if change.operator == BOUNDARY {

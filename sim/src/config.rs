@@ -32,14 +32,14 @@ pub struct Config {
     pub short_io: Ratio,
     /// The initial configuration of every link.
     pub link: LinkConfig,
-    /// The virtual time after which the run ends with a finding, measured from the start of the run or, under
-    /// a scheduling strategy, from the end of its control.
+    /// The virtual time after which the run ends with a finding. Under a scheduling strategy it counts from
+    /// the hand-over to the default schedule.
     pub max_time: Option<Duration>,
     /// The virtual time since the start after which the run ends without a finding, under any schedule.
     pub ends_at: Option<Duration>,
     /// The number of events after which the run ends with a finding.
     pub max_events: Option<u64>,
-    /// The most steps at one instant of virtual time. More are a livelock, which is a finding.
+    /// The maximum number of steps at one instant of virtual time. More are reported as a livelock.
     pub max_steps_at_once: u64,
     /// The wall-clock time at the start of the run, since the Unix epoch.
     pub epoch: Duration,

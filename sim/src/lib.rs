@@ -102,9 +102,10 @@
 //! ```
 //!
 //! # Real systems
-//! Outside of a world the same calls use tokio: real sockets, real files, the machine's clock. Whether a world
-//! runs on the current thread decides this at run time. [`real::block_on`] runs the code of a node for real, and so does
-//! `#[tokio::main(flavor = "local")]`. Its tasks need not be `Send`, so the other flavors of `tokio::main` cannot run them.
+//! Outside of a world the same calls use tokio: real sockets, real files, the machine's clock. The choice is
+//! made at run time, by whether the current thread runs a world. [`real::block_on`] runs the code of a node
+//! in this way, and so does `#[tokio::main(flavor = "local")]`. Its tasks need not be `Send`, so the other
+//! flavors of `tokio::main` cannot run them.
 //!
 //! ```
 //! use stormglass_sim::{fs, real};
@@ -189,13 +190,13 @@ pub mod property {
 /// Scheduling: the choice of the next event among those that can happen.
 ///
 /// # Candidates
-/// A candidate is a ready task, a message in flight, or a running timer. None happens before its time, but each
-/// may happen late: networks are slow at times, processes wait for a processor, and timers only guarantee a
-/// minimum. So a [`Strategy`] chooses among all events that are due within the run's *lateness* after the oldest
-/// candidate. Events that it does not choose are delayed, but never by more than that. Thus a slow network and
-/// busy machines could cause each of its orders. Each choice is a decision of the stream `world/schedule`: the
-/// position among the candidates, where the calm value 0 is the first. If that stream is calm, every strategy
-/// equals [`Schedule::Fifo`].
+/// A candidate is a ready task, a message in flight, or a running timer. None happens before its time, but
+/// each may happen late: networks are slow at times, processes wait for a processor, and timers only
+/// guarantee a minimum. So a [`Strategy`] chooses among all events that are due within the run's *lateness*
+/// after the oldest candidate. Events that it does not choose are delayed, but never by more than that. So
+/// every order is one that a slow network and busy machines could produce. Each choice is a decision of the
+/// stream `world/schedule`: the position among the candidates, where the calm value 0 is the first. If that
+/// stream is calm, every strategy equals [`Schedule::Fifo`].
 ///
 /// [`Schedule::Fifo`] and [`Schedule::Random`] are not strategies. They only choose among ready tasks, and time
 /// passes when there is none. [`World::default_schedule`] switches to them.

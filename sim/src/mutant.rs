@@ -1,8 +1,8 @@
-//! The switch of mutation testing: which change of the code under test is in effect.
+//! The run-time switch of mutation testing: selects the active mutant.
 //!
-//! `stormglass mutants` compiles a copy of the code under test in which every changed place asks whether its change is
-//! selected. The copy refers to the two symbols of this module by their names, so that it needs no dependency on this
-//! crate. Other programs never use them.
+//! `stormglass mutants` compiles a copy of the code under test with a switch at each mutation site. The copy
+//! refers to the two symbols of this module by their names, so that it needs no dependency on this crate.
+//! Other programs never use them.
 #![expect(unsafe_code, reason = "the copy of the code under test finds the symbols by their names")]
 
 use std::sync::OnceLock;
@@ -11,14 +11,14 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 /// The highest number that a mutant can have.
 pub const HIGHEST: u32 = (1 << 16) - 1;
 
-/// While [`SELECTED`] has this value, every place that is reached calls [`is_selected`].
+/// While [`SELECTED`] has this value, every mutation site that is reached calls [`is_selected`].
 const RECORDS: u32 = 1 << 31;
 
 /// The number of the selected mutant. 0 selects none.
 #[unsafe(export_name = "STORMGLASS_MUTANT")]
 static SELECTED: AtomicU32 = AtomicU32::new(0);
 
-/// The places that were reached, one bit each. They are on the heap, which the processes of a world have in common.
+/// The sites that were reached, one bit each. They are on the heap, which all processes of a world share.
 static REACHED: OnceLock<Box<[AtomicU64]>> = OnceLock::new();
 
 /// Selects the mutant with this number, or none.
@@ -40,8 +40,8 @@ pub fn reached() -> Vec<u32> {
     (1..=HIGHEST).filter(|n| words[*n as usize / 64] >> (n % 64) & 1 == 1).collect()
 }
 
-/// Returns whether this mutant is selected, and records that it was reached. A place calls it when its mutant is selected
-/// and while places are recorded; it finds out with one comparison (`mutants/src/switch.rs`).
+/// Returns whether this mutant is selected, and records that it was reached. A site calls this only if its
+/// mutant is selected or recording is on, which takes one comparison (`mutants/src/switch.rs`).
 #[unsafe(export_name = "stormglass_mutant_is_selected")]
 #[cold]
 extern "C" fn is_selected(mutant: u32) -> bool {

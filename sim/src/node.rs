@@ -12,7 +12,7 @@ pub fn is_simulated() -> bool {
 /// Returns the name of the running node; outside of a world, that of the host.
 pub fn name() -> String {
     if !is_simulated() {
-        // Shells have the variable but do not export it.
+        // Shells set `HOSTNAME` but do not export it.
         let of_kernel = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
         let name = of_kernel.map(|name| name.trim().to_owned()).or_else(|| std::env::var("HOSTNAME").ok());
         return name.unwrap_or_else(|| "localhost".to_owned());
@@ -21,8 +21,8 @@ pub fn name() -> String {
 }
 
 /// Ends the node's process immediately, as `std::process::abort` does, for code that must not continue, such
-/// as a server after a failed fsync. In a world this crashes the node and is no finding. It unwinds the task.
-/// Code that catches the unwinding can neither send nor write, and ends after the step.
+/// as a server after a failed fsync. In a world this crashes the node and is not a finding. It unwinds the
+/// task. Code that catches the unwinding can neither send nor write, and ends after the step.
 pub fn abort() -> ! {
     if !is_simulated() {
         std::process::abort();

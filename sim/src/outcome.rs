@@ -27,7 +27,7 @@ pub struct Outcome<T> {
     pub digest: u64,
     /// The number of events.
     pub events: u64,
-    /// The evaluations of each property.
+    /// The evaluation counts of each property.
     pub properties: BTreeMap<String, Tally>,
     /// The number of random decisions.
     pub drawn: u64,

@@ -17,7 +17,7 @@ pub fn block_on<F: Future>(main: F) -> io::Result<F::Output> {
     Ok(output.expect("the main function has returned"))
 }
 
-/// Does the same as [`block_on`] without a type parameter, so that tokio's runtime is compiled once.
+/// The non-generic body of [`block_on`], so that tokio's runtime is compiled once.
 fn run(main: Pin<&mut dyn Future<Output = ()>>) -> io::Result<()> {
     assert!(
         !crate::engine::is_simulated(),

@@ -60,7 +60,7 @@ macro_rules! __select {
         $(let mut $output = ::std::option::Option::None;)+
         // In a block, so that the futures are dropped and their borrows end before the branch's code runs.
         let chosen: u32 = {
-            // As in tokio, all conditions are asked before the first future is made.
+            // As in tokio, all conditions are evaluated before the first future is created.
             $(let mut $enabled: bool = $c;)+
             $(let mut $future = ::std::pin::pin!($f);)+
             let first_ready = ::std::future::poll_fn(|cx| {

@@ -1,5 +1,4 @@
-//! Signals that ask a process to end. Each is received once: a second call waits for a second signal, as programs need
-//! that drain at the first one and end at the second.
+//! Termination signals. Each is received once, so a program can drain at the first and exit at the second.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
@@ -36,8 +35,8 @@ pub async fn ctrl_c() -> std::io::Result<()> {
     SIGNAL.wait().await
 }
 
-/// Listens for a signal outside of a world, from the first call until the process ends. So a signal is not lost that
-/// comes while nothing waits for it.
+/// Listens for a signal outside of a world, from the first call until the process ends, so that none is lost
+/// between two waits.
 struct Listener {
     kind: fn() -> SignalKind,
     signal: Mutex<Option<Signal>>,
@@ -52,7 +51,7 @@ impl Listener {
     async fn wait(&self) -> std::io::Result<()> {
         let before = self.received.load(Ordering::Relaxed);
         let mut kept = self.signal.lock().await;
-        // Another call may have received the signal for all that wait.
+        // A concurrent call may already have received the signal.
         if self.received.load(Ordering::Relaxed) == before {
             let signal = match &mut *kept {
                 Some(signal) => signal,
@@ -65,7 +64,7 @@ impl Listener {
     }
 }
 
-/// Waits for a request to end that no earlier call has received. All calls that wait at the same time receive it.
+/// Waits for a termination signal that no earlier call has received. Concurrent calls all receive it.
 async fn asked() {
     let mut before = None;
     std::future::poll_fn(|cx| {

@@ -95,16 +95,16 @@ fn calls_return_a_reply_refused_or_unknown() {
         let address = server.local_addr();
         server.on(|_, Double(number): Double| async move { number * 2 });
         let serving = task::spawn(server.serve());
-        let patience = Duration::from_secs(5);
+        let wait = Duration::from_secs(5);
         let mut calls = task::JoinSet::new();
         for number in 0..50 {
-            calls.spawn(async move { (number, rpc::call(address, &Double(number), patience).await) });
+            calls.spawn(async move { (number, rpc::call(address, &Double(number), wait).await) });
         }
         while let Some(done) = calls.join_next().await {
             let (number, reply) = done.expect("runs");
             assert_eq!(reply, Ok(number * 2));
         }
-        let refused = rpc::call(address, &Silence, patience).await.expect_err("not served");
+        let refused = rpc::call(address, &Silence, wait).await.expect_err("not served");
         assert!(refused.is_refused(), "{refused}");
         serving.abort();
         assert!(serving.await.expect_err("aborted").is_cancelled());
@@ -119,7 +119,7 @@ fn calls_return_a_reply_refused_or_unknown() {
 
         let mut one_by_one = rpc::listen::<Double>(LOOPBACK).await.expect("a free port");
         let address = one_by_one.local_addr();
-        let (reply, ()) = futures::join!(rpc::call(address, &Double(4), patience), async {
+        let (reply, ()) = futures::join!(rpc::call(address, &Double(4), wait), async {
             let call = one_by_one.next().await.expect("a request");
             let twice = call.request().0 * 2;
             call.reply(&twice);

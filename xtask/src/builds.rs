@@ -1,5 +1,4 @@
-//! `cargo xtask builds`: two builds have the same runs, and findings that one reduced fail in the same way with the
-//! other.
+//! `cargo xtask builds`: checks that builds have the same runs, and replay each other's shrunk findings.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -51,12 +50,13 @@ impl Builds {
         Ok(())
     }
 
-    /// Returns an error unless the other programs have the runs of the first one, which prints what it finds.
+    /// Returns an error unless the other programs have the same runs as the first one, which prints any
+    /// difference.
     fn compare_runs(&self, first: &Path, others: &[PathBuf]) -> Result<(), String> {
         let mut command = Command::new(first);
         command.args(["determinism", "--seeds", &self.seeds.to_string()]);
         for other in others {
-            command.arg("--beside").arg(other);
+            command.arg("--against").arg(other);
         }
         match command.status().map_err(|error| format!("{}: {error}", first.display()))? {
             status if status.success() => Ok(()),

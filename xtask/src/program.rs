@@ -53,7 +53,7 @@ pub(crate) fn json(program: &Path, arguments: &[&str]) -> Result<Value, String> 
     })
 }
 
-/// Writes a file whole or not at all.
+/// Writes a file atomically.
 pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
     let part = path.with_extension("part");
     path.parent()
@@ -78,7 +78,7 @@ pub(crate) fn copy(given: Option<&Path>, folder: &Path) -> Result<(PathBuf, Stri
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     });
     let copy = std::path::absolute(folder.join("stormglass")).map_err(failed)?;
-    // A program that still runs cannot be written to, but it can be replaced.
+    // A running executable cannot be overwritten, but it can be replaced.
     _ = fs::remove_file(&copy);
     fs::create_dir_all(folder).and_then(|()| fs::copy(&built, &copy)).map_err(failed)?;
     Ok((copy, format!("{hash:016x}")))

@@ -1,6 +1,6 @@
-//! Finds the places of a module that can be changed.
+//! Finds the mutation sites of a module.
 //!
-//! Left alone are constants, patterns, types, `unsafe` code, tests, and the text that `Debug` and `Display` produce.
+//! Skips constants, patterns, types, `unsafe` code, tests, and `Debug` and `Display` implementations.
 
 mod order;
 mod unused;
@@ -22,7 +22,7 @@ use crate::place::{Change, Edit, Kind, Place};
 use crate::workspace::Settings;
 use unused::Unused;
 
-/// Returns the places of a module, each before those that it contains.
+/// Returns the sites of a module, outer ones first.
 ///
 /// # Errors
 /// If a comment that accepts mutants is invalid.
@@ -61,14 +61,14 @@ struct Finder<'a> {
     places: BTreeMap<(usize, usize, Kind), Place>,
 }
 
-/// What the last statement of a block is for.
+/// The role of a block's last statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Tail {
     /// It may be the value of the block.
     Value,
     /// The block has no value.
     Unit,
-    /// It leaves the block, as after `let … else`.
+    /// It diverges, as in `let … else`.
     Leaves,
 }
 
@@ -119,14 +119,14 @@ impl Finder<'_> {
         }
     }
 
-    /// Reads an item, to which the comments above the given token apply.
+    /// Visits an item, with the accepting comments above the given token in effect.
     fn marked(&mut self, token: &impl Spanned, name: String, read: impl FnOnce(&mut Self)) {
         self.names.push(name);
         self.accepting(token, read);
         self.names.pop();
     }
 
-    /// Reads code to which the comments above the given syntax apply.
+    /// Visits code, with the accepting comments above the given syntax in effect.
     fn accepting(&mut self, syntax: &impl Spanned, read: impl FnOnce(&mut Self)) {
         let line = syntax.span().start().line;
         let known = self.accepted.len();
@@ -189,7 +189,7 @@ impl Finder<'_> {
         }
     }
 
-    /// Reads an expression whose blocks end as `tail` says.
+    /// Visits an expression whose blocks end as `tail` says.
     fn branches(&mut self, expression: &Expr, tail: Tail) {
         match expression {
             Expr::If(branch) => {
@@ -218,10 +218,10 @@ impl Finder<'_> {
         }
     }
 
-    /// Reads an expression that has no branches.
+    /// Visits an expression without branches.
     fn visit_other(&mut self, expression: &Expr) {
         match expression {
-            // Constants, and code whose mistakes have undefined effects.
+            // Constants, and `unsafe` code, whose mutants could have undefined behaviour.
             Expr::Const(_) | Expr::Unsafe(_) => {}
             Expr::Repeat(array) => self.visit_expr(&array.expr),
             Expr::Let(binding) => self.scrutinee(&binding.expr),
@@ -245,14 +245,14 @@ impl Finder<'_> {
         }
     }
 
-    /// Reads the body of a loop.
+    /// Visits the body of a loop.
     fn turns(&mut self, each: &Expr, body: &Block) {
         self.block(body, Tail::Unit);
         self.stale_copies(each, body);
     }
 
-    /// Reads the value of a `match`, an `if let` or a `while let`. A guard in it lives as long as the branch; behind a switch it
-    /// would end sooner, also when no mutant is selected.
+    /// Visits the scrutinee of a `match`, `if let` or `while let`. Its temporaries, such as lock guards, live
+    /// through the branch; a switch would drop them earlier, even with no mutant selected.
     fn scrutinee(&mut self, value: &Expr) {
         const GUARDS: [&str; 5] = ["borrow", "borrow_mut", "lock", "read", "write"];
         if !words(&self.text[range(value)]).any(|word| GUARDS.contains(&word)) {
@@ -272,8 +272,8 @@ impl Finder<'_> {
         }
     }
 
-    /// Adds the changes in which the statement, or the arm of a `match`, does nothing or ignores an error.
-    /// `nothing` is what then stands there.
+    /// Adds the mutants that remove a statement or `match` arm, or ignore its error. `nothing` is the
+    /// replacement text.
     fn leave_out(&mut self, expression: &Expr, part: Range<usize>, nothing: &str) {
         let Some(operator) = operators::left_out(expression) else { return };
         let called = self.text[part.clone()].split('(').next().unwrap_or_default();
@@ -300,7 +300,7 @@ impl Finder<'_> {
         Edit::insert(at, format!("{statement}\n{indentation}"))
     }
 
-    /// Adds the changes in which a random id is drawn again by each turn of a loop that uses it.
+    /// Adds the mutants that draw a random id again in each iteration of a loop that uses it.
     fn new_ids(&mut self, block: &Block) {
         const SOURCES: [&str; 4] = ["random", "uuid", "next_id", "new_id"];
         for (index, statement) in block.stmts.iter().enumerate() {
@@ -366,7 +366,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
         }
     }
 
-    /// Reads the blocks behind the arrows of `select!`. Other macros are left alone.
+    /// Visits the branches of `select!`. Other macros are skipped.
     fn visit_macro(&mut self, call: &'ast Macro) {
         if call.path.segments.last().is_none_or(|name| name.ident != "select") {
             return;
@@ -400,7 +400,7 @@ fn words(code: &str) -> impl Iterator<Item = &str> {
     code.split(|c: char| !c.is_alphanumeric() && c != '_')
 }
 
-/// Returns the last name of a type's path: `Store` of `super::Store<K>`.
+/// Returns the last segment of a type's path: `Store` of `super::Store<K>`.
 fn type_name(of: &Type) -> String {
     match of {
         Type::Path(path) => path.path.segments.last().map(|name| name.ident.to_string()).unwrap_or_default(),
@@ -409,7 +409,7 @@ fn type_name(of: &Type) -> String {
     }
 }
 
-/// Returns the value with which a function can return early without a result: nothing, or ` Ok(())`.
+/// Returns the value for an early return from a function without a result: nothing, or ` Ok(())`.
 fn value_without_content(output: &ReturnType) -> Option<&'static str> {
     let ReturnType::Type(_, output) = output else { return Some("") };
     let Type::Path(path) = &**output else { return None };

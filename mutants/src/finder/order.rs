@@ -1,4 +1,4 @@
-//! Changes of the order of statements: something happens before the wait that should come first, or is read too early.
+//! Mutants that reorder statements: an effect comes before an `await`, or a value is read too early.
 
 use syn::visit::{self, Visit};
 use syn::{Block, Expr, ExprAssign, ExprBinary, Local, Macro, Stmt};
@@ -8,7 +8,8 @@ use crate::operators::{self, range};
 use crate::place::{Edit, Kind};
 
 impl Finder<'_> {
-    /// Adds the changes in which a statement that waits comes after the next one: the reply is sent before the sync.
+    /// Adds the mutants that move an awaiting statement after the next one: the reply is sent before the
+    /// sync.
     pub(super) fn moved_awaits(&mut self, block: &Block) {
         let mut rest = &block.stmts[..];
         while let [first, second, after @ ..] = rest {
@@ -24,12 +25,12 @@ impl Finder<'_> {
             self.accepting(second, |finder| {
                 finder.add(Kind::Statement, one.start..other.end, operators::AWAIT_MOVED, edits);
             });
-            // Places may contain each other, but not overlap.
+            // Sites may nest, but not overlap.
             rest = after;
         }
     }
 
-    /// Adds the changes in which a loop that waits keeps a value that each of its turns should read again.
+    /// Adds the mutants that hoist a read out of a loop that awaits, so that its value goes stale.
     pub(super) fn stale_copies(&mut self, each: &Expr, body: &Block) {
         if !body.stmts.iter().any(waits) {
             return;
@@ -55,7 +56,7 @@ impl Finder<'_> {
         }
     }
 
-    /// Returns whether a `let` only reads something, without the names that the loop has bound.
+    /// Returns whether a `let` has no side effects and uses no variable that the loop binds.
     fn is_copy(&self, local: &Local, bound: &[&str]) -> bool {
         let Some(init) = &local.init else { return false };
         let code = &self.text[range(&*init.expr)];
@@ -66,7 +67,8 @@ impl Finder<'_> {
         reads && !is_changed && init.diverge.is_none() && words(code).all(is_plain) && !self.is_ignored(code)
     }
 
-    /// Returns whether a statement binds or changes no local name, has no value and is no jump.
+    /// Returns whether a statement can be moved: it binds or assigns no local, has no value, and is not a
+    /// jump.
     fn can_move(&self, statement: &Stmt) -> bool {
         let is_effect = match statement {
             Stmt::Expr(Expr::ForLoop(_), _) => true,
@@ -80,7 +82,7 @@ impl Finder<'_> {
     }
 }
 
-/// Returns whether a statement waits. One that only creates a future does not.
+/// Returns whether a statement awaits. One that only creates a future does not.
 fn waits(statement: &Stmt) -> bool {
     let mut found = Waits(false);
     found.visit_stmt(statement);
@@ -119,7 +121,7 @@ mod tests {
     use crate::operators::{AWAIT_MOVED, STALE_COPY};
     use crate::place::apply;
 
-    /// Returns the body of a function as each change of an operator leaves it.
+    /// Returns the body of a function after each mutation by an operator.
     fn changed(operator: &str, body: &str) -> Vec<String> {
         let source = source(&format!("async fn f() {{{body}}}"));
         let changes = source.places.iter().flat_map(|it| &it.place.changes);

@@ -1,4 +1,4 @@
-//! Conditions that only tests can meet.
+//! Conditions that can be true only in tests.
 
 use std::ops::Range;
 

@@ -8,16 +8,16 @@ use stormglass_sim::process;
 
 use crate::outcome::{Outcome, Verdict, Violation};
 
-/// The time for which code may run without waiting for anything.
+/// How long code may run without blocking or yielding.
 pub(crate) const STEP: Duration = Duration::from_secs(20);
 
-/// Returns whether a run ended because its code does what only processes, or nodes in a fork, may do.
+/// Returns whether a run ended because it needs a fork.
 pub(crate) fn is_needed(outcome: &Outcome) -> bool {
     let needs_fork = |violation: &Violation| violation.witness.contains(process::NEEDS_FORK);
     outcome.fall.as_ref().is_some_and(needs_fork) || needs_threads(outcome)
 }
 
-/// Returns whether a run ended because a node that is no process blocked, or called tokio or std.
+/// Returns whether a run ended because an ordinary node blocked, or called tokio or std.
 pub(crate) fn needs_threads(outcome: &Outcome) -> bool {
     let is_such_call = |violation: &Violation| {
         matches!(violation.oracle.as_str(), "panic" | "refused") && process::needs_threads(&violation.witness)
@@ -54,8 +54,8 @@ fn run_once(run: impl FnOnce() -> Outcome, lost: impl Fn(Verdict, Violation) -> 
 /// The processor time of a run without a limit of its own, in seconds.
 const CPU_LIMIT: u64 = 60;
 
-/// Makes a run in a fork, which ends when it has used `seconds` of processor time. So neither static variables nor threads
-/// of one run are there in the next one. `lost` returns the outcome of a run that does not end.
+/// Makes a run in a fork that is killed after `seconds` of processor time, so that no statics or threads leak
+/// into the next run. `lost` returns the outcome of a run that does not end.
 pub(crate) fn run_alone(
     seconds: Option<u64>,
     run: impl FnOnce() -> Outcome,
@@ -89,5 +89,5 @@ pub(crate) fn run_alone(
     }
 }
 
-/// How a process is described that has used its processor time.
+/// The status text of a process that exceeded its processor time.
 const SIGXCPU: &str = "signal 24";

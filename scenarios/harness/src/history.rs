@@ -23,15 +23,14 @@ struct Shared<M: Model> {
     world: World,
     model: M,
     records: RefCell<Vec<Operation<M::Input, M::Output>>>,
-    /// The clients, with the numbers by which the checker calls them.
+    /// The clients, with their numbers in the checker's output.
     names: RefCell<Vec<(String, u64)>>,
     /// The latest time in the history.
     latest: Cell<u64>,
 }
 
 impl<M: Model> Shared<M> {
-    /// Returns the number by which the checker calls a client: 3 for `c3`, otherwise the lowest one that is
-    /// free.
+    /// Returns the checker's number for a client: 3 for `c3`, otherwise the lowest free one.
     fn number(&self, client: &str) -> u64 {
         let mut names = self.names.borrow_mut();
         if let Some((_, number)) = names.iter().find(|(name, _)| name == client) {
@@ -45,7 +44,7 @@ impl<M: Model> Shared<M> {
         number
     }
 
-    /// Lists the clients that `sentence` calls by a number which is not their name: `c0 is gate`.
+    /// Returns a legend for the clients in `sentence` whose number differs from their name: `c0 is gate`.
     fn legend(&self, sentence: &str) -> String {
         let names = self.names.borrow();
         let mentioned: BTreeSet<&str> = sentence.split(|c: char| !c.is_alphanumeric()).collect();

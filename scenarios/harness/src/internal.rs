@@ -1,4 +1,4 @@
-//! What the built-in systems and their commands use of the harness. It is not a stable interface.
+//! The parts of the harness that the built-in systems and their commands use. Not a stable interface.
 
 pub use crate::campaign::cores;
 pub use crate::cli::search::{Search, repeat, search};

@@ -1,12 +1,12 @@
-//! Lying (Byzantine) nodes.
+//! Byzantine nodes.
 //!
-//! A lying node runs the right program, with no keys but its own. The program passes each message that it sends through a
-//! [`Liar`], which keeps some back, repeats earlier ones, and falsifies others in a way that the system defines. So a node can
-//! say different things to different nodes, or nothing to some.
+//! A Byzantine node runs the correct program, with only its own keys. It passes each outgoing message through
+//! a [`Liar`], which withholds some, replays earlier ones, and falsifies others in a way that the system
+//! defines. So a node can equivocate, or stay silent towards some.
 //!
-//! The seed decides which nodes lie, and to whom how often. Lying nodes conspire: they treat a receiver alike, and tell each
-//! other the truth. Each lie is one decision, whose calm value is the truth: `shrink` finds the fewest lies that a failure
-//! needs, and the outcome lists them. Lies do not end with the storm.
+//! The seed decides which nodes lie, to whom and how often. They collude: they treat a receiver alike, and
+//! tell each other the truth. Each lie is one decision, whose calm value is the truth: `shrink` finds the
+//! fewest lies that a failure needs, and the outcome lists them. Lies do not end with the storm.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -18,13 +18,13 @@ use stormglass_sim::chance::{Ratio, Stream};
 use crate::Stage;
 use crate::streams::RandomStream;
 
-/// The number of earlier messages that a lying node can repeat.
+/// The number of earlier messages that a Byzantine node can replay.
 const KEPT: usize = 50;
 
 /// The number of ways in which a message can be falsified.
 const WAYS: u64 = 1 << 20;
 
-/// What a lying node does with a message.
+/// What a Byzantine node does with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lie {
     Withhold,
@@ -32,7 +32,7 @@ enum Lie {
     Falsify,
 }
 
-/// How lying nodes treat one receiver.
+/// How Byzantine nodes treat one receiver.
 #[derive(Clone, Debug)]
 struct Habit {
     /// The share of messages that are lies.
@@ -41,14 +41,14 @@ struct Habit {
     lies: Vec<Lie>,
 }
 
-/// The lying nodes of one run. Clones are the same.
+/// The Byzantine nodes of one run. Clones share their state.
 #[derive(Clone)]
 pub struct Lies(Rc<Plan>);
 
 struct Plan {
     stage: Stage,
     liars: Vec<String>,
-    /// The habits towards the nodes among which the liars were drawn, by name, and towards all others.
+    /// The habit towards each candidate node, by name, and that towards all others.
     habits: BTreeMap<String, Habit>,
     others: Habit,
 }
@@ -59,7 +59,7 @@ impl Lies {
         Lies::drawn(stage, nodes, count, Habit::draw)
     }
 
-    /// Like [`draw`](Lies::draw), for nodes that falsify messages, but neither keep back nor repeat any.
+    /// Like [`draw`](Lies::draw), for nodes that falsify messages, but never withhold or replay any.
     pub fn draw_false(stage: &Stage, nodes: &[String], count: usize) -> Lies {
         Lies::drawn(stage, nodes, count, |stream| Habit { lies: vec![Lie::Falsify], ..Habit::draw(stream) })
     }
@@ -73,7 +73,7 @@ impl Lies {
         let habits: BTreeMap<_, _> = nodes.iter().filter(|node| !liars.contains(node)).map(habit).collect();
         let others = draw(stream("lies"));
         if !liars.is_empty() {
-            stage.add_weather(format!("lying nodes: {}", liars.join(", ")));
+            stage.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
             let towards = habits.iter().map(|(receiver, habit)| (receiver.as_str(), habit));
             for (receiver, habit) in towards.chain([("others", &others)]) {
                 if habit.rate != Ratio::ZERO {
@@ -89,8 +89,8 @@ impl Lies {
         self.0.liars.iter().any(|liar| liar == node)
     }
 
-    /// Returns what makes a node lie. `falsify` gets the receiver, a message and a random number; it returns a false message
-    /// and a few words about it, or `None` if it has none.
+    /// Returns the message filter of a node. `falsify` gets the receiver, a message and a random number; it
+    /// returns a false message with a short description, or `None` if it has none.
     pub fn liar<M>(
         &self,
         node: &str,
@@ -106,7 +106,7 @@ impl Lies {
 }
 
 impl Habit {
-    /// Draws whether a receiver is told the truth, only lies, or lies at times.
+    /// Draws whether a receiver is lied to never, always or sometimes.
     fn draw(stream: Stream) -> Habit {
         let rate = match stream.below(4) {
             0 => Ratio::ZERO,
@@ -120,7 +120,7 @@ impl Habit {
     }
 }
 
-/// Makes one node lie.
+/// The filter for the outgoing messages of one node.
 pub struct Liar<M> {
     lies: Lies,
     node: String,
@@ -159,7 +159,7 @@ impl<M: Clone + fmt::Display> Liar<M> {
         messages
     }
 
-    /// Returns what is sent instead of a message, and describes it. `None` if there is no such lie about it.
+    /// Returns the replacement of a message with its description; `None` if this kind of lie does not apply.
     fn lie(&self, lie: Lie, way: u64, to: &str, message: &M) -> Option<(Vec<M>, String)> {
         match lie {
             Lie::Withhold => Some((Vec::new(), format!("keeps back {message}"))),

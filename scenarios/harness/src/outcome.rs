@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-/// The verdict on one run, or on a campaign: the gravest one of its runs.
+/// The verdict on one run, or on a campaign: the most severe of its runs.
 ///
-/// Ordered by gravity: a campaign in which one run was broken and another violated safety is broken.
+/// Ordered by severity: a campaign in which one run was broken and another violated safety is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Verdict {
     /// Every claim held.
@@ -22,7 +22,7 @@ pub enum Verdict {
     /// The checker reached its budget before it had a result.
     #[serde(rename = "undecided")]
     Undecided,
-    /// Something that must happen did not happen within its time limit.
+    /// Something that must happen did not happen by its deadline.
     #[serde(rename = "liveness_violated")]
     Liveness,
     /// Something happened that must never happen.
@@ -65,7 +65,7 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// A violated claim and its proof.
+/// A violated claim with its evidence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The name of the check that failed: `linearizable`, `always`, `invariant`, `panic`, `deadlock`,
@@ -73,7 +73,7 @@ pub struct Violation {
     pub oracle: String,
     /// The claim, in a few words. It is the headline of the failure.
     pub claim: String,
-    /// The proof: one sentence, or a few lines, that a person can check.
+    /// The evidence: one sentence, or a few lines, that a person can check.
     pub witness: String,
     /// The node on which it happened, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -90,9 +90,9 @@ impl Violation {
         Violation { oracle: oracle.into(), claim, witness, node: None, place: None }
     }
 
-    /// Returns what two failures of one build have in common if they are the same failure: their [portable
-    /// signature](Self::portable_signature), and the place of a panic, since two assertions may have the same
-    /// message.
+    /// Returns the key by which failures of one build are grouped: the [portable
+    /// signature](Self::portable_signature) and the location of a panic, since two assertions may have the
+    /// same message.
     pub fn signature(&self) -> String {
         match &self.place {
             Some(place) => format!("{} at {place}", self.portable_signature()),
@@ -151,8 +151,7 @@ fn without_ids(text: &str) -> String {
     shorter
 }
 
-/// The outcome of one run, in this form also in the answers of workers, in the output of `--json` and in
-/// findings.
+/// The outcome of one run, as in the messages of workers, the output of `--json`, and findings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
     /// The story's name.

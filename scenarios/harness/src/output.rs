@@ -24,7 +24,7 @@ pub fn is_stdout(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// Writes an output file: the whole of it, or nothing.
+/// Writes an output file atomically.
 pub fn write_output(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if !is_stdout(path) {
         return write_atomically(path, bytes);

@@ -50,8 +50,8 @@ pub(crate) struct Unit {
     /// The number of the mutant that is in effect, in a program that `stormglass mutants` has built.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mutant: Option<u32>,
-    /// The file for the processor time of the run, in milliseconds, and the numbers of the mutants that it reaches. Then none
-    /// is in effect.
+    /// The file for the run's processor time, in milliseconds, and the mutants that it reaches. If set, no
+    /// mutant is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) reached: Option<PathBuf>,
     /// Whether the story and its nodes run on threads of their own: see [`process::on_threads`].
@@ -144,7 +144,7 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
 
     let mut outcome = outcome(story.name(), unit.seed, unit.bug.clone(), &ran);
     outcome.schedule = schedule;
-    // The world notices that its time is over at its next event, which is later.
+    // The world notices the cut-off only at its next event, which is later.
     outcome.at_ns = outcome.at_ns.min(unit.until_ns.unwrap_or(u64::MAX));
     outcome.weather = record.weather;
     let (lies, number) = record.lies;
@@ -158,15 +158,14 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
         *outcome.seen.entry(event).or_default() += times;
     }
     (outcome.verdict, outcome.fall, outcome.excuse) =
-        conclude(record.violation, record.excuse, &ran.findings, record.final_checks);
+        conclude(record.violation, record.inconclusive, &ran.findings, record.final_checks);
     if let (Some(trace), Some(found)) = (&mut ran.trace, record_of_checks.take().counterexample) {
         trace.extend(order_line(&found, outcome.at_ns).bytes());
     }
     Completed { outcome, trace: ran.trace }
 }
 
-/// Returns the line of a trace with the order in which operations can be explained, by their numbers in the order
-/// of calls.
+/// Returns the trace line with the linearization. Operations are numbered in the order of their calls.
 fn order_line(found: &Counterexample, at: u64) -> String {
     let Counterexample { explained, operations, culprit, .. } = found;
     let line = json!({
@@ -183,14 +182,14 @@ pub(crate) fn outcome<T>(
     bug: Option<String>,
     ran: &stormglass_sim::Outcome<T>,
 ) -> Outcome {
-    let (verdict, fall, _) = conclude(None, None, &ran.findings, Vec::new());
+    let (verdict, violation, _) = conclude(None, None, &ran.findings, Vec::new());
     Outcome {
         story: story.into(),
         seed,
         bug,
         schedule: Schedule::default(),
         verdict,
-        fall,
+        fall: violation,
         excuse: None,
         at_ns: nanos(ran.now),
         digest: Some(ran.digest),
@@ -209,19 +208,19 @@ fn nanos(duration: Duration) -> u64 {
 /// The verdict, the violation, and why the run is inconclusive.
 type Conclusion = (Verdict, Option<Violation>, Option<String>);
 
-/// Returns the gravest of the violations that the story reported, the world found and the final checks find.
+/// Returns the most severe violation of those from the story, the world and the final checks.
 ///
-/// The history is checked even if the run stalled: a wrong answer before the stall is the graver violation.
-/// An inconclusive run hides what did not happen, never what did.
+/// The history is checked even if the run stalled, since a wrong answer is more severe. An inconclusive run
+/// suppresses liveness violations, never those of safety.
 fn conclude(
     reported: Option<(Verdict, Violation)>,
-    excuse: Option<String>,
+    inconclusive: Option<String>,
     findings: &[Finding],
     final_checks: Vec<FinalCheck>,
 ) -> Conclusion {
     let mut violations: Vec<(Verdict, Violation)> = reported.into_iter().collect();
     // A story that ends its run leaves a finding in the world, which repeats what the story reported.
-    let has_reported = !violations.is_empty() || excuse.is_some();
+    let has_reported = !violations.is_empty() || inconclusive.is_some();
     let repeats = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
     violations.extend(findings.iter().filter(|finding| !repeats(finding.kind)).map(violation));
     if violations.iter().all(|(verdict, _)| *verdict < Verdict::Safety) {
@@ -237,13 +236,14 @@ fn conclude(
             }
         }
     }
-    // The first of equals: later findings are often its consequences.
-    let gravest = violations.into_iter().reduce(|worst, next| if next.0 > worst.0 { next } else { worst });
-    match (gravest, excuse) {
-        (Some((verdict, _)), Some(excuse)) if verdict <= Verdict::Liveness => {
-            (Verdict::Excused, None, Some(excuse))
+    // On a tie take the first: later findings are often its consequences.
+    let most_severe =
+        violations.into_iter().reduce(|worst, next| if next.0 > worst.0 { next } else { worst });
+    match (most_severe, inconclusive) {
+        (Some((verdict, _)), Some(reason)) if verdict <= Verdict::Liveness => {
+            (Verdict::Excused, None, Some(reason))
         }
-        (None, Some(excuse)) => (Verdict::Excused, None, Some(excuse)),
+        (None, Some(reason)) => (Verdict::Excused, None, Some(reason)),
         (Some((verdict, violation)), _) => (verdict, Some(violation), None),
         (None, None) => (Verdict::Holds, None, None),
     }

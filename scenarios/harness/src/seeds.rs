@@ -33,7 +33,7 @@ impl Seeds {
         (0..self.count).map(move |n| Seed(self.from.wrapping_add(n)))
     }
 
-    /// Returns those of these seeds that follow `seed`, and `seed` itself.
+    /// Returns these seeds from `seed` on.
     pub(crate) fn starting_with(self, seed: Seed) -> Seeds {
         let skipped = seed.0.wrapping_sub(self.from);
         Seeds { from: seed.0, count: self.count - skipped }

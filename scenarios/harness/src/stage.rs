@@ -33,7 +33,7 @@ const MAX_LISTED_LIES: usize = 20;
 pub(crate) struct Record {
     pub(crate) violation: Option<(Verdict, Violation)>,
     /// Why the run is inconclusive, if it is.
-    pub(crate) excuse: Option<String>,
+    pub(crate) inconclusive: Option<String>,
     pub(crate) seen: EventCounts,
     pub(crate) weather: Vec<String>,
     /// The first lies, and the number of all.
@@ -91,7 +91,7 @@ impl Stage {
         self.boxed_client(name, Box::pin(work))
     }
 
-    /// Does the same as [`client`](Stage::client) without a type parameter, so that it is compiled once.
+    /// The non-generic body of [`client`](Stage::client), so that it is compiled once.
     #[track_caller]
     fn boxed_client(&self, name: &str, work: LocalBoxFuture<'static, ()>) -> NodeId {
         let node = self.world.node(name, pending::<()>);
@@ -103,7 +103,7 @@ impl Stage {
     /// Returns whether an optional step of the story takes place: a client, an operation. It always does,
     /// except when `shrink` tests whether the failure occurs without it.
     ///
-    /// Ask for every step that the story can do without; for a loop, see [`each`](Stage::each).
+    /// Call it for every step that the story can do without; for a loop, see [`each`](Stage::each).
     pub fn step_enabled(&self, step: &str) -> bool {
         self.decide(RandomStream::Step(step))
     }
@@ -111,7 +111,7 @@ impl Stage {
     /// Returns whether a fault that the story itself injects takes place. It always does, except when
     /// `shrink` tests whether the failure occurs without it.
     ///
-    /// Do not ask for a fault that the story's own claims depend on: without the fault they would be wrong.
+    /// Do not call it for a fault that the story's claims depend on: they would be wrong without it.
     pub fn fault_enabled(&self, fault: &str) -> bool {
         self.decide(RandomStream::StoryFault(fault))
     }
@@ -204,16 +204,16 @@ impl Stage {
     }
 
     /// Marks the run inconclusive and ends it: the injected faults exceed what the protocol tolerates, so a
-    /// lack of progress is no violation. Violations of safety still count.
+    /// lack of progress is not a violation. Violations of safety still count.
     pub async fn inconclusive(&self, reason: impl Into<String>) {
         let reason = reason.into();
-        self.record.borrow_mut().excuse.get_or_insert_with(|| reason.clone());
+        self.record.borrow_mut().inconclusive.get_or_insert_with(|| reason.clone());
         self.world.fail(format!("inconclusive: {reason}"));
         pending::<()>().await;
     }
 
-    /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients go on
-    /// meanwhile.
+    /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
+    /// running.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
         let plan = FaultPlan::draw(&weather, self.world);
         self.world.note("the storm begins");
@@ -237,8 +237,8 @@ impl Stage {
         }
     }
 
-    /// Replaces the schedule by the default, which is fair. Returns whether it was another until now: that
-    /// one may have delayed what the story waits for, so every time limit starts again.
+    /// Switches to the default schedule, which is fair. Returns whether another one was in use; it may have
+    /// delayed what the story waits for, so every timeout restarts.
     pub fn use_fair_schedule(&self) -> bool {
         let replaced = self.world.default_schedule();
         if replaced {
@@ -255,8 +255,8 @@ impl Stage {
     }
 
     /// Waits until `condition` holds; after `within` the run is a liveness violation whose witness is what
-    /// `describe` returns. The time limit counts only under a fair schedule: another is replaced first, and
-    /// the time starts again.
+    /// `describe` returns. The timeout counts only under a fair schedule: an unfair one is replaced first,
+    /// and the timeout restarts.
     pub async fn converges(
         &self,
         within: Duration,
@@ -267,7 +267,7 @@ impl Stage {
         self.wait_until(within, claim, &condition, &describe).await;
     }
 
-    /// Does the same as [`converges`](Stage::converges) without type parameters, so that it is compiled once.
+    /// The non-generic body of [`converges`](Stage::converges), so that it is compiled once.
     async fn wait_until(
         &self,
         within: Duration,

@@ -43,7 +43,7 @@ impl Story {
         Story::boxed(name, claim, Arc::new(move |stage| Box::pin(run(stage))))
     }
 
-    /// Does the same as [`new`](Story::new) without type parameters, so that it is compiled once.
+    /// The non-generic body of [`new`](Story::new), so that it is compiled once.
     fn boxed(name: &'static str, claim: &'static str, run: Run) -> Story {
         let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '/';
         assert!(
@@ -98,8 +98,8 @@ impl Story {
         self
     }
 
-    /// Declares that the story depends on how soon something happens, from its first step. It then runs only
-    /// under schedules that are fair. A story with a storm does not need this: its calm is fair.
+    /// Declares that the story measures time from its first step. It then runs only under fair schedules. A
+    /// story with a storm does not need this: its calm is fair.
     pub fn requires_fair_schedule(mut self) -> Story {
         self.requires_fair_schedule = true;
         self

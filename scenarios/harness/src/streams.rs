@@ -83,7 +83,7 @@ pub(crate) enum RandomStream<'a> {
     Timing(WeatherFault),
     /// `weather/NAME`: any other property of the weather, such as the latency of links.
     Weather(&'a str),
-    /// `lies/FROM>TO`: what a lying node tells another, message by message.
+    /// `lies/FROM>TO`: what a Byzantine node tells another, message by message.
     Lie { from: &'a str, to: &'a str },
     /// A stream of the simulator, or one that a story opened for its workload.
     Other(StreamName<'a>),

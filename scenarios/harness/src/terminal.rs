@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 
-/// Set when stdout receives a file of results, and nothing else may stand there.
+/// Set when a result file is written to stdout, so that nothing else may be printed there.
 static STDOUT_IS_RESERVED: AtomicBool = AtomicBool::new(false);
 
-/// Sends everything that is printed from here on to stderr. Returns false if that was so before.
+/// Sends everything that is printed from here on to stderr. Returns false if stdout was already reserved.
 pub(crate) fn reserve_stdout() -> bool {
     !STDOUT_IS_RESERVED.swap(true, Ordering::Relaxed)
 }

@@ -65,7 +65,7 @@ pub struct Handle(pub(super) u64);
 pub(super) struct Open {
     pub(super) ino: Ino,
     pub(super) options: OpenOptions,
-    /// The number of unfinished operations on the file. It is closed after the last one.
+    /// The number of operations in flight on the file. Closing is deferred until the last one completes.
     pub(super) busy: u64,
     pub(super) closing: bool,
 }
@@ -99,8 +99,8 @@ impl Disk {
         Disk::numbered(config, 0)
     }
 
-    /// Creates an empty disk, one of several. Disks with different numbers have different handles, so that a
-    /// file which is passed to another node is invalid there.
+    /// Creates an empty disk whose handles are tagged with a number, so that a file passed to another node is
+    /// invalid there.
     #[must_use]
     pub fn numbered(mut config: DiskConfig, number: u32) -> Disk {
         let first = u64::from(number) << 32;
@@ -138,7 +138,7 @@ impl Disk {
         self.faults.add(rule)
     }
 
-    /// Removes a fault. Returns false if it was removed already or had occurred as often as it could.
+    /// Removes a fault. Returns false if it was already removed or exhausted.
     pub fn remove_fault(&mut self, id: FaultId) -> bool {
         self.faults.remove(id)
     }

@@ -1,7 +1,7 @@
 //! Directory changes that have taken effect in the page cache, and perhaps not on the platter.
 //!
-//! **What a power loss does to them.** Each pending change survives completely or not at all. The surviving
-//! changes are a random subset that includes everything they depend on. A change depends on
+//! **Effect of a power loss.** Each pending change survives completely or not at all. The surviving changes
+//! are a random subset that includes everything they depend on. A change depends on
 //! 1. the earlier changes of the same names, so that a name passes through its states in order;
 //! 2. if it moves a node to another directory, the changes that gave that directory and its ancestors their
 //!    names; if it removes a directory, the changes that emptied it. Otherwise a durable file could be in
@@ -124,8 +124,7 @@ impl Journal {
                     };
                 }
             }
-            // The `before` of a change that took effect is on the platter, because the change depended on the
-            // one that put it there.
+            // The change's `before` is durable, because the change depends on the one that wrote it.
             if let (true, Some(ino)) = (happened, after) {
                 tree.pin(ino);
             }

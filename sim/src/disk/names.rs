@@ -204,12 +204,12 @@ impl Disk {
         Ok(self.metadata_of(self.tree.lookup(path.as_ref())?))
     }
 
-    /// Returns the number that identifies the file or directory at a path, also after a renaming.
+    /// Returns the inode number at a path. A rename keeps it.
     pub(crate) fn number(&self, path: impl AsRef<Path>) -> io::Result<u64> {
         self.tree.lookup(path.as_ref()).map(|ino| ino.0)
     }
 
-    /// Returns the number that identifies an open file.
+    /// Returns the inode number of an open file.
     pub(crate) fn number_of_open(&self, handle: Handle) -> io::Result<u64> {
         Ok(self.opened(handle).map(|open| open.ino.0)?)
     }

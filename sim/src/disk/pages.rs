@@ -21,7 +21,7 @@ pub(super) struct Pages {
     pub(super) dirty: BTreeSet<u64>,
     pub(super) platter: Blocks,
     pub(super) platter_len: u64,
-    /// The least length since the last sync. Content of the platter beyond it must be truncated first.
+    /// The minimum length since the last sync. The platter must first be truncated to it.
     pub(super) floor: u64,
     /// The unfinished fsyncs, in the order in which they began.
     pub(super) syncs: Vec<Syncing>,
@@ -49,7 +49,7 @@ impl Pages {
         self.platter_len
     }
 
-    /// Returns whether any power loss now would leave exactly the current content.
+    /// Returns whether the current content would survive any power loss unchanged.
     pub(super) fn is_settled(&self) -> bool {
         self.dirty.is_empty() && self.len == self.platter_len && self.floor >= self.platter_len
     }
@@ -179,7 +179,7 @@ pub(super) fn cut(blocks: &mut Blocks, size: u64, len: u64) {
 
 fn overwrite(block: &mut Block, at: usize, data: &[u8]) {
     if Rc::get_mut(block).is_none() {
-        // Unlike the copy that `make_mut` makes, this one has room for the data.
+        // Copy by hand: the copy of `make_mut` would have no spare capacity for the data.
         let mut copy = Vec::with_capacity(block.len().max(at + data.len()));
         copy.extend_from_slice(block);
         *block = Rc::new(copy);

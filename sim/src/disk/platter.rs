@@ -1,7 +1,7 @@
 //! The effects of an fsync and of a power loss on the platter of one file.
 //!
-//! An fsync covers what was written before it *began*. Writes during the fsync are not made durable by it, so
-//! that a group commit which relies on them is found out.
+//! An fsync covers what was written before it *began*. Writes during the fsync are not made durable by it,
+//! which exposes a group commit that relies on them.
 
 use super::pages::{Block, Pages, copy_padded, cut, to_usize};
 use crate::random::DiskDetail;
@@ -16,7 +16,7 @@ pub(super) struct Syncing {
     len: u64,
     /// The length to which the platter had to be truncated when the fsync began.
     cut_to: u64,
-    /// The least length since the fsync began.
+    /// The minimum length since the fsync began.
     floor: u64,
     /// The blocks to write, in the order of their indices; `None` is a hole.
     blocks: Vec<(u64, Option<Block>)>,
@@ -41,14 +41,13 @@ impl Syncing {
     }
 }
 
-/// Returns where a block is among the blocks of an fsync, or where it belongs.
+/// Returns the position of a block in the list of an fsync, or its insertion point.
 fn position(blocks: &[(u64, Option<Block>)], index: u64) -> Result<usize, usize> {
     blocks.binary_search_by_key(&index, |(index, _)| *index)
 }
 
 impl Pages {
-    /// Begins an fsync. Since it may end before those that are unfinished, it also covers the blocks that
-    /// they must write.
+    /// Begins an fsync. It may complete before earlier ones, so it also covers their blocks.
     pub(super) fn begin_sync(&mut self, id: u64) {
         let mut blocks: Vec<_> =
             self.dirty.iter().map(|index| (*index, self.cache.get(index).cloned())).collect();
@@ -63,9 +62,9 @@ impl Pages {
         self.syncs.push(Syncing { id, len: self.len, cut_to: self.floor, floor: self.len, blocks, owed });
     }
 
-    /// Completes an fsync: makes durable what it found when it began. `lands` decides for each block of data
-    /// whether it reaches its place. Returns the number of dirty blocks. Has no effect if an fsync that began
-    /// later has completed already.
+    /// Completes an fsync: makes the content at its start durable. `lands` decides for each block whether the
+    /// write reaches the platter. Returns the number of dirty blocks. Has no effect if a later fsync has
+    /// already completed.
     pub(super) fn finish_sync(&mut self, id: u64, mut lands: impl FnMut(u64, &Block) -> bool) -> u64 {
         let Some(at) = self.syncs.iter().position(|sync| sync.id == id) else { return 0 };
         let Some(sync) = self.syncs.drain(..=at).next_back() else { return 0 };

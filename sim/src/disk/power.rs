@@ -42,8 +42,8 @@ impl Outage<'_> {
 
 impl Disk {
     /// Ends the process that uses the disk. All handles become invalid. Everything written stays in the page
-    /// cache. Each operation that is unfinished at `now` has either taken effect or not; of a write, a prefix
-    /// may have.
+    /// cache. Each operation that is unfinished at `now` has either taken effect or not; a write may be
+    /// partial.
     pub fn process_crash(&mut self, now: u64, draw: &mut dyn Draw) {
         self.interrupt_unfinished(now, draw);
         for open in std::mem::take(&mut self.handles).into_values() {

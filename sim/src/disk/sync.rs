@@ -17,7 +17,7 @@ pub(super) enum Scope {
     Pages(Ino, u64),
     /// The pending changes of a directory.
     Names(Vec<u64>),
-    /// Nothing, because of an error that the end of the fsync returns.
+    /// Nothing: the fsync will return this error.
     Nothing,
 }
 

@@ -1,5 +1,4 @@
-//! The file tree: nodes, names and paths. Each name refers to a node twice, in the page cache and on the
-//! platter.
+//! The file tree: inodes, names and paths. Each directory entry has a cached and a durable version.
 //!
 //! There are no links, so a node has at most one current name. A node exists as long as it has a current
 //! name, an open handle, a name on the platter, or a pending change that refers to it.
@@ -65,7 +64,7 @@ impl Node {
 pub(super) struct Tree {
     pub(super) nodes: BTreeMap<Ino, Node>,
     next: u64,
-    /// The number of times that a node may have changed.
+    /// A counter that grows whenever a node may have changed.
     pub(super) changes: u64,
 }
 
@@ -241,8 +240,8 @@ impl Tree {
     }
 }
 
-/// Returns the names of a path from the root, with one `/` between each two and none around them. `.` and `..` are
-/// resolved textually, which is exact without symbolic links. Relative paths start at the root.
+/// Returns a path relative to the root, without leading, trailing or repeated `/`. `.` and `..` are resolved
+/// textually, which is exact without symbolic links. Relative paths start at the root.
 pub(super) fn normal_form(path: &Path) -> Result<Cow<'_, str>, Errno> {
     let path = path.to_str().filter(|path| !path.contains('\0')).ok_or(Errno::Invalid)?;
     if path.is_empty() {

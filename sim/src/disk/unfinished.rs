@@ -1,4 +1,4 @@
-//! Operations that take time: they begin at once and take effect when they are due.
+//! Operations in flight: they are submitted at once and take effect when their latency has passed.
 //!
 //! An operation that has begun completes even if its caller stops waiting, like one that the kernel has
 //! accepted. A crash before it is due interrupts it. Whether it has taken effect, and how much of a write, is
@@ -78,7 +78,8 @@ struct Operation {
 #[derive(Debug, Default)]
 pub(super) struct UnfinishedOperations {
     next: u64,
-    /// The unfinished operations with their completion times and numbers, the next last. There are few at a time.
+    /// The operations in flight with their completion times and numbers, the next one last. There are few at
+    /// a time.
     waiting: Vec<((u64, u64), Operation)>,
     done: Vec<(u64, io::Result<Done>)>,
     /// The operations whose result no caller will take.
@@ -96,7 +97,7 @@ impl UnfinishedOperations {
         self.next
     }
 
-    /// Returns where an operation is in `waiting`, or belongs.
+    /// Returns the position of an operation in `waiting`, or its insertion point.
     fn position(&self, due: u64, id: u64) -> Result<usize, usize> {
         self.waiting.binary_search_by(|(key, _)| (due, id).cmp(key))
     }
@@ -191,8 +192,8 @@ impl Disk {
 
     /// Completes all operations that are due by `now`, in the order of their due times.
     pub fn settle(&mut self, now: u64, draw: &mut dyn Draw) {
-        while let Some(((_, id), flight)) = self.unfinished.waiting.pop_if(|((due, _), _)| *due <= now) {
-            let result = self.carry_out(flight, draw);
+        while let Some(((_, id), operation)) = self.unfinished.waiting.pop_if(|((due, _), _)| *due <= now) {
+            let result = self.carry_out(operation, draw);
             if self.unfinished.forgotten.remove(&id) {
                 self.drop_result(result);
             } else {
@@ -225,8 +226,8 @@ impl Disk {
         }
     }
 
-    fn carry_out(&mut self, flight: Operation, draw: &mut dyn Draw) -> io::Result<Done> {
-        let Operation { change, holds, scope } = flight;
+    fn carry_out(&mut self, operation: Operation, draw: &mut dyn Draw) -> io::Result<Done> {
+        let Operation { change, holds, scope } = operation;
         let handle = change.handle().filter(|_| holds);
         // A file that was closed during the operation stays open until the operation ends.
         let closing = handle.and_then(|handle| self.handles.get_mut(&handle)).map(|open| {
@@ -264,8 +265,8 @@ impl Disk {
     /// has not taken effect.
     pub(super) fn interrupt_unfinished(&mut self, now: u64, draw: &mut dyn Draw) {
         self.settle(now, draw);
-        for (_, mut flight) in std::mem::take(&mut self.unfinished.waiting).into_iter().rev() {
-            let part = match flight.change.data_mut() {
+        for (_, mut operation) in std::mem::take(&mut self.unfinished.waiting).into_iter().rev() {
+            let part = match operation.change.data_mut() {
                 Some(data) => {
                     let part = draw.below(DiskDetail::InterruptedWriteBytes.name(), data.len() as u64 + 1);
                     data.truncate(super::pages::to_usize(part));
@@ -274,10 +275,10 @@ impl Disk {
                 None => draw.below(DiskDetail::InterruptedOperation.name(), 2),
             };
             if part > 0 {
-                // The process that would receive an error has ended.
-                let _ = self.carry_out(flight, draw);
+                // The process has ended, so errors are discarded.
+                let _ = self.carry_out(operation, draw);
             } else {
-                self.abort_sync(&flight.scope);
+                self.abort_sync(&operation.scope);
             }
         }
         self.unfinished.clear();

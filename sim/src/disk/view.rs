@@ -75,7 +75,7 @@ impl Disk {
         Ok(settled && self.journal.is_certain(&self.tree, ino))
     }
 
-    /// Returns a number that is different whenever the content of a file or directory may have changed.
+    /// Returns a revision number that changes whenever the content of a file or directory may have.
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.tree.changes

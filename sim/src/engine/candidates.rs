@@ -9,8 +9,8 @@ use crate::strategy::{Dice, Event, Kind, Lateness, Strategy};
 use crate::timers::clock::NEVER;
 use crate::timers::{self, Planned};
 
-/// The number of choices after which the oldest candidate happens in any case. Otherwise a task that never
-/// waits could stop the clock.
+/// The number of choices after which the oldest candidate is forced. Otherwise a task that never blocks could
+/// stop the clock.
 const MAX_PASSED_OVER: u32 = 1000;
 
 /// The candidates for the next event, and the strategy that chooses among them.
@@ -34,7 +34,7 @@ pub(crate) struct Candidates {
     history: Vec<(u64, u64)>,
     /// The chosen candidate, if it is a planned event and not a task, and its time.
     chosen: Option<(u64, Planned)>,
-    /// The id of the oldest candidate, and how often it was not chosen.
+    /// The id of the oldest candidate, and how often it was passed over.
     oldest: (u64, u32),
 }
 
@@ -133,7 +133,7 @@ impl Candidates {
 
     /// Returns the id of the candidate that was running when trace event number `cause` was recorded.
     fn id_of_cause(&self, cause: u64) -> Option<u64> {
-        // Most causes are recent, so the search covers only as much of the end of the history as it must.
+        // Most causes are recent, so search from the end of the history.
         let mut recent = 4;
         while recent < self.history.len() && self.history[self.history.len() - recent].0 >= cause {
             recent *= 8;
@@ -159,8 +159,8 @@ impl Candidates {
         }
     }
 
-    /// Leaves out the timers that must wait, and the messages behind another one on a link with `fifo`. Advances time
-    /// if nothing is left otherwise.
+    /// Disables timers that must wait, and messages behind another on a `fifo` link. Advances time if nothing
+    /// else is enabled.
     fn enable_some(&mut self, world: &mut WorldState) {
         self.enabled.clear();
         let mut in_order: Vec<(NodeId, NodeId)> = Vec::new();
@@ -182,7 +182,7 @@ impl Candidates {
         }
     }
 
-    /// Removes the enabled candidate at this place, and tells the strategy that it happens.
+    /// Removes the enabled candidate at this position, and tells the strategy that it happens.
     fn begin(&mut self, place: usize) -> Option<(Event, Source)> {
         if self.are_all_enabled {
             let (event, source) = (self.all[place], self.remove(place));
@@ -252,9 +252,9 @@ pub(crate) fn take(context: &ThreadContext) -> Option<(u64, Planned)> {
     context.candidates.borrow_mut().as_mut()?.chosen.take()
 }
 
-/// Ends the control of the strategy: from now on events happen at their times, in the default order. Returns
-/// false if no strategy is in control, or if it uses [`Lateness::Any`]. Under that model time only passes
-/// when nothing else can happen, which is fair already.
+/// Hands over to the default schedule: from now on events happen at their times, in the default order.
+/// Returns false if no strategy is in control, or if it uses [`Lateness::Any`]. Under that model time only
+/// passes when nothing else can happen, which is fair already.
 pub(crate) fn end_strategy(context: &ThreadContext) -> bool {
     if context.candidates.borrow().as_ref().is_none_or(|candidates| candidates.lateness.is_none()) {
         return false;

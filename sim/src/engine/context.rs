@@ -48,7 +48,7 @@ pub(crate) struct ThreadContext {
     /// Whether the running step has read or changed state that nodes share, and so can depend on the order of
     /// steps on different nodes.
     pub(crate) shared_access: Cell<bool>,
-    /// A buffer for the next encoded request or reply, once there was one. It is empty, but may have memory.
+    /// A reusable buffer for encoding requests and replies. It is empty, but may have capacity.
     pub(crate) buffer: Cell<Option<Buffer>>,
     /// Whether a task was woken since the executor last checked.
     pub(crate) has_woken: Cell<bool>,
@@ -62,8 +62,8 @@ pub(crate) struct ThreadContext {
     pub(crate) candidates: RefCell<Option<Candidates>>,
 }
 
-/// The most clock readings and refused calls in one step. A task that makes more waits for time to pass
-/// without yielding.
+/// The maximum number of clock readings and refused calls in one step. A task that makes more is
+/// busy-waiting.
 const MAX_UNTIMED_CALLS: u64 = 10_000_000;
 
 impl ThreadContext {
@@ -74,7 +74,7 @@ impl ThreadContext {
         self.untimed_calls.get() > MAX_UNTIMED_CALLS
     }
 
-    /// Keeps the memory of a buffer for the next encoded request or reply.
+    /// Keeps a buffer for reuse by the next encoding.
     #[inline]
     pub(crate) fn keep_buffer(&self, mut buffer: Buffer) {
         if buffer.capacity() <= POOLED_BYTES {
@@ -83,7 +83,7 @@ impl ThreadContext {
         }
     }
 
-    /// Returns an empty buffer, which may have memory.
+    /// Returns an empty buffer, which may have capacity.
     #[inline]
     pub(crate) fn take_buffer(&self) -> Buffer {
         self.buffer.take().unwrap_or_default()

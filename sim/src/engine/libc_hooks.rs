@@ -25,8 +25,8 @@ fn in_world<R>(fallback: R, f: impl FnOnce(&ThreadContext) -> R) -> R {
     answer.ok().flatten().unwrap_or(fallback)
 }
 
-/// Counts a call that takes no virtual time. A step that repeats such a call without end waits for something
-/// that cannot happen. Nothing can unwind from here through the caller's C frame, so the process ends.
+/// Counts a call that takes no virtual time. A step that repeats such calls endlessly is busy-waiting for
+/// something that cannot happen. Unwinding through the caller's C frame is impossible, so the process aborts.
 fn count(context: &ThreadContext) {
     if context.exceeds_untimed_calls() {
         report::never_returns();

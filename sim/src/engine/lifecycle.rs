@@ -39,7 +39,7 @@ pub(crate) struct Node {
     pub(crate) life: NodeStatus,
     pub(crate) paused: bool,
     pub(crate) factory: Option<Factory>,
-    /// The place in the test where the node was created: the spawn site of its main task.
+    /// The source location at which the node was created: the spawn site of its main task.
     pub(crate) site: &'static Location<'static>,
     pub(crate) clock: Clock,
     pub(crate) rand: StreamId,
@@ -51,7 +51,7 @@ pub(crate) struct Node {
     pub(crate) error: Option<(u64, String)>,
     /// The tasks that wait for the signal to terminate.
     pub(crate) signal: Waiters,
-    /// How often the test has asked the node to end, and how many of these signals its code has received.
+    /// The numbers of termination signals sent to the node and received by it.
     pub(crate) terminations: u64,
     pub(crate) terminations_received: u64,
     /// The disk, created at its first use.
@@ -148,7 +148,7 @@ pub(crate) fn main_task<F: Future + 'static>(
     main: F,
     exit: fn(F::Output) -> Result<(), String>,
 ) -> Pin<Box<dyn Runnable>> {
-    // Unlike an async block, `map` has no room for a second copy of the future.
+    // `map` instead of an async block, which would reserve space for the future twice.
     let task = main.map(move |output| end_main(node, exit(output)));
     executor::hosted(node, Box::pin(futures::future::maybe_done(task)))
 }
@@ -176,12 +176,12 @@ pub(crate) fn record_error(node: NodeId, error: String) {
     });
 }
 
-/// Returns a sentence for each node whose main function has ended with an error since its last start.
+/// Returns a message for each node whose main function has returned an error since its last start.
 pub(crate) fn errors(world: &WorldState) -> impl Iterator<Item = String> {
     world.nodes.iter().filter_map(error_of)
 }
 
-/// Returns such a sentence for one node.
+/// Returns that message for one node.
 pub(crate) fn error_of(node: &Node) -> Option<String> {
     let (at, error) = node.error.as_ref()?;
     let at = Duration::from_nanos(*at);

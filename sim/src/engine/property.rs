@@ -1,9 +1,9 @@
 //! Assertions in the code of a node or a test.
 //!
 //! A failed `always!` or `unreachable!` is a finding. `sometimes!` and `reachable!` count how often they were
-//! true: a campaign in which one never was has not tested what it is meant to test. `buggify!` marks a place
-//! where something unlikely but legal may happen; the seed decides which of these places are active. Outside
-//! of a world `always!` and `unreachable!` panic, and the others do nothing.
+//! true: if one never was, the campaign has missed a case that it should test. `buggify!` marks a place where
+//! something unlikely but legal may happen; the seed decides which of these places are active. Outside of a
+//! world `always!` and `unreachable!` panic, and the others do nothing.
 
 use std::collections::BTreeMap;
 use std::panic::Location;
@@ -58,7 +58,8 @@ pub fn stated() -> Vec<&'static Stated> {
 
 /// The properties and `buggify!` places that a world has evaluated.
 pub(crate) struct Properties {
-    /// By address and length of the name, which are quicker to compare than its text. A name may have several.
+    /// Keyed by the name's pointer and length, which compare faster than its text. One name may have several
+    /// keys.
     tallies: FxHashMap<(usize, usize), (&'static str, Tally)>,
     points: BTreeMap<Site, Point>,
     /// The number of `buggify!` places in each function, including its closures and async blocks.
@@ -166,8 +167,8 @@ pub fn buggified(place: &'static str) -> bool {
         }
         let Properties { points, in_function, .. } = &mut world.properties;
         let point = points.get(&site).copied().unwrap_or_else(|| {
-            // The index among the places of the function identifies the place: its line would change with
-            // every line above.
+            // Identify the site by its index within the function, since its line number changes with every
+            // edit above.
             let function = place.trim_end_matches("::here").replace("::{{closure}}", "");
             let earlier = in_function.entry(function.clone()).or_insert(0);
             let name = StreamName::Buggify { function: &function, index: *earlier }.to_string();

@@ -10,7 +10,7 @@ use crate::engine::property::found;
 use crate::engine::{CONTEXT, ThreadContext, WorldState};
 use crate::outcome::FindingKind;
 
-/// The most tasks that a report names.
+/// The maximum number of tasks that a report names.
 const NAMED: usize = 12;
 
 /// Records a deadlock: no task can run and no event is pending. The message says what each task waits for.
@@ -23,7 +23,7 @@ pub(crate) fn deadlock() {
     found(FindingKind::Deadlock, format!("nothing can run and nothing is pending; {who}"), None);
 }
 
-/// Records that a task does not yield: its step causes events or reads the clock without end.
+/// Records that a task does not yield: its step causes events or reads the clock endlessly.
 #[cold]
 pub(crate) fn never_yields() {
     let message =
@@ -31,8 +31,8 @@ pub(crate) fn never_yields() {
     found(FindingKind::Livelock, message, None);
 }
 
-/// Ends the process, because a task calls libc without end in one step and cannot be stopped there. Names the
-/// task.
+/// Aborts the process because a task calls libc endlessly within one step, where it cannot be stopped. Names
+/// the task.
 #[cold]
 pub(crate) fn never_returns() -> ! {
     let message = format!("{} does not yield: one step calls libc without end\n", running());
@@ -59,8 +59,9 @@ fn running() -> String {
     })
 }
 
-/// Calls `f` with the number of events so far, whether the running step is the test's own, and its description. Does
-/// nothing if no world runs here or its state is in use. Allocates nothing, because a handler of a signal calls this.
+/// Calls `f` with the number of events so far, whether the running step is the test's own, and its
+/// description. Does nothing if no world runs here or its state is in use. Allocates nothing, because a
+/// signal handler calls this.
 pub(crate) fn with_running_step(f: &mut dyn FnMut(u64, bool, std::fmt::Arguments<'_>)) {
     let _ = CONTEXT.try_with(|context| {
         let (Ok(world), Ok(exec)) = (context.world.try_borrow(), context.executor.try_borrow()) else {

@@ -54,7 +54,7 @@ impl Stream {
     /// Returns whether a planned step takes place. It is always true in a run without overrides; the calm
     /// value is false, so that an override can leave the step out of a failing run.
     pub fn happens(self) -> bool {
-        // The value does not depend on the order of steps, so this is no access to shared state.
+        // The value does not depend on the order of steps, so this is not an access to shared state.
         with_world(|world| world.chance.decide(self.0, DecisionKind::Happens, 0, |_| 1)) != 0
     }
 

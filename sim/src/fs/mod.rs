@@ -24,8 +24,8 @@
 //! *Synced data always survives*, unless a destructive fault is enabled. An fsync of a file covers its
 //! content and length, an fsync of a directory covers its names. It covers what was done before the fsync
 //! *began*, and nothing that was done during it. The two are independent, as in fsync(2): a new file needs
-//! both, and syncing a file whose name is lost saves nothing that could be found again. (ext4 makes the name
-//! durable as well, but POSIX does not guarantee it.)
+//! both, and syncing a file whose name is lost saves nothing reachable. (ext4 makes the name durable as well,
+//! but POSIX does not guarantee it.)
 //!
 //! *Destructive faults* violate even that, as real drives do: bit rot, lost writes and misdirected writes
 //! ([`Fault`]). No protocol survives them on all copies of its data; [`Disk::protect`] exempts a disk.

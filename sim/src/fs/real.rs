@@ -26,8 +26,8 @@ impl RealFile {
         Ok(RealFile { stream, positioned, appending: tokio::sync::Mutex::new(()) })
     }
 
-    /// Waits for the unfinished write and returns its error. Tokio's `sync_all`, `sync_data` and `set_len` keep such an
-    /// error for the next write, so that a program would take the data for durable.
+    /// Waits for the unfinished write and returns its error. Tokio's `sync_all`, `sync_data` and `set_len`
+    /// keep such an error for the next write, so a program would wrongly consider the data durable.
     pub(super) async fn flushed(&self) -> io::Result<tokio::sync::MutexGuard<'_, tokio::fs::File>> {
         let mut stream = self.stream.lock().await;
         stream.flush().await?;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::random::{Chance, DecisionKind, Ratio, StreamId, scale};
 
-/// A distribution of delays. Its calm value is the least delay.
+/// A distribution of delays. Its calm value is the minimum delay.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Latency {
     /// Always the same delay.
@@ -15,14 +15,14 @@ pub enum Latency {
     Uniform(Duration, Duration),
     /// `min` plus an exponentially distributed delay with mean `mean`, which is at most 50 times the mean.
     Exponential {
-        /// The least delay.
+        /// The minimum delay.
         min: Duration,
         /// The mean of the additional delay.
         mean: Duration,
     },
     /// `min` plus a log-normal delay: a long tail, like that of round trips in a datacenter.
     LogNormal {
-        /// The least delay.
+        /// The minimum delay.
         min: Duration,
         /// The median of the additional delay.
         median: Duration,
@@ -41,7 +41,7 @@ pub enum Latency {
 }
 
 impl Latency {
-    /// Returns the least delay in nanoseconds, which is the calm value.
+    /// Returns the minimum delay in nanoseconds, which is the calm value.
     pub fn least(&self) -> u64 {
         match *self {
             Latency::Constant(delay) => nanos(delay),
@@ -66,7 +66,8 @@ impl Latency {
                 nanos(min).saturating_add(tail as u64)
             }
             Latency::TwoHumped { fast, slow, slow_share } => {
-                // This must be one decision: the bits choose the range, and their hash the delay in it.
+                // One decision serves both choices: the bits select the range, and their hash the delay
+                // within it.
                 let (low, high) = if slow_share.admits(raw) { slow } else { fast };
                 between(low, high, crate::random::mix(raw))
             }
@@ -78,7 +79,7 @@ impl Latency {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Delay {
     Constant(u64),
-    /// The least delay and the number of possible delays.
+    /// The minimum delay and the number of possible delays.
     Uniform(u64, u64),
     Other(Latency),
 }

@@ -81,7 +81,7 @@ impl LinkConfig {
 pub(crate) struct Wire {
     pub(crate) config: LinkConfig,
     pub(crate) delay: Delay,
-    /// Whether the latency is the only decision for a message.
+    /// Whether the link has no faults, so that a message needs only a latency.
     pub(crate) plain: bool,
 }
 
@@ -107,10 +107,10 @@ pub(crate) struct Link {
     pub(crate) held: bool,
     /// The slot of the port that received the last message.
     pub(crate) port: u32,
-    /// The least delay of a message, in nanoseconds, if `delays` is not 0.
+    /// The minimum delay of a message, in nanoseconds, if `delays` is not 0.
     pub(crate) least_delay: u64,
-    /// The number of possible delays, if the delay is the only decision for a message; otherwise 0. It is 1 if
-    /// there is nothing to decide.
+    /// The number of possible delays on the fast path, for links without faults; 0 disables it. 1 means a
+    /// constant delay.
     pub(crate) delays: u64,
     pub(crate) messages: u64,
     pub(crate) bytes: u64,
@@ -133,7 +133,7 @@ impl Link {
     };
 }
 
-/// What a link with `fifo` or `bandwidth` remembers of earlier messages.
+/// The state of a link with `fifo` or `bandwidth`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Backlog {
     /// The arrival time of the last message, for `fifo`.
@@ -143,7 +143,7 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
-    /// Sends a message of this size after the earlier ones. Returns when that is done; `None` if the queue is full.
+    /// Queues a message of this size. Returns when its transmission ends; `None` if the queue is full.
     pub(crate) fn send(&mut self, now: u64, size: u64, bandwidth: Bandwidth) -> Option<u64> {
         let rate = bandwidth.bytes_per_second.max(1);
         let backlog = self.busy_until.saturating_sub(now);

@@ -43,14 +43,15 @@ impl From<(IpAddr, u16)> for Target {
 
 impl From<&str> for Target {
     fn from(text: &str) -> Self {
-        // A shortcut for the address to which most sockets are bound. Unlike a number, a port has no sign.
+        // Fast path for the most common bind address. Integer parsing would accept a sign, which a port must
+        // not have.
         if let Some(port) = text.strip_prefix("0.0.0.0:")
             && !port.starts_with('+')
             && let Ok(port) = port.parse()
         {
             return Target::Address((Ipv4Addr::UNSPECIFIED, port).into());
         }
-        // A name fails to parse as an address; its first character tells that sooner.
+        // Skip parsing if the first character shows that this is a host name.
         if text.starts_with(|c: char| c.is_ascii_digit() || c == '[')
             && let Ok(address) = text.parse()
         {
@@ -160,10 +161,11 @@ impl WorldState {
     /// Returns the error for a name that no node has.
     ///
     /// # Panics
-    /// If code asks again and again in one step. It would never end, because an error takes no time.
+    /// If code retries the look-up endlessly within one step. Failing takes no virtual time, so the loop
+    /// would never end.
     #[cold]
     fn unknown_node(&self, host: &str) -> io::Error {
-        /// The share of a step's allowed calls that one such error uses.
+        /// The cost of one such error in the step's budget of calls.
         const WEIGHT: u64 = 1000;
         let names: Vec<&str> = self.nodes.iter().map(|node| &*node.name).collect();
         let message = format!("no node has the name '{host}'; the nodes are {}", names.join(", "));
@@ -196,8 +198,8 @@ impl WorldState {
         self.net.addresses.get(&ip).copied()
     }
 
-    /// Returns the address that a socket shows which was bound to `address`: the one that stands for all addresses, as
-    /// on Linux, and otherwise that of the node.
+    /// Returns the local address of a socket bound to `address`: the wildcard address stays, as on Linux; any
+    /// other becomes the node's.
     pub(crate) fn local_ip(&self, node: NodeId, address: SocketAddr) -> IpAddr {
         if address.ip().is_unspecified() { address.ip() } else { self.nodes[node.index()].ip }
     }

@@ -1,4 +1,4 @@
-//! The ports of a node: opening, choosing and closing them, and the answer of a closed one.
+//! The ports of a node: binding, ephemeral ports, closing, and "port unreachable".
 
 use std::io;
 use std::net::SocketAddr;
@@ -37,7 +37,7 @@ pub(super) fn close_port(port: PortKey) {
 impl WorldState {
     /// Returns a free port of a node: `wanted`, or an ephemeral port if `wanted` is 0.
     pub(crate) fn claim_port(&mut self, protocol: Protocol, node: NodeId, wanted: u16) -> io::Result<u16> {
-        // Outside of a world calls travel over TCP, so both have the same ports.
+        // Outside of a world calls use TCP, so the two share their port numbers.
         let protocols: &[Protocol] = match protocol {
             Protocol::Datagram => &[Protocol::Datagram],
             Protocol::Stream | Protocol::Call => &[Protocol::Stream, Protocol::Call],
@@ -75,7 +75,7 @@ impl WorldState {
         }
     }
 
-    /// Delivers the answer that nothing received a datagram of this port.
+    /// Delivers "port unreachable" for a datagram that this port sent.
     #[cold]
     pub(crate) fn refusal_arrives(&mut self, index: u32, node: NodeId, port: u16) -> Option<Waker> {
         self.net.messages.release(index);

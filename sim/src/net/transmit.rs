@@ -76,7 +76,7 @@ impl WorldState {
         fill(payload);
     }
 
-    /// Sends a message over a link with faults or rules, for the first time, or in a world with a trace.
+    /// The slow path of sending: for a link with faults or rules, for its first message, and when tracing.
     fn apply_link_faults(&mut self, index: u32) {
         let Header { from, to, label, .. } = self.net.messages.get(index).header;
         if self.trace.is_some() {
@@ -100,7 +100,7 @@ impl WorldState {
             link.stream = self.chance.open(id, || StreamName::Link { from: &a.name, to: &b.name });
         }
         let stream = link.stream;
-        // Messages of a link whose delay is remembered skip this function, and would be missing in a trace.
+        // The fast path skips this function, so it must stay off while tracing.
         if !self.chance.is_watched(stream) && self.trace.is_none() {
             self.net.remember_delay(from, to);
         }
@@ -156,7 +156,7 @@ impl WorldState {
         if let Content::Call { call, .. } = header.content
             && let Some(call) = self.net.calls.get(call)
         {
-            // The refusal of one copy then does not apply to the other.
+            // With two copies in flight, the refusal of one is not final.
             call.copies += 1;
         }
         let payload = self.net.messages.get(index).payload.clone();
@@ -276,7 +276,8 @@ impl WorldState {
         self.cover_delivery(from, to, label);
     }
 
-    /// Keeps a message on a link that is held. Drops one whose link was cut or whose receiver is off.
+    /// Handles a message that cannot be delivered: queues it if the link is held, drops it if the link was
+    /// cut or the receiver is off.
     #[cold]
     fn cannot_arrive(&mut self, index: u32) {
         let Header { from, to, epoch, .. } = self.net.messages.get(index).header;

@@ -16,9 +16,8 @@ use crate::network::{Content, Message, PortKey, PortName, Protocol};
 
 /// The maximum size of a datagram.
 const LARGEST: usize = 65_507;
-/// The number of datagrams that wait for the receiver. Further ones are lost, as with a full buffer in a
-/// kernel. That of Linux holds some 256 small ones by default. More fit here, because a sender takes no virtual time:
-/// all that it sends without waiting arrives together, which no machine does.
+/// The receive queue's capacity in datagrams; further ones are dropped. Linux holds about 256 small ones by
+/// default. This is larger because sending takes no virtual time, so a burst arrives at one instant.
 const INBOX: usize = 4096;
 
 /// A UDP socket, with tokio's interface. In a world datagrams may be lost, reordered, duplicated or
@@ -63,7 +62,7 @@ impl UdpSocket {
     /// Only outside of a world: those of the system call.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         match &self.inner {
-            // A connected socket shows the address from which it sends.
+            // A connected socket reports its actual source address.
             Inner::Simulated(Bound { port, ip, number }) if ip.is_unspecified() => CONTEXT.with(|context| {
                 let world = &mut *context.world.borrow_mut();
                 let is_connected = world.net.ports.get(*port).is_some_and(|port| port.peer.is_some());
@@ -99,7 +98,7 @@ impl UdpSocket {
     /// Sends a datagram.
     ///
     /// # Errors
-    /// EMSGSIZE if it is larger than 65,507 bytes, `PermissionDenied` if it is for all nodes: worlds have neither
+    /// EMSGSIZE if it is larger than 65,507 bytes, `PermissionDenied` for a broadcast: worlds have neither
     /// broadcast nor multicast. A lost datagram is not an error.
     pub fn send_to<'a>(
         &'a self,
@@ -276,7 +275,7 @@ fn send(bytes: &[u8], source: u16, target: &SocketAddr) -> io::Result<usize> {
     })
 }
 
-/// The numbers of Linux for errors that have no kind of their own.
+/// Linux error numbers that have no `ErrorKind`.
 const TOO_LARGE: i32 = 90;
 const DESTINATION_REQUIRED: i32 = 89;
 

@@ -15,7 +15,7 @@ pub(crate) enum Content {
     Reply { call: CallKey, status: Status },
     /// A TCP segment. Its header is in the payload.
     Segment,
-    /// The answer to a datagram from this port: nothing received it.
+    /// "Port unreachable" for a datagram that this port sent.
     Unreachable { port: u16 },
 }
 
@@ -39,8 +39,7 @@ pub(crate) enum Status {
     Undecodable,
 }
 
-/// The type of a message, as counters, rules and traces name it: twice its index in the world's table of types, and one
-/// more if the message is a reply.
+/// An interned message type: `2 * index` in the world's table of types, plus 1 for a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Label(pub(super) u16);
 
@@ -62,7 +61,7 @@ impl Label {
     }
 }
 
-/// All of a message but its payload.
+/// A message without its payload.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Header {
     pub(crate) from: NodeId,
@@ -70,7 +69,7 @@ pub(crate) struct Header {
     pub(crate) label: Label,
     /// The epoch of the link when the message was sent.
     pub(crate) epoch: u32,
-    /// The event number of the sending.
+    /// The number of the send event.
     pub(crate) sent: u64,
     pub(crate) content: Content,
 }
@@ -87,7 +86,7 @@ impl Header {
     };
 }
 
-/// The bytes of a message. Buffers change places with messages at every hop, so each is behind one pointer.
+/// The bytes of a message. Buffers are swapped at every hop, so each is a single pointer.
 pub(crate) type Buffer = Box<Vec<u8>>;
 
 #[derive(Debug)]

@@ -23,7 +23,7 @@ struct Slot {
 }
 
 impl Slot {
-    /// Makes this slot, which has the given index, the first free one.
+    /// Pushes this slot, which has the given index, onto the free list.
     #[inline(always)]
     fn release(&mut self, index: u32, free: &mut u32) {
         self.next = std::mem::replace(free, index);
@@ -50,7 +50,7 @@ impl Inbox {
         self.length
     }
 
-    /// Removes the first message, after which comes `next`.
+    /// Removes the first message, whose successor is `next`.
     #[inline(always)]
     fn advance(&mut self, next: u32) {
         self.first = next;
@@ -63,7 +63,7 @@ impl Messages {
         Messages { slots: Vec::new(), free: NIL }
     }
 
-    /// Frees all slots. They are free in ascending order afterwards, so that a world does not depend on earlier
+    /// Frees all slots. The free list is then in ascending order, so that a world does not depend on earlier
     /// ones.
     pub(crate) fn clear(&mut self) {
         self.free = NIL;

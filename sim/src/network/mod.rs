@@ -153,7 +153,7 @@ impl Net {
         self.backlogs.entry((from, to)).or_default()
     }
 
-    /// Remembers the delay of a link, if it is the only decision for a message.
+    /// Caches the delay of a link for the fast path, if the link has no faults.
     pub(crate) fn remember_delay(&mut self, from: NodeId, to: NodeId) {
         let wire = self.wire(from, to);
         let (least, delays) = match wire.delay {
@@ -166,7 +166,7 @@ impl Net {
         (link.least_delay, link.delays) = (least, delays);
     }
 
-    /// Adds a rule. From now on no link has the delay as its only decision.
+    /// Adds a rule, which disables the fast path of all links.
     pub(crate) fn add_rule(&mut self, rule: Rule) -> RuleId {
         self.links.iter_mut().for_each(|link| link.delays = 0);
         self.rules.add(rule)
@@ -223,8 +223,8 @@ impl Net {
         self.ports.close(key);
     }
 
-    /// Returns the slot of the open port to which a node sends a message; [`NO_PORT`] if nothing listens. `last` is the
-    /// port that the link remembers, which saves most look-ups.
+    /// Returns the slot of the open port to which a node sends a message; [`NO_PORT`] if nothing listens.
+    /// `last` is the link's cached slot, which saves most look-ups.
     #[inline(always)]
     pub(crate) fn listener(&mut self, last: u32, from: NodeId, to: NodeId, name: PortName) -> u32 {
         if self.ports.has_name(last, name) { last } else { self.find_listener(from, to, name) }
@@ -280,7 +280,7 @@ impl Net {
     /// Returns the index of a type of message.
     #[inline(never)]
     fn kind(&mut self, name: &'static str) -> u16 {
-        // Equal names may have different addresses.
+        // Equal strings may have different pointers.
         let known = self.kinds.iter().position(|kind| *kind == name);
         let index = known.unwrap_or_else(|| {
             self.kinds.push(name);

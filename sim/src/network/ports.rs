@@ -35,7 +35,7 @@ impl PortName {
     }
 }
 
-/// The slot of no port.
+/// The slot number that means "no port".
 pub(super) const NO_PORT: u32 = u32::MAX;
 
 /// An open port, or a free slot.
@@ -46,7 +46,7 @@ pub(crate) struct Port {
     pub(crate) peer: Option<SocketAddr>,
     /// Whether the port is at a loopback address, which only its own node reaches.
     pub(crate) is_loopback: bool,
-    /// Whether the peer's host has answered that nothing listens there. The next operation returns this.
+    /// Whether "port unreachable" has arrived from the peer. The next operation returns that error.
     pub(crate) is_refused: bool,
     pub(crate) inbox: Inbox,
     pub(crate) waiters: Waiters,

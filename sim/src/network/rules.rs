@@ -103,7 +103,7 @@ impl Rule {
         self
     }
 
-    /// Returns whether the effect on one node's messages can depend on those of another node.
+    /// Returns whether the rule has state that messages of several nodes share.
     fn is_shared(&self) -> bool {
         self.from.is_none() && (self.counts || self.predicate.is_some())
     }

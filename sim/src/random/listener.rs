@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::Decision;
 
-/// A function that is called for every decision as it is made. It shows the decisions of a run that ends its
-/// process, too.
+/// A function that is called for every decision as it is made, so that decisions are known even if the run
+/// kills its process.
 #[derive(Clone)]
 pub struct DecisionListener(Arc<dyn Fn(&Decision) + Send + Sync>);
 

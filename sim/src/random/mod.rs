@@ -47,7 +47,7 @@ struct Watched {
 
 /// All random streams of a run.
 pub(crate) struct Chance {
-    /// The key from which those of the streams are derived.
+    /// The root key, from which the keys of the streams are derived.
     root: [u32; 8],
     sources: Vec<Source>,
     overrides: Overrides,
@@ -101,8 +101,7 @@ impl Chance {
         self.keep(0);
     }
 
-    /// Performs the redraws that are due after `done` decisions, and computes how many decisions remain until
-    /// the next.
+    /// Performs the redraws that are due after `done` decisions, and updates the countdown to the next.
     fn keep(&mut self, done: u64) {
         self.kept = u64::MAX;
         while let Some(redraw) = self.overrides.redraws.get(self.redrawn) {
@@ -114,7 +113,7 @@ impl Chance {
         }
     }
 
-    /// Replaces the keys of all streams, so that all further decisions are different ones.
+    /// Rekeys all streams, so that all further decisions are drawn again.
     #[cold]
     fn redraw(&mut self) {
         let Some(&Redraw { salt, .. }) = self.overrides.redraws.get(self.redrawn) else { return };
@@ -221,7 +220,7 @@ impl Chance {
         self.sources.iter().map(|source| source.next).sum()
     }
 
-    /// Returns the bits from which the next decision of a stream will be made.
+    /// Peeks at the bits of a stream's next decision.
     pub(crate) fn ahead(&self, stream: StreamId) -> u64 {
         let source = &self.sources[stream.0 as usize];
         hash(source.key, source.next)

@@ -47,14 +47,15 @@ pub struct Overrides {
     /// Single decisions, by stream and index. They take precedence over `calm_streams`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub points: BTreeMap<String, BTreeMap<u64, u64>>,
-    /// The points from which all decisions are drawn again. `after` ascends.
+    /// The points after which all decisions are drawn again, in ascending order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub redraws: Vec<Redraw>,
 }
 
 /// A redraw: the first `after` decisions of the run stay the same, and all later ones are drawn again.
 ///
-/// Later points lose their effect, and their streams draw normally. Calm streams without points stay calm.
+/// Overrides of single decisions after that point are dropped, and their streams draw normally. Other calm
+/// streams stay calm.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redraw {
     /// The number of decisions, over all streams, that stay the same.

@@ -104,6 +104,6 @@ fn draws_are_uniform() {
     for value in draws(&mut chance(5, Overrides::default()), "a/rand", 100_000) {
         buckets[value as usize / 100] += 1;
     }
-    // Expected: 10,000 with a standard deviation of 95. The bounds are five of them.
+    // Expected: 10,000 with a standard deviation of 95. The bounds are five standard deviations.
     assert!(buckets.iter().all(|count| (9_525..10_475).contains(count)), "{buckets:?}");
 }

@@ -44,8 +44,8 @@ fn turn(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, li
     }
 }
 
-/// Does the same as [`turn`] until the scheduling strategy, if there is one, has lost its control for good. Returns the
-/// number of steps at the current instant; `None` if the run is over.
+/// Like [`turn`], while a scheduling strategy is in control. Returns the number of steps at the current
+/// instant; `None` if the run is over.
 #[inline(never)]
 fn scheduled_turns(
     context: &ThreadContext,
@@ -144,12 +144,12 @@ fn end_task(
     }
 }
 
-/// What happens next if no task makes a step.
+/// The next action if no task is to be polled.
 #[derive(Clone, Copy)]
 enum Other {
     /// The chosen task cannot run, since it was killed or its node is paused.
     Nothing,
-    /// The wakers in the state of the world are called.
+    /// Call the wakers collected in the world's state.
     Wake,
     /// The run ends: nothing can happen any more.
     Deadlock,
@@ -157,9 +157,8 @@ enum Other {
     Limit,
 }
 
-/// Determines what happens next. Returns the task that makes a step: a ready one or, if there is none, that which the
-/// next event wakes.
-/// `steps`, the number of steps at one instant, starts again with an event.
+/// Determines the next action. Returns the task to poll: a ready one, or else the one that the next event
+/// wakes. An event resets `steps`, the number of steps at one instant.
 #[inline(always)]
 fn next<'a>(
     context: &ThreadContext,
@@ -186,7 +185,7 @@ fn next<'a>(
         }
         let Some(waker) = woken else { continue };
         if let Some(key) = executor::task_of(&waker) {
-            // The usual event wakes one task, which runs without a detour through the queue. Its waker owns nothing.
+            // Fast path: the event wakes one task, which runs without being queued. Its waker owns nothing.
             std::mem::forget(waker);
             return exec.woken(key, context.cause.get()).ok_or(Other::Nothing);
         }
@@ -195,7 +194,7 @@ fn next<'a>(
     Err(Other::Wake)
 }
 
-/// Does the same as [`next`] while a scheduling strategy is in control.
+/// Like [`next`], while a scheduling strategy is in control.
 fn next_scheduled(context: &ThreadContext, limits: Limits, steps: &mut u64) -> Result<Picked, Other> {
     context.executor.borrow_mut().admit(&mut context.woken.borrow_mut());
     if let Some(task) = candidates::pick(context) {
@@ -218,7 +217,7 @@ fn next_scheduled(context: &ThreadContext, limits: Limits, steps: &mut u64) -> R
     })
 }
 
-/// Does what happens next if no task makes a step. Returns whether the run continues.
+/// Performs an action other than a poll. Returns whether the run continues.
 #[cold]
 fn follow(context: &ThreadContext, next: Other, limits: Limits) -> bool {
     match next {
@@ -276,8 +275,8 @@ fn exceeds(world: &WorldState, limits: Limits) -> bool {
     world.now > world.latest || world.events > limits.events
 }
 
-/// Ends the run at a limit. Returns `true` if the limit only ends the control of the scheduling strategy, whose
-/// time does not count.
+/// Ends the run at a limit. Under a scheduling strategy, only hands over to the default schedule and returns
+/// `true`, since delays by the strategy do not count.
 #[cold]
 fn reach_limit(context: &ThreadContext, limits: Limits) -> bool {
     let (now, events) = {

@@ -57,13 +57,13 @@ pub trait Strategy {
         let _ = shared_access;
     }
 
-    /// Returns how much later than their time events may happen.
+    /// Returns the maximum delay of an event.
     fn lateness(&self) -> Lateness {
         Lateness::Drawn
     }
 }
 
-/// The limit on how late events may happen.
+/// The maximum delay that a strategy may add to an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lateness {
     /// A random limit, drawn once per run: log-uniform from 100 µs to 300 ms.
@@ -101,7 +101,7 @@ impl Dice {
         scale(self.bits(), n)
     }
 
-    /// Returns a number from `1 << least` up to `1 << most`, with a roughly uniform logarithm.
+    /// Draws roughly log-uniformly from `2^least..2^most`.
     pub fn power(&mut self, least: u32, most: u32) -> u64 {
         let bit = 1_u64 << (u64::from(least) + self.below(u64::from(most - least)));
         bit + self.below(bit)

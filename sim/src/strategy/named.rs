@@ -18,21 +18,21 @@ pub enum Schedule {
     /// ready.
     #[default]
     Random,
-    /// Means [`Pos`](Schedule::Pos).
+    /// A former schedule; now an alias of [`Pos`](Schedule::Pos).
     #[deprecated(since = "0.2.0", note = "replaced by `Pos`, which finds more bugs")]
     Walk,
     /// Partial-order sampling: every event has a random priority, which is drawn again when the event loses a
     /// race (Yuan, Yang and Gu, CAV 2018).
     Pos,
-    /// Means [`PctCp`](Schedule::PctCp).
+    /// A former schedule; now an alias of [`PctCp`](Schedule::PctCp).
     #[deprecated(since = "0.2.0", note = "replaced by `PctCp`, which finds more bugs")]
     Pct(u8),
     /// Probabilistic concurrency testing over chains of events, in which each event is the cause of the next:
     /// random priorities, with two points at which the highest priority is lowered below all others
-    /// (Burckhardt et al., ASPLOS 2010; Ozkan et al., OOPSLA 2018). The number, the depth of the bugs, is
-    /// always 3: others have no effect.
+    /// (Burckhardt et al., ASPLOS 2010; Ozkan et al., OOPSLA 2018). The bug depth is always 3; the field is
+    /// ignored.
     PctCp(u8),
-    /// Means [`PctCp`](Schedule::PctCp).
+    /// A former schedule; now an alias of [`PctCp`](Schedule::PctCp).
     #[deprecated(since = "0.2.0", note = "replaced by `PctCp`, which finds more bugs")]
     Starve,
     /// The asynchronous model with the oldest candidate first. `explore` varies the order, and its findings
@@ -100,7 +100,7 @@ fn names() -> String {
 impl FromStr for Schedule {
     type Err = ParseScheduleError;
 
-    /// Parses a name. Those of former schedules mean the nearest one.
+    /// Parses a name. The name of a former schedule selects the nearest one.
     fn from_str(text: &str) -> Result<Schedule, ParseScheduleError> {
         let name = match text {
             "walk" => "pos",

@@ -13,7 +13,7 @@ use super::{Dice, Event, Strategy};
 /// point fewer.
 pub(super) const DEPTH: u8 = 3;
 
-/// A number for each event or lane, at its id; 0 until it is set. Ids are counted within a run, so the table has no gaps.
+/// A number for each event or lane, indexed by its id; 0 until it is set. Ids are dense within a run.
 #[derive(Default)]
 struct Table(Vec<u64>);
 
@@ -37,9 +37,9 @@ struct Lanes {
     drawn: Vec<u64>,
     /// The number of choices left in this section.
     left: u64,
-    /// The numbers of remaining choices at which the highest lane is lowered. Its new priority is the index
-    /// of the change point. The change points are in random order, so a lane that is lowered later may end
-    /// above one that was lowered before.
+    /// The change points, as numbers of remaining choices. At each, the highest lane's priority drops to the
+    /// index of the change point. They are in random order, so a lane that is lowered later may end above an
+    /// earlier one.
     changes: Vec<u64>,
 }
 
@@ -99,7 +99,7 @@ pub(super) struct Chains {
     /// The chains that can be continued, by their last event.
     open: FxHashMap<u64, u64>,
     opened: u64,
-    /// The chains of the enabled events. Only its memory lasts from one choice to the next.
+    /// Scratch space for the chains of the enabled events.
     enabled: Vec<u64>,
 }
 

@@ -51,7 +51,7 @@ impl Interval {
         let (tick, now) = (self.next, Instant::now());
         self.next = match self.missed {
             MissedTickBehavior::Burst => tick + self.period,
-            // As in tokio: otherwise each tick would add the time that waking takes.
+            // As in tokio; otherwise wake-up latency would accumulate.
             MissedTickBehavior::Delay if now.saturating_duration_since(tick) <= ON_TIME => tick + self.period,
             MissedTickBehavior::Delay => now + self.period,
             MissedTickBehavior::Skip => {

@@ -80,7 +80,7 @@ impl Sleep {
         drop(self.cancel());
     }
 
-    /// Sets a timer, in a world. The sleep has none, or one that has fired.
+    /// Sets a timer, in a world. The sleep must have no pending one.
     #[inline(always)]
     fn arm(&mut self, context: &ThreadContext, world: &mut WorldState, waker: &Waker) {
         let key = world.arm(context.node.get(), self.deadline.0, context.cause.get(), waker);
@@ -97,7 +97,7 @@ impl Sleep {
         CONTEXT.if_used(has_fired).unwrap_or(false)
     }
 
-    /// Polls in any state. This is not inlined, so that the poll after a timer has fired saves no registers.
+    /// The slow path of `poll`. Not inlined, so that the fast path saves no registers.
     #[inline(never)]
     fn wait(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let simulated = CONTEXT.if_used(|context| {

@@ -18,13 +18,13 @@ impl From<Elapsed> for std::io::Error {
     }
 }
 
-/// Limits the time of `future` to `duration`, on the clock of the running node. If both complete at the same
+/// Runs `future` with a timeout of `duration`, on the clock of the running node. If both complete at the same
 /// instant, the future wins.
 pub fn timeout<F: Future>(duration: Duration, future: F) -> Timeout<F> {
     timeout_at(Instant::now() + duration, future)
 }
 
-/// Limits the time of `future` to `deadline`.
+/// Runs `future` until `deadline`.
 pub fn timeout_at<F: Future>(deadline: Instant, future: F) -> Timeout<F> {
     Timeout { future, sleep: sleep_until(deadline) }
 }

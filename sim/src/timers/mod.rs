@@ -12,14 +12,14 @@ use crate::NodeId;
 use clock::NEVER;
 use queue::Queue;
 
-/// The event of a timer, which a sleeping future holds. It contains the slot and its generation.
+/// Identifies a timer by its slot and generation. A sleeping future holds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TimerKey(Planned);
 
 /// A timer, or a free slot.
 struct Timer {
     waker: Option<Waker>,
-    /// The event of this timer, or that of the next one if the slot is free.
+    /// The event of this timer; in a free slot, that of the slot's next timer.
     planned: Planned,
     node: NodeId,
     /// The next free slot.
@@ -34,7 +34,7 @@ struct Timer {
 }
 
 impl Timer {
-    /// Makes the slot the first free one, for another timer.
+    /// Pushes the slot onto the free list.
     #[inline(always)]
     fn release(&mut self, free: &mut u32) {
         self.next_free = std::mem::replace(free, self.planned.index());
@@ -44,7 +44,7 @@ impl Timer {
 
 pub(crate) struct Timers {
     slots: Vec<Timer>,
-    /// The first free slot. There is none if it is beyond the last one.
+    /// The head of the free list; past the end if the list is empty.
     free: u32,
 }
 
@@ -133,14 +133,14 @@ impl Timers {
         planned.kind() == Kind::Timer && planned != self.slots[planned.index() as usize].planned
     }
 
-    /// Returns the node of a queue entry's timer, and the event that set it; `None` if the timer is gone.
+    /// Returns the owner of a queue entry's timer and the event that set it; `None` if the timer is gone.
     pub(crate) fn whose(&self, planned: Planned) -> Option<(NodeId, u64)> {
         let timer = &self.slots[planned.index() as usize];
         (timer.planned == planned).then_some((timer.node, timer.cause))
     }
 
-    /// Fires the timer of a queue entry. Returns its waker, its node, and the event that set it; `None` if it was
-    /// cancelled, or if the node's clock has changed and the timer is due later, for which there is another entry.
+    /// Fires the timer of a queue entry. Returns its waker, its node and the event that set it. Returns
+    /// `None` if it was cancelled, or rescheduled to a later entry by a clock fault.
     #[inline(always)]
     pub(crate) fn fire(&mut self, planned: Planned, now: u64) -> Option<(Waker, NodeId, u64)> {
         let timer = &mut self.slots[planned.index() as usize];
@@ -152,8 +152,8 @@ impl Timers {
         timer.waker.take().map(|waker| (waker, node, cause))
     }
 
-    /// Plans all timers of a node again, because the speed of its clock has changed. The old entries stay in the
-    /// queue. This is rare, so it visits every timer.
+    /// Reschedules all timers of a node after its clock rate has changed. The old entries stay in the queue.
+    /// This is rare, so it visits every timer.
     pub(crate) fn replan(&mut self, queue: &mut Queue, node: NodeId, when: impl Fn(u64) -> Option<u64>) {
         for timer in &mut self.slots {
             if timer.waker.is_none() || timer.node != node {

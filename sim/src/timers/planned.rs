@@ -1,4 +1,4 @@
-//! Planned events, and their order.
+//! Scheduled events and their order.
 
 use std::cmp::Ordering;
 

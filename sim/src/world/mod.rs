@@ -38,15 +38,15 @@ impl World {
 
     /// Returns the virtual time since the start of the world. Nodes cannot read it, only their own clocks.
     ///
-    /// A step that reads it can determine whether it came before or after steps on other nodes, so
+    /// A step that reads it can tell its order relative to steps on other nodes, so
     /// [`search`](crate::schedule::search) counts this as an access to shared state.
     pub fn now(self) -> Duration {
         with_shared_world(|world| Duration::from_nanos(world.now))
     }
 
-    /// Ends the control of the scheduling strategy: from now on events happen at their times, and ready tasks
-    /// run in random order. Returns whether a strategy was in control. The harness calls this after the
-    /// storm, because progress can only be required under a fair schedule.
+    /// Hands over from the scheduling strategy to the default schedule: from now on events happen at their
+    /// times, and ready tasks run in random order. Returns whether a strategy was in control. The harness
+    /// calls this after the storm, because progress can only be required under a fair schedule.
     pub fn default_schedule(self) -> bool {
         CONTEXT.with(candidates::end_strategy)
     }
@@ -112,8 +112,8 @@ impl World {
         self.note_on(NodeId::WORLD, text);
     }
 
-    /// Writes a note about what a test does to a node to the trace: "lies to b". It is not an event and does not
-    /// change the digest.
+    /// Writes a note about a node to the trace, such as "lies to b". It is not an event and does not change
+    /// the digest.
     pub fn note_on(self, node: NodeId, text: &str) {
         with_world(|world| {
             world.annotate("note", node, |line| {

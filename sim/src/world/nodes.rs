@@ -94,7 +94,8 @@ pub(crate) fn add_node(name: &str, ip: Option<IpAddr>, factory: Option<lifecycle
 
 impl World {
     /// Creates a node and starts it. `factory` creates the node's main function, at this start and at every
-    /// restart. When it returns, the tasks that it has spawned end. Those of [`spawn_on`](World::spawn_on) go on.
+    /// restart. When it returns, the tasks that it has spawned end. Those of [`spawn_on`](World::spawn_on)
+    /// continue.
     ///
     /// # Panics
     /// If a node with this name exists.
@@ -123,7 +124,7 @@ impl World {
     where
         Fut: Future<Output: IntoExit> + 'static,
     {
-        // Unlike an async block, `map` has no room for a second copy of the future.
+        // `map` instead of an async block, which would reserve space for the future twice.
         let factory: lifecycle::Factory =
             Rc::new(move |node| lifecycle::main_task(node, factory(), IntoExit::into_exit));
         add_node(name, ip, Some(factory))
@@ -154,8 +155,8 @@ impl World {
         with_shared_world(|world| world.nodes[node.index()].starts)
     }
 
-    /// Returns a sentence for each node whose main function has ended with an error since its last start.
-    /// Such a node is only started again by [`restart`](World::restart).
+    /// Returns a message for each node whose main function has returned an error since its last start. Only
+    /// [`restart`](World::restart) starts such a node again.
     pub fn errors(self) -> Vec<String> {
         with_shared_world(|world| lifecycle::errors(world).collect())
     }

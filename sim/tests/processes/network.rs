@@ -76,7 +76,7 @@ fn a_name_that_no_node_has_is_an_error_that_names_the_nodes() {
     assert!(result.is_ok(), "{result:?}");
 }
 
-/// Uses the blocking sockets of std, with datagrams and time limits.
+/// Uses the blocking sockets of std, with datagrams and timeouts.
 #[test]
 fn sockets_of_std_block_until_their_limit() {
     let result = run(1, |world| async move {

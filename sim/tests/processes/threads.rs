@@ -43,7 +43,7 @@ fn wait_in_threads() {
     drop(set);
     setter.join().unwrap();
 
-    // Looking again and again lets time pass.
+    // Polling lets time pass.
     while start.elapsed() < 3 * SECOND {}
     assert!(thread::spawn(|| panic!("expected")).join().is_err());
 }

@@ -11,14 +11,14 @@ use stormglass_sim::{Config, Overrides, Ratio, Seed, Sim, World, rand};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Returns what the node "a" draws before and after a restart, while `beside` acts on the same world.
-fn drawn(seed: u64, overrides: Overrides, beside: fn(World)) -> Vec<u64> {
+/// Returns what the node "a" draws before and after a restart, while `other` acts on the same world.
+fn drawn(seed: u64, overrides: Overrides, other: fn(World)) -> Vec<u64> {
     let drawn: Rc<RefCell<Vec<u64>>> = Rc::default();
     let recorded = drawn.clone();
     let config = Config { overrides, ..Config::default() };
     Sim::with(Seed(seed), config)
         .run(|world| async move {
-            beside(world);
+            other(world);
             let a = world.node("a", move || {
                 let recorded = recorded.clone();
                 async move { recorded.borrow_mut().extend((0..20).map(|_| rand::random_u64())) }

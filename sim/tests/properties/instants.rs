@@ -14,7 +14,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 fn watch_time(world: World) {
     let latest = Cell::new(Duration::ZERO);
-    world.watch("time goes on", move || {
+    world.watch("time advances", move || {
         let (before, now) = (latest.replace(world.now()), world.now());
         if before <= now { Ok(()) } else { Err(format!("{now:?} after {before:?}")) }
     });

@@ -198,7 +198,7 @@ async fn in_and_out(world: World) {
 #[test]
 fn search_checks_invariants_in_every_order() {
     let (explored, wrong) = explore(Seed(0), &Config::default(), 100_000, in_and_out);
-    let wrong = wrong.expect("c may be told before a goes on");
+    let wrong = wrong.expect("c may be told before a continues");
     assert_eq!(wrong.outcome.findings[0].message, "one at a time: both", "{explored:?}");
 }
 

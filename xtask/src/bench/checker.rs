@@ -1,4 +1,4 @@
-//! `cargo xtask bench checker`: the speed of the checker, beside another checker.
+//! `cargo xtask bench checker`: the speed of the checker, compared with another checker.
 
 use std::fs;
 use std::path::{Path, PathBuf};

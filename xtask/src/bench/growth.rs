@@ -11,7 +11,7 @@ pub(super) struct Growth {
     /// The number of runs for each history, of which the median counts
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// The longest history has ten to the power of this operations
+    /// The longest history has 10 to the power of this many operations
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(3..=8))]
     to: u32,
     /// Only these models

@@ -1,7 +1,7 @@
 //! `cargo xtask bench instructions`: instructions per operation of the simulator, counted by valgrind.
 //!
-//! Unlike times, they hardly depend on the machine and its load. Each workload runs in two sizes, and the difference
-//! is divided by that of the operations, so that what happens once per process does not count.
+//! Unlike times, they hardly depend on the machine and its load. Each workload runs in two sizes and only the
+//! difference counts, which cancels the cost of start-up.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::root;
 /// Instructions of the simulator per call, message, timer and world; needs valgrind
 #[derive(clap::Args)]
 pub(super) struct Instructions {
-    /// Another program to count beside ours, with the same workloads
+    /// Another program to compare with, on the same workloads
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
     /// Writes the table into docs/reference/performance.md, after this description of the machine

@@ -22,7 +22,7 @@ pub(super) struct Log {
     write: Option<String>,
 }
 
-/// What one program has reached: virtual seconds and committed entries, each per second of processor time.
+/// The results of one program: virtual seconds and committed entries per second of processor time.
 #[derive(Default)]
 struct Measured {
     seconds: Vec<f64>,

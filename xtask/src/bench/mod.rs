@@ -1,4 +1,4 @@
-//! `cargo xtask bench`: speed, beside other programs with the same workloads.
+//! `cargo xtask bench`: speed, compared with other programs on the same workloads.
 //!
 //! A program gets a workload as arguments and prints a line `RESULT ns_op=12.5 …`. It exits with 3 if it does not have
 //! the workload. Programs take turns, so that a change of the machine's speed affects all of them; medians are printed.

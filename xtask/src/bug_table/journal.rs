@@ -57,7 +57,7 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal, or creates it. One with another head is an error.
+    /// Opens the journal, or creates it. A different header is an error.
     pub(super) fn open(path: PathBuf, head: &Head) -> Result<Journal, String> {
         let shown = path.display().to_string();
         if !path.exists() {

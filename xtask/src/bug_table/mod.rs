@@ -24,7 +24,7 @@ pub(crate) struct BugTable {
     /// Campaigns per schedule, each with another first seed
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     campaigns: u64,
-    /// The schedules to measure beside the portfolio
+    /// The schedules to measure in addition to the portfolio
     #[arg(long, value_name = "NAME", value_delimiter = ',', default_value = "fifo,random,pos,pctcp3")]
     schedule: Vec<String>,
     /// CPU seconds after which a campaign has missed its bug

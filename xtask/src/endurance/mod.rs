@@ -99,7 +99,7 @@ impl Endurance {
         let resume =
             words(&["fuzz", "--resume", "--findings", "killed", "--json", "killed.json", "--jobs", &jobs]);
         let mut dice = Dice(self.from);
-        // Nothing is killed in the last fifth: this run may be faster.
+        // Do not kill in the last fifth, since this run may be faster.
         let mut moments: Vec<Duration> =
             (0..2 * self.kills).map(|_| dice.part_of(took.mul_f64(0.8))).collect();
         moments.sort();

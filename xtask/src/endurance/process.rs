@@ -92,7 +92,7 @@ impl Campaign {
     /// Kills one of its workers with `kill -9`; returns false if it has only one.
     pub(super) fn kill_a_worker(&self, which: u64) -> bool {
         let workers = children(self.id());
-        // A single worker may be repeating a run that a kill has ended before; a second kill would be a finding.
+        // A single worker may be retrying a run after an earlier kill; a second kill would be a finding.
         if workers.len() < 2 {
             return false;
         }

@@ -26,7 +26,7 @@ impl Pool {
         let outcome = self.run_all(vec![Unit { decisions: Some(file.clone()), ..unit }])?.remove(0);
         let text = std::fs::read(&file).unwrap_or_default();
         _ = std::fs::remove_file(&file);
-        // An incomplete last line is of a process that ended while it wrote: it did not make that decision.
+        // An incomplete last line means that the process died while writing it, before it made that decision.
         let lines = text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
         let decisions = lines.map(serde_json::from_slice).collect::<Result<_, _>>()?;
         Ok((outcome, decisions))

@@ -112,8 +112,8 @@ impl Corpus {
     }
 }
 
-/// Returns the random streams in which the finding replaces decisions, but which its run does not use: the
-/// program has changed since the finding was saved.
+/// Returns the streams that the finding overrides but its run does not use, a sign that the program has
+/// changed.
 pub(crate) fn unused_streams(finding: &Finding, pool: &mut Pool) -> Result<Vec<String>, CommandError> {
     if finding.overrides.points.is_empty() {
         return Ok(Vec::new());

@@ -14,9 +14,8 @@ pub(super) enum Cause {
     Outside(ExitStatus),
 }
 
-/// Returns whether the process was ended by a signal that processes do not raise themselves: SIGHUP, SIGINT,
-/// SIGQUIT, SIGKILL, SIGTERM, or SIGXCPU, which the user's limit on processor time sends for all runs of a
-/// process together.
+/// Returns whether the process was killed by an external signal: SIGHUP, SIGINT, SIGQUIT, SIGKILL, SIGTERM,
+/// or SIGXCPU, whose limit counts all runs of the process together.
 pub(super) fn is_from_outside(status: ExitStatus) -> bool {
     matches!(status.signal(), Some(1 | 2 | 3 | 9 | 15 | 24))
 }
@@ -26,7 +25,7 @@ pub(super) fn is_from_outside(status: ExitStatus) -> bool {
 pub(super) enum Hang {
     /// This much processor time.
     Cpu(Duration),
-    /// This much real time, most of it without using a processor.
+    /// This much real time, mostly blocked.
     RealTime(Duration),
 }
 
@@ -74,7 +73,7 @@ pub(super) fn ended(status: ExitStatus, output: &str) -> Violation {
     Violation::new(oracle, claim, witness)
 }
 
-/// Adds the last line that the process wrote, except for the advice of Rust's runtime.
+/// Appends the last line of the process's output, skipping the notes of Rust's runtime.
 fn append_last_line(witness: &mut String, output: &str) {
     let is_own = |line: &&str| {
         !line.trim().is_empty() && !line.starts_with("note:") && !line.starts_with("fatal runtime")

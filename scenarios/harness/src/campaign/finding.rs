@@ -87,8 +87,8 @@ impl Finding {
         Unit { overrides: self.overrides.clone(), until_ns: self.until_ns, ..unit }
     }
 
-    /// Returns whether the run failed as the file says: by the same check, and either with the same claim or at
-    /// the same event, since the claim may have another text today.
+    /// Returns whether the run has the recorded failure: the same check, and the same claim or the same
+    /// event, since a claim may have been reworded.
     pub(crate) fn has_failure_of(&self, outcome: &Outcome) -> bool {
         let Some(expected) = &self.expected else { return false };
         match (&expected.fall, &outcome.fall) {
@@ -101,8 +101,8 @@ impl Finding {
         }
     }
 
-    /// Returns whether the run ended like the one in the file. The digest covers texts, which another build may
-    /// have changed, so only the times of its runs are compared.
+    /// Returns whether the run ended like the recorded one. For another build only the times are compared,
+    /// since digests cover texts that may have changed.
     pub(crate) fn ends_like(&self, outcome: &Outcome) -> bool {
         let is_same_build = self.stormglass == build();
         self.expected.as_ref().is_some_and(|expected| {

@@ -66,8 +66,8 @@ pub(crate) fn shard_of_environment(
 
 /// Returns the part that a task of a job array of Slurm runs.
 ///
-/// If a task is submitted again alone, Slurm describes an array of one task. Only [`PARTS`] says then how many
-/// parts there are; the number of the task is its part.
+/// Slurm describes a task that is resubmitted alone as an array of one. The number of parts then comes from
+/// [`PARTS`], and the task's number is its part.
 fn slurm(environment: Environment<'_>) -> Result<Option<(Shard, &'static str)>, String> {
     const TASK: &str = "SLURM_ARRAY_TASK_ID";
     let Some(task) = number(environment, TASK)? else { return Ok(None) };

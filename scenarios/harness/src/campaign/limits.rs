@@ -16,21 +16,21 @@ pub fn cores() -> usize {
 /// The limits on one run.
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// Processor time after which a run counts as hanging; so does ten times as much real time
-    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
-    pub(crate) patience: Duration,
+    /// Processor time after which a run counts as hanging; the limit on real time is ten times this
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "30s", value_parser = duration)]
+    pub(crate) timeout: Duration,
     /// Memory limit of a worker process: a run that needs more ends as an abort
     #[arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes)]
     pub(crate) memory: u64,
-    /// The operating system may choose the addresses of a worker, and the worker runs no world with processes, which
-    /// need fixed ones
+    /// Let the worker run with address randomisation; it then runs no world with processes, which need fixed
+    /// addresses
     #[arg(long, hide = true)]
     pub(crate) any_addresses: bool,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Limits { patience: Duration::from_secs(30), memory: 4 << 30, any_addresses: false }
+        Limits { timeout: Duration::from_secs(30), memory: 4 << 30, any_addresses: false }
     }
 }
 

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use crate::wall::Stopwatch;
 
-/// Real time to wait for a lock. A campaign that was killed while it started a worker seems to hold it for a
-/// moment: the new process has a copy of the open file until it runs the worker.
+/// How long to wait for the lock. A worker that is being spawned shares the locked file until `exec`, so a
+/// killed campaign can hold the lock a moment longer.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A lock on a state's file, held until it is dropped or its process ends. The lock has its own file beside the
-/// state, since every write replaces the state's file.
+/// A lock on a state's file, held until it is dropped or its process ends. It uses a separate file, since
+/// every write replaces the state's file.
 pub(super) struct Lock {
     state: PathBuf,
     /// `None` where files cannot be locked, for example on some network file systems.

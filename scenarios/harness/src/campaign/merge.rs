@@ -89,7 +89,7 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
             return Err(CommandError::Usage(text));
         }
         match present.get(&part.shard()) {
-            // A part that was killed when it had written its result has left its state.
+            // A part that was killed just after writing its result also leaves its state.
             Some(known) if known.unfinished.is_none() && part.unfinished.is_some() => {}
             Some(known) if known.unfinished.is_some() == part.unfinished.is_some() => {
                 let text = format!("{}: part {} occurs twice", part.file, part.shard());

@@ -1,11 +1,11 @@
 //! Campaigns: many seeds of many stories, on all cores.
 //!
 //! [`Campaign::run`] hands out the seeds and counts the outcomes. The runs happen in worker processes, which
-//! are this very program started again: an abort, a hang, a stack overflow or an exit in the code under test
-//! is the result of one seed, and the campaign continues. A worker answers each seed before it takes the
-//! next, so when its process ends, the cause is the seed without an answer; the seeds that wait behind it go
-//! to other workers. If the process was killed from outside, the seed is run once more while no other is
-//! running, and only a second kill is its result.
+//! run this same program: an abort, a hang, a stack overflow or an exit in the code under test is the result
+//! of one seed, and the campaign continues. A worker answers each seed before it takes the next, so when its
+//! process ends, the cause is the seed without an answer; the seeds queued behind it go to other workers. If
+//! the process was killed from outside, the seed is run once more while no other is running, and only a
+//! second kill is its result.
 //!
 //! To follow one seed, read these files in this order:
 //!
@@ -195,7 +195,7 @@ impl Campaign {
         &self.folder
     }
 
-    /// Notes that this program runs the rest of the campaign. Returns whether another build began it.
+    /// Records that this build runs the rest of the campaign. Returns whether another build began it.
     pub(crate) fn add_build(&mut self) -> bool {
         let began = &mut self.state.plan.stormglass;
         let is_other = began != build();

@@ -24,8 +24,8 @@ const UNITS_PER_WORKER: usize = 2;
 /// The interval at which the parent checks for workers that hang, while no worker answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The most real time that counts between two checks. If more has passed, this process was stopped, and so
-/// were its workers.
+/// The maximum real time counted between two checks. A longer gap means that this process was suspended, and
+/// its workers with it.
 const MAX_CHECK_GAP: Duration = Duration::from_secs(1);
 
 /// Runs units in a number of worker processes.
@@ -41,7 +41,7 @@ pub(crate) struct Pool {
     started: u64,
     /// Processor time of the answered runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
-    /// Units whose worker ended before it began with them.
+    /// Units to reassign, because their worker ended before starting them.
     returned: VecDeque<Unit>,
     /// Units whose worker was killed from outside. Each is run again while no other unit is running.
     to_retry: VecDeque<Unit>,
@@ -99,7 +99,7 @@ impl Pool {
         loop {
             self.assign(next)?;
             let waiting = self.returned.len() + self.to_retry.len();
-            // A worker that accepts no units is about to be removed; there may be units for the one after it.
+            // A worker that accepts no units is about to be removed; its replacement may get some.
             if waiting == 0 && self.workers.values().all(|worker| worker.is_idle() && worker.accepts_units())
             {
                 return Ok(());
@@ -180,8 +180,8 @@ impl Pool {
         }
     }
 
-    /// Ends the workers and shows their remaining output: the answer of a run comes through another pipe, and
-    /// may come first.
+    /// Ends the workers and shows their remaining output, which comes through another pipe than the results
+    /// and may lag behind.
     pub(crate) fn finish_output(mut self) {
         self.workers.values_mut().for_each(Worker::dismiss);
         while !self.workers.values().all(Worker::is_closed) {

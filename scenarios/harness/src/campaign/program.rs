@@ -39,8 +39,8 @@ pub(super) fn both_builds(first: &str, second: &str) -> String {
     }
 }
 
-/// Returns a seed for a text, far from those of other texts. It is the same in every version, and small
-/// enough for programs that read the numbers in JSON as floating point.
+/// Derives a first seed from a text. It is stable across versions, and small enough for JSON readers that use
+/// floats.
 pub(crate) fn seed_of(text: &str) -> u64 {
     hash(text.as_bytes()).unwrap_or_default() >> 12
 }

@@ -32,8 +32,7 @@ pub(crate) struct CampaignResult {
     pub(crate) unfinished: BTreeMap<Shard, u64>,
     pub(crate) stories: Vec<StoryTally>,
     /// Every `sometimes!`, `reachable!` and `always!` of the program that no run reached, with its module.
-    /// Empty unless the whole campaign ran in this build with all stories: another one is not expected to reach
-    /// everything.
+    /// Only filled if this build ran the whole campaign with all stories.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unreached: Vec<String>,
 }

@@ -1,12 +1,11 @@
-//! Claims of version 0.1.0 that have another text today, so that its findings still name their failure.
+//! Claims that were reworded since version 0.1.0, so that its findings still match their failures.
 
 use crate::outcome::Violation;
 
-/// A line for each claim: its text in version 0.1.0, a tab, and its text today. A text that several stories had may
-/// have become several.
+/// One line per claim: the text of 0.1.0, a tab, the current text. An old text may map to several.
 const REWORDED: &str = include_str!("reworded.tsv");
 
-/// Returns whether the violation in a finding is that of a run today, which may call the claim otherwise.
+/// Returns whether a recorded violation matches a current one, allowing for a reworded claim.
 pub(super) fn is_same_failure(stored: &Violation, now: &Violation) -> bool {
     let is_reworded = |line: &str| line.split_once('\t') == Some((&*stored.claim, &*now.claim));
     stored.portable_signature() == now.portable_signature()

@@ -26,7 +26,8 @@ impl Schedules {
         match self {
             Schedules::One(schedule) => schedule,
             Schedules::Portfolio => {
-                // Neither consecutive seeds nor those of one part of a campaign must all have the same schedule.
+                // Mix the seed, so that neither consecutive seeds nor those of one shard all get the same
+                // schedule.
                 let mixed = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
                 PORTFOLIO[(mixed % PORTFOLIO.len() as u64) as usize]
             }
@@ -65,7 +66,7 @@ impl FromStr for Schedules {
     fn from_str(text: &str) -> Result<Schedules, String> {
         match text {
             "portfolio" => Ok(Schedules::Portfolio),
-            // Former campaigns that varied runs which covered something new.
+            // The former coverage-guided campaigns.
             "guided" => Ok(Schedules::One(Schedule::PctCp(3))),
             _ => text.parse().map(Schedules::One).map_err(|error| {
                 format!("{error}; or `portfolio`, a share of the seeds for each of several")

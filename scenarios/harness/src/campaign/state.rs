@@ -91,7 +91,7 @@ impl State {
         }
     }
 
-    /// Returns the indices of all runs that are not done, in order and without an end.
+    /// Returns an endless iterator over the indices of the runs that are not done.
     pub(super) fn open_runs(&self) -> impl Iterator<Item = u64> + use<> {
         let done = self.beyond.clone();
         (self.below..).filter(move |n| !done.contains(n))

@@ -56,7 +56,7 @@ pub(crate) fn serve(stories: &[Story], limits: Limits) -> Result<u8, CommandErro
     let begun = Arc::new(InProgress::default());
     let checked = begun.clone();
     let thread = |name: &str| std::thread::Builder::new().name(name.into());
-    let started = thread("time limit")
+    let started = thread("timeout")
         .spawn(move || check_time(&checked))
         .and_then(|_| thread("runner").spawn(move || work(&stories, &queue, &begun, limits)));
     if let Err(error) = started {
@@ -79,7 +79,7 @@ pub(crate) fn serve(stories: &[Story], limits: Limits) -> Result<u8, CommandErro
     std::process::exit(0)
 }
 
-/// Tells the parent when a run exceeds its processor time. Real time would not do: on a busy machine a run
+/// Tells the parent when a run exceeds its processor time. Real time is unreliable: on a busy machine a run
 /// may wait long for a processor.
 fn check_time(in_progress: &InProgress) -> ! {
     loop {
@@ -99,7 +99,7 @@ fn work(stories: &[Story], queue: &Receiver<Unit>, in_progress: &InProgress, lim
     let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
     for (nth, unit) in (0..).zip(queue) {
         let before = cpu_time();
-        set(Some((nth, before.saturating_add(limits.patience))));
+        set(Some((nth, before.saturating_add(limits.timeout))));
         // The code under test may have closed stderr.
         _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
         let answer = catch_unwind(AssertUnwindSafe(|| run(stories, &unit, !limits.any_addresses)))
@@ -121,7 +121,7 @@ fn work(stories: &[Story], queue: &Receiver<Unit>, in_progress: &InProgress, lim
 fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
     let broken =
         |claim: &str, witness: String| unit.lost(Verdict::Broken, Violation::new("harness", claim, witness));
-    // What a mutant leaves in static variables, the next one must not find.
+    // Fork, so that one mutant's static variables do not leak into the next.
     let is_alone = unit.mutant.is_some() || unit.reached.is_some();
     if is_alone && may_fork && guard::COVERED && !guard::is_fork() {
         let lost = |verdict, violation| unit.lost(verdict, violation);
@@ -175,7 +175,7 @@ fn write_reached(path: &Path) -> io::Result<()> {
     std::fs::write(path, serde_json::to_vec(&found)?)
 }
 
-/// Writes one line per decision, each at once: the code under test may end the process at any time.
+/// Writes one unbuffered line per decision: the code under test may kill the process at any time.
 fn record_decisions(file: File, failed: Arc<Mutex<Option<io::Error>>>) -> DecisionListener {
     DecisionListener::new(move |decision| {
         let written = serde_json::to_vec(decision).map_err(io::Error::from).and_then(|mut line| {
@@ -195,8 +195,7 @@ fn send(message: &str) -> io::Result<()> {
     out.flush()
 }
 
-/// Limits the memory of this process, so that a run that wants too much ends its own process and nothing
-/// else.
+/// Limits the memory of this process, so that a run that exceeds it aborts only its own worker.
 fn limit_memory(bytes: u64) -> Result<(), CommandError> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::As).maximum;

@@ -113,8 +113,8 @@ impl BugSearch {
         BugSearch { bug, story, harmless, caught, oracle, seeds, cpu: None, schedule, weather, given: 0 }
     }
 
-    /// Runs seeds in ascending order until one fails. Lower seeds that still run are waited for, so that the
-    /// result does not depend on the number of processes.
+    /// Runs seeds in ascending order until one fails. Waits for lower seeds in progress, so that the result
+    /// does not depend on the number of processes.
     fn run(&mut self, pool: &mut Pool, bugs: &Bugs, progress: &Progress) -> Result<(), CommandError> {
         let Bugs { from, seeds, schedule, .. } = *bugs;
         let most = bugs.harmless_seeds.filter(|_| self.harmless).unwrap_or(seeds);
@@ -142,13 +142,12 @@ impl BugSearch {
             }
         };
         pool.drive(&mut next, &mut done)?;
-        // The cost of runs in progress at that moment does not count. A bug that was caught after the budget
-        // was missed.
+        // Runs still in progress do not count. A bug caught after the budget ran out counts as missed.
         let first = first.into_inner().filter(|(.., cpu)| *cpu <= budget);
         self.cpu = bugs.cpu.map(|_| first.as_ref().map_or(spent.get() - before, |(.., cpu)| *cpu));
         if let Some((place, outcome, _)) = first {
             if outcome.verdict == crate::outcome::Verdict::Broken {
-                let why = outcome.fall.map(|fall| fall.witness).unwrap_or_default();
+                let why = outcome.fall.map(|violation| violation.witness).unwrap_or_default();
                 return Err(CommandError::Internal(format!("{story}:{}:{bug}: {why}", outcome.seed)));
             }
             self.caught = true;

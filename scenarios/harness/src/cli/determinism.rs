@@ -39,8 +39,8 @@ pub(crate) struct Determinism {
     #[arg(long, value_name = "NAME")]
     schedule: Option<Schedules>,
     /// Make the second run with another build of this program, such as one for another platform; may be repeated
-    #[arg(long, value_name = "PROGRAM")]
-    beside: Vec<PathBuf>,
+    #[arg(long, alias = "beside", value_name = "PROGRAM")]
+    against: Vec<PathBuf>,
     /// Folder for the two traces of a run that differs
     #[arg(long, value_name = "DIR", default_value = "findings")]
     findings: PathBuf,
@@ -60,11 +60,11 @@ impl Determinism {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
         let mut units = self.units(stories)?;
         // `None` is this program.
-        let others: Vec<Option<&Path>> = match &self.beside[..] {
+        let others: Vec<Option<&Path>> = match &self.against[..] {
             [] => vec![None],
             given => given.iter().map(|program| Some(program.as_path())).collect(),
         };
-        for program in &self.beside {
+        for program in &self.against {
             self.try_out(program, &units)?;
         }
         let progress = Progress::new(Some(((1 + others.len()) * units.len()) as u64));
@@ -90,12 +90,12 @@ impl Determinism {
         Ok(0)
     }
 
-    /// Returns an error unless another build can make the first run, before the long work begins.
+    /// Checks that another build can make the first run, before the long work begins.
     fn try_out(&self, program: &Path, units: &[Unit]) -> Result<(), CommandError> {
         let mut first = units.first().cloned();
         let mut pool = self.workers.at_any_addresses().one().of_program(Some(program));
         let tried = pool.drive(&mut || first.take(), &mut |_, _| {});
-        tried.map_err(|error| CommandError::usage(format!("--beside {}: {error}", program.display())))
+        tried.map_err(|error| CommandError::usage(format!("--against {}: {error}", program.display())))
     }
 
     fn print_agreement(&self, runs: usize, digest: &str) -> Result<(), CommandError> {
@@ -103,7 +103,7 @@ impl Determinism {
             return Ok(print_json(&serde_json::json!({ "runs": runs, "digest": digest }))?);
         }
         let noun = if runs == 1 { "run" } else { "runs" };
-        let places = match self.beside.len() {
+        let places = match self.against.len() {
             0 => "twice, in two processes".to_owned(),
             others => format!("in each of {} builds", others + 1),
         };
@@ -138,7 +138,7 @@ impl Determinism {
         Ok(runs.map(unit).collect())
     }
 
-    /// Runs all units. The addresses differ between two passes, so that code that depends on them shows itself.
+    /// Runs all units. Addresses differ between passes, which exposes code that depends on them.
     fn pass(
         &self,
         program: Option<&Path>,

@@ -42,7 +42,7 @@ pub(crate) struct Explain {
     /// Write the curve to FILE as JSON; - is stdout
     #[arg(long, short, value_name = "FILE", value_parser = output_file())]
     output: Option<PathBuf>,
-    /// Write a page to FILE that shows the run, the decision, and a run that holds beside it
+    /// Write a page to FILE that shows the run, the decision, and a passing run for comparison
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Print the curve as JSON

@@ -26,7 +26,7 @@ pub(super) fn run_with_trace(
         Some(path) if !is_stdout(path) => std::path::absolute(path)?,
         _ => folder.path().join("trace.jsonl"),
     };
-    // An older trace must not be taken for that of a process that dies.
+    // Remove an older trace, which would be mistaken for this run's if the process dies.
     _ = fs::remove_file(&file);
     let outcome = run_one(Unit { trace: Some(file.clone()), ..unit }, limits)?;
     let trace = match fs::read_to_string(&file) {
@@ -40,7 +40,7 @@ pub(super) fn run_with_trace(
     Ok((outcome, trace))
 }
 
-/// The name of a run without the faults of the one beside it.
+/// The label of the same run without faults.
 pub(super) const WITHOUT_FAULTS: &str = "the same run without its faults: it holds";
 
 /// Repeats a failing run without its faults, and returns the trace if that run holds.
@@ -70,7 +70,7 @@ pub(super) fn write_page(
     save(path, &page_html(stories, replay, trace, page)?)
 }
 
-/// Returns a page with what is known of its story, and the command that replays the run.
+/// Returns a page with the story's claim and the command that replays the run.
 pub(super) fn page_html(
     stories: &[Story],
     replay: &str,
@@ -100,7 +100,7 @@ pub(super) fn save(path: &Path, html: &str) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Returns the address of a file, which terminals make a link.
+/// Returns a `file:` URL, which terminals show as a link.
 fn link(path: &Path) -> Result<String, CommandError> {
     let path: PathBuf = std::path::absolute(path)?;
     let mut link = "file://".to_owned();

@@ -40,7 +40,7 @@ pub(crate) struct Mutants {
     /// Number of seeds per story
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// Most runs per mutant, of those that reach it
+    /// Maximum number of runs per mutant, of those that reach it
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     runs: u64,
     /// First seed
@@ -64,7 +64,7 @@ pub(crate) struct Mutants {
     /// Build the program without its default features
     #[arg(long)]
     no_default_features: bool,
-    /// Folder for the answers so far: a command that was stopped continues
+    /// Folder for the results so far, so that an interrupted command resumes
     #[arg(long, value_name = "DIR", default_value = "findings")]
     findings: PathBuf,
     /// Write the result to FILE as JSON; - is stdout
@@ -145,7 +145,7 @@ impl Mutants {
         Ok(u8::from(report.has_survivors()))
     }
 
-    /// Returns the mutants to try with those that no run reaches, and the number of those that are left out of the sample.
+    /// Returns the mutants to try, those that no run reaches, and the number left out of the sample.
     fn chosen(&self, mut mutants: Vec<Mutant>, runs: &[Run]) -> Result<(Vec<Mutant>, usize), CommandError> {
         if let Some(number) = self.only {
             mutants.retain(|mutant| mutant.number == number);
@@ -168,7 +168,7 @@ impl Mutants {
         Ok((mutants, all - sample))
     }
 
-    /// Builds this program with mutants, and becomes it. Returns only if that fails.
+    /// Builds this program with mutants and executes it. Returns only on failure.
     fn build_and_continue(&self) -> CommandError {
         let (program, catalogue) = match self.build() {
             Ok(built) => built,
@@ -207,7 +207,7 @@ impl Mutants {
             "paths": self.path,
             "since": self.since,
         });
-        // Beside this program in a clone of Stormglass, otherwise on the path.
+        // Next to this program in a clone of Stormglass, otherwise on the path.
         let near =
             this.ancestors().skip(1).take(2).map(|folder| folder.join(BUILDER)).find(|file| file.is_file());
         let mut command = Command::new(near.unwrap_or_else(|| BUILDER.into()));
@@ -226,7 +226,7 @@ impl Mutants {
     }
 }
 
-/// Puts this program back to its path, where cargo has left the one with mutants.
+/// Restores this program at its path, where cargo has put the mutated build.
 fn restore(path: &Path) -> io::Result<()> {
     let running = Path::new("/proc/self/exe");
     let (Ok(own), Ok(found)) = (running.metadata(), path.metadata()) else { return Ok(()) };
@@ -238,7 +238,7 @@ fn restore(path: &Path) -> io::Result<()> {
     std::fs::rename(copy, path)
 }
 
-/// Returns what cargo calls a program in this place, `example` or `bin`, and its profile, if it is not the usual one.
+/// Derives from a program's path its target kind (`example` or `bin`) and its profile, if not the default.
 fn origin(program: &Path) -> (&'static str, Option<String>) {
     let folder =
         |up: usize| program.ancestors().nth(up).and_then(Path::file_name).map(|name| name.to_string_lossy());

@@ -26,7 +26,7 @@ pub(crate) struct Replay {
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     schedule: Option<Schedules>,
-    /// Write the trace to FILE; - is stdout. By default it goes beside the replayed file, or into findings/
+    /// Write the trace to FILE; - is stdout. By default it goes next to the replayed file, or into findings/
     #[arg(long, value_name = "FILE", value_parser = output_file())]
     trace: Option<PathBuf>,
     /// Write a page that explains the run to FILE
@@ -167,7 +167,7 @@ fn reference(text: &str) -> Result<Unit, CommandError> {
     Ok(Unit::new(story, seed, bug))
 }
 
-/// Returns the schedule that the file names, if another one has taken its place.
+/// Returns the schedule that the file names, if this version has replaced it by another.
 fn removed_schedule(path: &Path, finding: &Finding) -> Option<String> {
     let file: serde_json::Value = serde_json::from_slice(&std::fs::read(path).ok()?).ok()?;
     let name = file["schedule"].as_str()?;
@@ -192,7 +192,7 @@ fn difference(finding: &Finding, outcome: &Outcome) -> Option<String> {
             outcome.portable_signature().unwrap_or_default(),
         )
     } else if finding.overrides.is_empty() && !finding.ends_like(outcome) {
-        // A run with overrides only has to fail in the same way, so that its file outlives changes of the
+        // A run with overrides only has to fail in the same way, so that its file survives changes of the
         // code.
         let shown = |outcome: &Outcome| {
             let digest = outcome.digest.map_or_else(|| "none".into(), |digest| format!("{digest:#018x}"));

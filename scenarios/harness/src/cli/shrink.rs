@@ -1,4 +1,4 @@
-//! `stormglass shrink`: reduces a failing run to the faults and operations that matter.
+//! `stormglass shrink`: reduces a failing run to the faults and operations that it needs.
 
 use std::path::{Path, PathBuf};
 
@@ -26,7 +26,7 @@ pub(crate) struct Shrink {
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     schedule: Option<Schedules>,
-    /// File for the smaller run; - is stdout [default: beside the given file, or in findings/]
+    /// File for the smaller run; - is stdout [default: next to the given file, or in findings/]
     #[arg(long, short, value_name = "FILE", value_parser = output_file())]
     output: Option<PathBuf>,
     /// Maximum number of runs

@@ -5,7 +5,7 @@
 //! most is the one to look at.
 //!
 //! A moment is a number of decisions that are kept ([`Redraw`]), so a binary search finds the single
-//! decision. The continuations of all moments use the same salts, so two moments differ by little but the
+//! decision. The continuations of all moments use the same salts, so two moments differ almost only in the
 //! decisions between them.
 
 mod plot;
@@ -123,7 +123,7 @@ pub(crate) fn explain(
     }
     while high.kept > low.kept + 1 {
         let middle = estimator.estimate(&[low.kept + (high.kept - low.kept) / 2], low.futures)?[0];
-        // If both halves rise equally, the later one: the failure was not decided before it.
+        // On a tie take the later half: the failure was not decided before it.
         if rise(&[low, middle]) > rise(&[middle, high]) { high = middle } else { low = middle }
     }
     let decision = decisions[usize::try_from(low.kept).unwrap_or(0).min(decisions.len() - 1)].clone();
@@ -134,8 +134,8 @@ pub(crate) fn explain(
     Ok(Explanation { curve, steepest, step, runs: estimator.runs, outcome, holding })
 }
 
-/// Removes the time at which the run is cut off, if it has the same failure without it: a continuation may
-/// take longer until the failure.
+/// Removes the run's cut-off time if it fails the same way without one, since a continuation may take longer
+/// to fail.
 fn without_cut_off(pool: &mut Pool, unit: Unit) -> Result<Unit, CommandError> {
     if unit.until_ns.is_none() {
         return Ok(unit);

@@ -73,7 +73,7 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
     }
 }
 
-/// Returns whether the decision of a disk is whether something happens, and not how much.
+/// Returns whether a disk's decision is a yes/no event rather than an amount.
 fn is_disk_event(decision: &Decision) -> bool {
     matches!(decision.decision_kind(), Some(DecisionKind::DiskFault(_)))
         || (decision.value <= 1 && !decision.kind.contains("latency"))

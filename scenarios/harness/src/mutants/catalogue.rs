@@ -38,7 +38,7 @@ pub(crate) struct Mutant {
     pub(crate) removed: Vec<String>,
     /// The lines that stand in their place.
     pub(crate) added: Vec<String>,
-    /// Why it is accepted, if a comment beside the code says so.
+    /// Why it is accepted, if a comment in the code says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) accepted: Option<String>,
 }

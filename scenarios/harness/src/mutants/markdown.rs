@@ -1,4 +1,4 @@
-//! What came of the mutants, as Markdown.
+//! The results of mutation testing as Markdown.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! What came of the mutants: as data, and as text for the terminal.
+//! The results of mutation testing, as data and as text for the terminal.
 
 use std::collections::BTreeSet;
 
@@ -86,8 +86,7 @@ impl Report {
         found
     }
 
-    /// Returns where no run came: the parts of the code of which it reached nothing, and single functions. Each has the number
-    /// of its mutants.
+    /// Returns the unreached parts of the code and functions, each with its number of mutants.
     pub(super) fn unreached(&self) -> Vec<(String, usize)> {
         let mut reached: BTreeSet<&str> = BTreeSet::new();
         let all = || self.mutants.iter().filter(|tried| tried.answer == Answer::Unreached);
@@ -134,7 +133,7 @@ impl Report {
 }
 
 impl Survivor<'_> {
-    /// Says which runs reached the mutant, and how many went differently.
+    /// Describes which runs reached the mutant, and how many of them it changed.
     pub(super) fn evidence(&self) -> String {
         let Survivor { runs, changed, undecided, stories, .. } = self;
         let of = match stories {

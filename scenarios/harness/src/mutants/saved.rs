@@ -1,4 +1,4 @@
-//! The answers so far, on disk, so that a command that was stopped continues.
+//! The results so far, on disk, so that an interrupted command resumes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -9,7 +9,7 @@ use super::Answer;
 use crate::campaign::{build, seed_of};
 use crate::error::CommandError;
 
-/// A file with one line for each answer.
+/// A file with one line per result.
 pub(crate) struct Saved {
     path: PathBuf,
     file: File,

@@ -39,7 +39,7 @@ pub(crate) fn survey(pool: &mut Pool, units: Vec<Unit>, step: &dyn Fn()) -> Resu
         if outcome.verdict.is_failure() {
             let claim = outcome.fall.as_ref().map_or("", |violation| violation.claim.as_str());
             failed.borrow_mut().get_or_insert(CommandError::usage(format!(
-                "{} fails without any mutant ({claim}); mend this first: `replay {}`",
+                "{} fails without any mutant ({claim}); fix this first: `replay {}`",
                 unit.story,
                 outcome.reference()
             )));

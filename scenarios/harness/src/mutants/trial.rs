@@ -11,7 +11,7 @@ use crate::campaign::{Pool, Unit};
 use crate::error::CommandError;
 use crate::outcome::{Outcome, Verdict};
 
-/// A mutant with what came of it.
+/// A mutant with its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Tried {
     #[serde(flatten)]
@@ -20,7 +20,7 @@ pub(crate) struct Tried {
     pub(crate) answer: Answer,
 }
 
-/// What the stories said about a mutant.
+/// The result of testing a mutant.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "snake_case")]
 pub(crate) enum Answer {
@@ -39,12 +39,12 @@ pub(crate) enum Answer {
         /// The stories of the runs.
         stories: Vec<String>,
         runs: usize,
-        /// The number of runs in which anything was different from the run without the mutant.
+        /// The number of runs that differed from the run without the mutant.
         changed: usize,
         /// The number of runs without a verdict.
         undecided: usize,
     },
-    /// No run came to the place.
+    /// No run reached the mutant.
     Unreached,
     /// It is accepted, and was not tried.
     Accepted,
@@ -105,7 +105,7 @@ pub(crate) fn trials(
     pool.drive(&mut next, &mut |unit, outcome| {
         let trial = &mut trials.borrow_mut()[unit.tag];
         match trial.answer(runs, outcome) {
-            // The same mutant again, so that those in progress are few if the command is stopped.
+            // Stay with the same mutant, so that an interruption loses few.
             None => waiting.borrow_mut().push_front(unit.tag),
             Some(answer) => {
                 if let Err(error) = saved.add(mutants[trial.mutant].number, &answer) {
@@ -124,7 +124,7 @@ pub(crate) fn trials(
 }
 
 impl Trial {
-    /// Takes the outcome of the latest run. Returns the answer, if it is known.
+    /// Records the outcome of the latest run. Returns the result once it is known.
     fn answer(&mut self, runs: &[Run], outcome: Outcome) -> Option<Answer> {
         let run = &runs[self.plan[self.done]];
         self.done += 1;
@@ -151,7 +151,7 @@ impl Trial {
     }
 }
 
-/// Returns the runs that reach a mutant, at most `most`. Each story runs once before any runs again, the quickest first: another
+/// Returns up to `most` runs that reach a mutant, round-robin over the stories and fastest first: another
 /// story finds more than another seed.
 fn plan(runs: &[Run], mutant: u32, most: usize) -> Vec<usize> {
     let mut seeds: BTreeMap<&str, usize> = BTreeMap::new();

@@ -110,7 +110,7 @@ impl CampaignPage<'_> {
             runs: tally.runs,
             failed: tally.safety_violated + tally.liveness_violated + tally.broken,
             undecided: tally.undecided,
-            inconclusive: tally.excused,
+            inconclusive: tally.inconclusive,
             recovered: (!slowest.is_zero()).then(|| span(slowest)),
             failures: tally.failure_reports().map(failure).collect(),
             warnings: &tally.warnings,

@@ -31,7 +31,7 @@ impl Cuts {
             "mend" | "release" => {
                 let Some(first) = self.open.remove(&link) else { return };
                 self.close(trace, link, first, Some(index));
-                // What remains of the partition is another one.
+                // A partial heal starts a new partition.
                 let is_part = |other: &usize| trace.events[*other].at == trace.events[first].at;
                 let rest = self.open.iter().filter(|(_, other)| is_part(other));
                 let rest: Vec<_> = rest.map(|(link, other)| (*link, *other)).collect();
@@ -52,8 +52,8 @@ impl Cuts {
         partition.links.push(link);
     }
 
-    /// Returns the faults of the nodes that lost links. A link has two ends: the nodes that lost most are
-    /// named, until every link has one that is.
+    /// Returns the partitions as faults of nodes. Greedily names the nodes that lost most links, until every
+    /// cut link has a named end.
     pub(super) fn spans(mut self, trace: &Trace<'_>) -> Vec<Span> {
         for (link, first) in std::mem::take(&mut self.open) {
             self.close(trace, link, first, None);
@@ -74,7 +74,7 @@ impl Cuts {
     }
 }
 
-/// Returns the node with the most of these links; of equals the first.
+/// Returns the node with the most of these links; the first on a tie.
 fn most_affected(links: &[(usize, usize)]) -> Option<usize> {
     let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
     for (from, to) in links {

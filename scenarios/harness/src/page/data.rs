@@ -1,4 +1,4 @@
-//! Chooses what a page contains of a run: steps, their messages, and the events behind them.
+//! Selects the steps, messages and events of a run that a page shows.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +12,11 @@ use super::trace::{Kind, Trace};
 use super::words::{cut, time};
 use crate::report;
 
-/// The most events of a page. A larger run is reduced to what matters most and what happened last.
+/// The maximum number of events on a page. A larger run is reduced to its most important and its latest ones.
 pub(super) const MAX_EVENTS: usize = 60_000;
 
-/// The most events of the run beside the first.
-pub(super) const MAX_EVENTS_BESIDE: usize = 10_000;
+/// The maximum number of events of the comparison run.
+pub(super) const MAX_COMPARED_EVENTS: usize = 10_000;
 
 /// The number of steps that a reduced page keeps for their importance, whenever they happened.
 const MOST_IMPORTANT: usize = 500;
@@ -89,7 +89,7 @@ fn choose(steps: &[Step], past: &Past, most: usize) -> BTreeSet<usize> {
     rest.sort_by_key(|index| past.end.abs_diff(steps[*index].first));
     let mut room = most;
     let fits = |index: &usize| {
-        // A sending, an arrival, and perhaps the wait before them.
+        // A send, a delivery, and perhaps the wait before them.
         let needs = 2 + 3 * steps[*index].messages.len();
         room = room.saturating_sub(needs);
         room > 0
@@ -97,13 +97,13 @@ fn choose(steps: &[Step], past: &Past, most: usize) -> BTreeSet<usize> {
     order.into_iter().chain(rest).take_while(fits).collect()
 }
 
-/// Returns whether a chain of causes names an event. Steps of tasks and short timers only connect others.
+/// Returns whether an event is shown in a chain of causes. Task steps and short timers only connect others.
 pub(super) fn is_cause(kind: Kind) -> bool {
     !matches!(kind, Kind::Run | Kind::Spawn | Kind::Exit | Kind::Timer | Kind::Disk | Kind::Other)
 }
 
-/// Adds the long waits and the calls of the test that led to the events, and returns them: a chain of causes names
-/// them, too.
+/// Adds and returns the long waits and calls of the test that led to the events, which chains of causes also
+/// show.
 fn keep_waits(trace: &Trace<'_>, kept: &mut BTreeSet<usize>, usual_delay: u64) -> BTreeSet<usize> {
     let mut is_followed = vec![false; trace.events.len()];
     let mut waits = BTreeSet::new();

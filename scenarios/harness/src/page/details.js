@@ -3,7 +3,7 @@
 // Says what a message was and what became of it.
 function messageText(view, message) {
   const { at } = view.run.events, kind = view.run.kinds[message.kind];
-  const fate = message.lost !== undefined ? 'lost' : message.arrived === undefined ? 'still on its way at the end' : `arrives after ${duration(at[message.arrived] - at[message.sent])}`;
+  const fate = message.lost !== undefined ? 'lost' : message.arrived === undefined ? 'still in flight at the end' : `arrives after ${duration(at[message.arrived] - at[message.sent])}`;
   return `${message.answer ? `answer to ${kind}` : kind}, ${nodeName(view, message.from)} → ${nodeName(view, message.to)}, ${fate}`;
 }
 

@@ -10,7 +10,7 @@ use serde::Serialize;
 pub(super) struct RunData {
     pub(super) name: String,
     pub(super) nodes: Vec<String>,
-    /// The nodes that call operations, which stand on the left.
+    /// The nodes that call operations; they are drawn on the left.
     pub(super) clients: BTreeSet<usize>,
     pub(super) kinds: Vec<String>,
     pub(super) events: Events,
@@ -26,7 +26,7 @@ pub(super) struct RunData {
     pub(super) total: usize,
     pub(super) left_out: usize,
     pub(super) ends_at: u64,
-    /// Why operations must have been in an order that cannot be: two events on their bars, and a sentence.
+    /// The edges of a dependency cycle: two events on the operations' bars, and a sentence.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) cycle: Vec<(usize, usize, String)>,
 }
@@ -61,13 +61,13 @@ pub(super) struct StepData {
     pub(super) messages: Vec<MessageData>,
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) alike: usize,
-    /// The place of an operation in the order that explains it, and the event after which it took effect.
+    /// The position of an operation in the linearization, and the event after which it took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) place: Option<(usize, usize)>,
     /// Whether it is an operation that contradicts others.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) wrong: bool,
-    /// More facts, each with its name.
+    /// Further details, each with its label.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) facts: Vec<(&'static str, String)>,
     /// The number of steps before this one that are not on the page.
@@ -87,7 +87,7 @@ pub(super) struct MessageData {
     pub(super) lost: Option<usize>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) answer: bool,
-    /// Whether it is a copy or late.
+    /// Whether it is a duplicate or late.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) odd: bool,
 }

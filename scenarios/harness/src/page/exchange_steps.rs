@@ -21,13 +21,13 @@ struct Traffic<'a, 'b, 'c> {
     on_chain: BTreeMap<usize, usize>,
     /// The nodes that call operations.
     callers: BTreeSet<usize>,
-    /// The sort of each exchange, and how new it was: 3 if its node had not sent one of its kind since the last
-    /// fault, 1.5 if none had its size.
+    /// The class of each exchange and its novelty: 3 if its node had sent none of this kind since the last
+    /// fault, 1.5 if none of this size.
     sorts: Vec<(Sort, f64)>,
     often: BTreeMap<Sort, usize>,
-    /// The number of messages that were lost by accident.
+    /// The number of messages lost at random.
     accidents: usize,
-    /// Whether the violation is that something did not happen.
+    /// Whether the violation is one of liveness.
     stalls: bool,
 }
 
@@ -85,22 +85,22 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         score += 3.0 * rarity(alike, 8.0) / (1.0 + (count - index) as f64 / 5.0);
         let rank = self.on_chain.get(&index);
         score += rank.map_or(0.0, |rank| 8.0 / (1.0 + *rank as f64 / 8.0));
-        // A reduced run has no fault that it does not need; but a story may lose all messages of a kind.
+        // In a shrunk run every fault matters, unless the story drops all messages of a kind.
         let is_needed = is_reduced && self.accidents < 6 && all.iter().any(|message| is_accident(message));
         if is_remarkable && (novelty > 0.0 || alike < 3 || is_needed) {
             score += if is_reduced { 5.0 } else { 1.0 };
         }
-        // Where nothing more happens, a request without an answer may be the reason.
+        // In a stalled run, an unanswered request may be the cause.
         if exchange.wants_answer && novelty > 0.0 && all.iter().all(|message| message.answer.is_none()) {
             score += if self.stalls { 5.0 } else { 0.5 };
         }
-        // The operation says more than an ordinary request for it.
+        // The operation is more informative than its ordinary request.
         let is_ordinary = self.callers.contains(&all[0].from) && !is_remarkable && rank.is_none();
         if is_ordinary { score * 0.25 } else { score }
     }
 }
 
-/// Exchanges of one sort look the same to a reader.
+/// A class of exchanges that look the same to a reader.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Sort {
     from: usize,
@@ -138,7 +138,7 @@ fn ranks(run: &Run<'_, '_>) -> BTreeMap<usize, usize> {
     ranks
 }
 
-/// Returns whether a message was lost by a fault of its own, not because a link was cut or a node was down.
+/// Returns whether a message was lost at random, not by a partition or a node that was down.
 fn is_accident(message: &Message) -> bool {
     let causes = ["Random", "Rule", "QueueFull", "InboxFull", "BacklogFull"];
     message.lost.as_ref().is_some_and(|loss| causes.contains(&&*loss.why))

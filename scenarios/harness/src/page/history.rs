@@ -1,5 +1,5 @@
-//! The page of a recorded history, with what the checker found out about it: the operations of each client as
-//! bars, the order that explains them, and those that contradict each other.
+//! The page of a recorded history with the checker's result: each client's operations as bars, the
+//! linearization, and the operations that contradict each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,15 +29,16 @@ pub(crate) struct HistoryPage<'a> {
     /// Whether times are nanoseconds. If not, they count events.
     pub(crate) is_timed: bool,
     pub(crate) operations: &'a [Operation],
-    /// An order that explains the operations, or the longest beginning of one.
+    /// A linearization, or its longest valid prefix.
     pub(crate) order: &'a [usize],
-    /// Whether the order keeps real time: then each operation took effect between its call and its return.
+    /// Whether the order respects real time, so that each operation took effect between its call and its
+    /// return.
     pub(crate) keeps_time: bool,
     /// The operations that contradict each other.
     pub(crate) contradiction: &'a [usize],
-    /// Those that are shown first where none contradict each other.
+    /// The operations shown first if there is no contradiction.
     pub(crate) focus: &'a [usize],
-    /// Why each of some operations comes before the next, and the last before the first.
+    /// The edges of a dependency cycle, each with its reason.
     pub(crate) cycle: Vec<(usize, usize, String)>,
 }
 
@@ -88,8 +89,8 @@ impl HistoryPage<'_> {
         self.contradiction.iter().copied().chain(ends).collect()
     }
 
-    /// Returns the operations of the page, each with its rank: first those that are wrong, then those nearest to
-    /// them. Without any, a history that holds is shown from its beginning, another one from its end.
+    /// Returns the operations of the page with their ranks: the wrong ones first, then those nearest to them.
+    /// Without wrong ones, a history that holds is shown from its start, any other from its end.
     fn ranks(&self) -> BTreeMap<usize, usize> {
         let mut first = self.wrong();
         first.extend(self.focus);
@@ -209,7 +210,7 @@ impl HistoryPage<'_> {
         }
     }
 
-    /// Returns the places of the operations in the order, and the events after which they took effect.
+    /// Returns the position of each operation in the order, and the event after which it took effect.
     fn places(&self, timeline: &Timeline) -> BTreeMap<usize, (usize, usize)> {
         let mut latest = 0;
         let place = |(number, index): (usize, &usize)| {
@@ -221,7 +222,7 @@ impl HistoryPage<'_> {
     }
 }
 
-/// Says of which operations each comes before the next one, in a circle.
+/// Describes a dependency cycle.
 pub(crate) fn circle(names: &[String]) -> String {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     match &names[..] {

@@ -1,4 +1,4 @@
-//! The HTML around the data: styles and scripts are files beside this one.
+//! The HTML around the data: styles and scripts are files in this folder.
 
 use serde::Serialize;
 
@@ -9,7 +9,7 @@ pub(super) enum Kind {
     Campaign,
 }
 
-/// Nothing in the data can load anything, even if it were taken for HTML.
+/// The content security policy forbids loading anything, even if data were interpreted as HTML.
 const HEAD: &str = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
 <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
 <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; \
@@ -52,8 +52,8 @@ pub(super) fn page(title: &str, data: &impl Serialize, kind: Kind) -> String {
     .concat()
 }
 
-/// Makes JSON safe inside a script element: `<` occurs only in strings, where it can be escaped. Characters that
-/// reverse the direction of writing are shown as their numbers.
+/// Makes JSON safe inside a script element: `<` occurs only in strings, where it can be escaped.
+/// Bidirectional control characters are shown as code points.
 fn inside_script(json: &str) -> String {
     let mut safe = String::with_capacity(json.len());
     for c in json.chars() {

@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 
 use super::trace::{Kind, Trace};
 
-/// One message. All places are indices of events.
+/// One message. Its fields refer to events by index.
 #[derive(Clone, Debug)]
 pub(super) struct Message {
     /// An index into [`Messages::kinds`].
@@ -42,7 +42,7 @@ pub(super) struct Messages {
     pub(super) all: Vec<Message>,
     pub(super) kinds: Vec<String>,
     pub(super) exchanges: Vec<Exchange>,
-    /// The usual time of a message on its way, in nanoseconds.
+    /// The typical latency of a message, in nanoseconds.
     pub(super) usual_delay: u64,
 }
 
@@ -101,7 +101,7 @@ struct Reader<'a, 'b> {
     trace: &'b Trace<'a>,
     all: Vec<Message>,
     kinds: BTreeMap<String, usize>,
-    /// The messages by the event of their sending.
+    /// The messages by their send event.
     sent: FxHashMap<usize, usize>,
 }
 
@@ -166,7 +166,7 @@ impl Pairs {
         }
     }
 
-    /// The task that answers was started by the request, as a rule; otherwise the oldest request is meant.
+    /// Usually the request spawned the replying task; otherwise assume the oldest request.
     fn answer(&mut self, reader: &mut Reader<'_, '_>, answer: usize) {
         let Message { from, to, kind, sent, .. } = reader.all[answer];
         let Some(waiting) = self.open.get_mut(&(to, from, kind)) else { return };

@@ -1,9 +1,10 @@
 //! The page that explains a run: one HTML file that loads nothing.
 //!
-//! This module reads the trace and decides what matters; the scripts beside it only draw. [`trace`] reads the
-//! events, [`messages`] and [`spans`] join them to messages and to what lasts for a while, [`past`] follows the
-//! causes of the violation, [`steps`] says in words what happened and how important it is, and [`data`] chooses
-//! what the page contains. [`history`] does the same for histories without a trace. All texts reach the page as JSON, and the scripts insert them as text, never as HTML.
+//! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
+//! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the
+//! violation, [`steps`] says in words what happened and how important it is, and [`data`] chooses what the
+//! page contains. [`history`] does the same for histories without a trace. All texts reach the page as JSON,
+//! and the scripts insert them as text, never as HTML.
 
 mod campaign;
 mod cuts;
@@ -26,7 +27,7 @@ use std::cmp::Ordering;
 use serde::Serialize;
 
 pub(crate) use self::campaign::CampaignPage;
-use self::data::{MAX_EVENTS, MAX_EVENTS_BESIDE, is_cause, run_data};
+use self::data::{MAX_COMPARED_EVENTS, MAX_EVENTS, is_cause, run_data};
 use self::drawn::RunData;
 pub(crate) use self::history::{HistoryPage, Operation, circle};
 use self::messages::{Message, Messages};
@@ -54,7 +55,7 @@ pub(crate) struct Page<'a> {
     /// The command that replays the run.
     pub(crate) replay: Option<&'a str>,
     pub(crate) explanation: Option<&'a Explanation>,
-    /// Another run with its name, to stand beside this one.
+    /// Another run with its label, for comparison.
     pub(crate) other: Option<(&'a str, &'a str)>,
     /// Whether the other run is hidden until the reader asks for it.
     pub(crate) hides_other: bool,
@@ -80,7 +81,7 @@ struct Data<'a> {
     clients: Option<String>,
     /// What else the reader should know.
     remarks: &'a [String],
-    /// Whether it is a history without messages, and whether its times only count events.
+    /// Whether it is a history without messages, and whether its times are only event numbers.
     is_history: bool,
     untimed: bool,
     /// Whether the second run is hidden at first.
@@ -94,7 +95,7 @@ impl Page<'_> {
     /// Returns the HTML.
     ///
     /// # Errors
-    /// If the trace is none.
+    /// If the text is not a trace.
     pub(crate) fn html(&self) -> Result<String, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
@@ -184,8 +185,8 @@ fn verdict_of(outcome: &Outcome) -> String {
     headline.split(": ").next().unwrap_or_default().to_uppercase()
 }
 
-/// Keeps the servers that sent something to the deciding node of which it knew nothing: others had nothing to tell
-/// it. A node that was down has missed it for another reason.
+/// Keeps only the servers whose messages to the deciding node it never saw. A node that was down missed them
+/// for another reason.
 fn keep_unheard(past: &mut Past, trace: &Trace<'_>, messages: &Messages, spans: &[Span]) {
     let Past { end, decided_by, .. } = *past;
     let is_client = |node| spans.iter().any(|span| span.what == What::Operation && span.node == node);
@@ -200,7 +201,7 @@ fn keep_unheard(past: &mut Past, trace: &Trace<'_>, messages: &Messages, spans: 
     });
 }
 
-/// Says of whom the failing node had heard nothing for long, if it is a server.
+/// Describes which nodes the failing node had not heard from for a long time, if it is a server.
 fn silence(run: &Run<'_, '_>) -> Option<String> {
     let Run { trace, past, messages, .. } = run;
     let last = past.known.values().map(|index| trace.events[*index].at).max()?;
@@ -217,7 +218,7 @@ fn silence(run: &Run<'_, '_>) -> Option<String> {
     })
 }
 
-/// Says on which nodes the clients of the witness are, where their names differ.
+/// Maps the clients of the witness to their nodes, where the names differ.
 fn client_names(run: &Run<'_, '_>) -> Option<String> {
     let witness = &run.violation.filter(|violation| violation.oracle == "linearizable")?.witness;
     let words: Vec<&str> = witness.split(|c: char| !c.is_alphanumeric()).collect();
@@ -240,8 +241,8 @@ fn first_difference(one: &Trace<'_>, other: &Trace<'_>) -> usize {
     (0..events).find(|index| one.line(*index) != other.line(*index)).unwrap_or(events.saturating_sub(1))
 }
 
-/// Returns the first event from `difference` on that means something to a reader, with its time: a step of a task
-/// says little.
+/// Returns the first event from `difference` on that is meaningful to a reader, with its time. Task steps are
+/// skipped.
 fn different_event(trace: &Trace<'_>, difference: usize) -> (String, u64) {
     let events = difference..trace.events.len();
     let index = events.clone().find(|index| is_cause(trace.events[*index].kind)).unwrap_or(difference);
@@ -265,8 +266,8 @@ fn mark_difference(steps: &mut Vec<Step>, trace: &Trace<'_>, other: &Trace<'_>, 
     steps.insert(place, step);
 }
 
-/// Returns the data of the run beside the first: what happened in it from the first difference until the other one
-/// failed, and a little longer.
+/// Returns the data of the comparison run, from the first difference until shortly after the other run
+/// failed.
 fn second_run(name: &str, trace: &Trace<'_>, first: &Trace<'_>, difference: usize, until: u64) -> RunData {
     let messages = Messages::of(trace);
     let spans = spans(trace);
@@ -278,5 +279,5 @@ fn second_run(name: &str, trace: &Trace<'_>, first: &Trace<'_>, difference: usiz
     let mut steps = steps(&run);
     steps.iter_mut().filter(|step| step.first < difference).for_each(|step| step.score = 0.0);
     mark_difference(&mut steps, trace, first, difference);
-    run_data(name, trace, &messages, &past, steps, MAX_EVENTS_BESIDE)
+    run_data(name, trace, &messages, &past, steps, MAX_COMPARED_EVENTS)
 }

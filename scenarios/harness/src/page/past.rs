@@ -8,7 +8,7 @@ use super::spans::{Span, What};
 use super::trace::{Kind, Trace};
 use crate::outcome::Violation;
 
-/// How the violation came about. Places are indices of events.
+/// How the violation came about. Events are given by index.
 #[derive(Debug, Default)]
 pub(super) struct Past {
     /// The event at which the run went wrong; without a violation, the last one.
@@ -17,9 +17,9 @@ pub(super) struct Past {
     pub(super) node: usize,
     /// The chain of causes of the violation, the latest first, back to the request or timeout that began it.
     pub(super) chain: Vec<usize>,
-    /// The node that decided what was wrong: the server that gave a wrong answer.
+    /// The node that made the wrong decision: the server that gave a wrong answer.
     pub(super) decided_by: usize,
-    /// Of each node that was active since: the last event that the deciding node could know of.
+    /// For each node that was active later: its last event in the causal past of the deciding node.
     pub(super) known: BTreeMap<usize, usize>,
     /// What the checker found out about a history that is not linearizable.
     pub(super) explained: Option<Explained>,
@@ -60,7 +60,7 @@ pub(super) fn past(
     if past.node == 0
         && let Some(node) = named(trace, violation)
     {
-        // The test has found it on a node that it names.
+        // The test reported it, and named a node.
         past.node = node;
         let is_of_node = |index: &usize| trace.events[*index].node == node;
         start = (0..=past.end).rev().find(is_of_node).unwrap_or(start);
@@ -110,8 +110,7 @@ fn named(trace: &Trace<'_>, violation: &Violation) -> Option<usize> {
     words.find_map(|word| trace.node(word).filter(|node| *node != 0))
 }
 
-/// Follows the causes back to a request of a client or to a long wait: before it, one thing only came after
-/// the other.
+/// Follows the causes back to a client's request or a long wait; earlier events are merely predecessors.
 fn chain(trace: &Trace<'_>, start: usize, usual_delay: u64) -> Vec<usize> {
     let clients: BTreeSet<usize> =
         trace.events.iter().filter(|event| event.kind == Kind::Client).map(|event| event.node).collect();
@@ -137,8 +136,8 @@ fn chain(trace: &Trace<'_>, start: usize, usual_delay: u64) -> Vec<usize> {
     chain
 }
 
-/// Returns the last event of each other node that could influence `decided` on the node `own`, where the other node did
-/// more since.
+/// Returns, for each other node that was active later, its last event in the causal past of `decided` on the
+/// node `own`.
 fn known(trace: &Trace<'_>, decided: usize, own: usize, usual_delay: u64) -> BTreeMap<usize, usize> {
     let mut latest: FxHashMap<usize, usize> = FxHashMap::default();
     // A step may have read whatever an earlier step of its node has written.

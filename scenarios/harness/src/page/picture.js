@@ -151,7 +151,7 @@ function paintMessage(view, { middle, front }, step, message) {
   front.append(element('line', { x1: from, y1: top, x2: x, y2: end, class: 'grip', click: () => pick(view, step, message) }, element('title', {}, messageText(view, message))));
 }
 
-// Draws the order that explains the operations: numbers beside the places where they took effect, joined by a line.
+// Draws the order that explains the operations: numbers next to the places where they took effect, joined by a line.
 function paintOrder(view, { front }) {
   const shown = view.rows.map(row => row.step).filter(step => step?.place && view.columns.has(step.node));
   const points = shown.sort((a, b) => a.place[0] - b.place[0]).map(step => ({ number: step.place[0], x: view.columns.get(step.node) - 16, y: y(view, step.place[1]) + 6 }));

@@ -16,7 +16,7 @@ function newView(run, root) {
   return view;
 }
 
-// Returns the usual time of a message on its way, at least 0.1 ms; in a history, that of an operation.
+// Returns the usual time of a message in flight, at least 0.1 ms; in a history, that of an operation.
 function usualDelay(run) {
   const at = run.events.at, delays = data.is_history ? run.steps.map(step => at[step.last] - at[step.first]) : [];
   for (const step of run.steps) for (const m of step.messages || []) if (m.arrived !== undefined) delays.push(at[m.arrived] - at[m.sent]);

@@ -1,4 +1,4 @@
-//! What lasts for a while: faults, the states of protocols, and the operations of clients.
+//! Intervals: faults, the states of protocols, and the operations of clients.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub(super) struct Span {
     pub(super) short: String,
     /// The client and the number of an operation.
     pub(super) client: Option<(u64, u64)>,
-    /// States with different names stand beside each other.
+    /// The lane in which it is drawn. States with different names have different lanes.
     pub(super) lane: usize,
 }
 
@@ -64,7 +64,7 @@ pub(super) fn spans(trace: &Trace<'_>) -> Vec<Span> {
     spans
 }
 
-/// What at most one span of a node is about at any time.
+/// The subject of a span. A node has at most one open span per topic.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Topic {
     Life,
@@ -118,7 +118,7 @@ impl Reader<'_, '_> {
             "power off" => "loses its power",
             other => return self.moment(index, other.to_owned(), other),
         };
-        // What the node was or did ends with its process.
+        // A node's states and operations end with its process.
         let node = self.trace.events[index].node;
         let spans = &mut self.spans;
         self.open.retain(|(of, topic), span| {

@@ -10,7 +10,7 @@ use super::trace::{Detail, Kind, Trace};
 use super::words::{cut, time};
 use crate::outcome::Violation;
 
-/// The sort of a step, which decides how it is drawn.
+/// The kind of a step, which decides how it is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Look {
     Message,
@@ -25,7 +25,7 @@ pub(super) enum Look {
     Violation,
 }
 
-/// Something that happened, in one sentence. Places are indices of events.
+/// Something that happened, in one sentence. Events are given by index.
 #[derive(Debug)]
 pub(super) struct Step {
     pub(super) first: usize,
@@ -34,15 +34,15 @@ pub(super) struct Step {
     pub(super) text: String,
     pub(super) score: f64,
     pub(super) look: Look,
-    /// A few words for the picture, for what lasts.
+    /// A short label for an interval.
     pub(super) short: String,
-    /// States with different names stand beside each other.
+    /// The lane in which it is drawn. States with different names have different lanes.
     pub(super) lane: usize,
     /// The messages of an exchange.
     pub(super) messages: Vec<usize>,
-    /// The number of other steps that say the same.
+    /// The number of other steps with the same text.
     pub(super) alike: usize,
-    /// The place of an operation in the order that explains it, from 1, and the event after which it took effect.
+    /// The position of an operation in the linearization, from 1, and the event after which it took effect.
     pub(super) place: Option<(usize, usize)>,
     /// Whether it is an operation that contradicts others.
     pub(super) is_wrong: bool,
@@ -146,7 +146,7 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
     spans.iter().enumerate().map(step).collect()
 }
 
-/// Returns the places of the operations in the order that explains them. Each takes effect as early as it can.
+/// Returns the position of each operation in the linearization. Each takes effect as early as it can.
 fn places(run: &Run<'_, '_>) -> BTreeMap<usize, (usize, usize)> {
     let Some(explained) = &run.past.explained else { return BTreeMap::new() };
     let mut latest = 0;
@@ -157,7 +157,7 @@ fn places(run: &Run<'_, '_>) -> BTreeMap<usize, (usize, usize)> {
     explained.order.iter().enumerate().map(place).collect()
 }
 
-/// Returns how much a state tells: to lead or to hold something is more than to follow.
+/// Returns how informative a state is: leading or holding something ranks above following.
 fn notable(state: &str) -> f64 {
     let is_notable = ["leader", "holds", "primary", "master"].iter().any(|word| state.contains(word));
     if is_notable { 3.0 } else { 0.0 }
@@ -179,7 +179,7 @@ fn clues(text: &str) -> BTreeSet<&str> {
     words.filter(|word| word.contains(|c: char| c.is_ascii_digit())).collect()
 }
 
-/// Returns the values and ids that the witness names. Plain numbers and nodes say too little.
+/// Returns the values and ids that the witness names. Plain numbers and node names are too common to count.
 fn named_values<'b>(run: &Run<'_, 'b>) -> BTreeSet<&'b str> {
     let witness = run.violation.map_or("", |violation| &violation.witness);
     let is_value = |word: &&str| word.contains(char::is_alphabetic) && run.trace.node(word).is_none();
@@ -229,7 +229,7 @@ fn notes(run: &Run<'_, '_>) -> Vec<Step> {
     read.iter().enumerate().map(step).collect()
 }
 
-/// Returns the calls of the test into a node that led to the violation: they are no messages.
+/// Returns the test's direct calls into a node that led to the violation. They are not messages.
 fn calls_of_the_test(run: &Run<'_, '_>) -> Vec<Step> {
     let Run { trace, past, messages, .. } = run;
     let pairs = past.chain.windows(2).filter_map(|pair| {

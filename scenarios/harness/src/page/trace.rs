@@ -90,14 +90,14 @@ pub(super) struct Detail<'a> {
 
 /// One event.
 pub(super) struct Event {
-    /// Its number in the trace; 0 for lines that are no events.
+    /// Its number in the trace; 0 for lines that are not events.
     pub(super) id: u64,
     /// Virtual time, in nanoseconds.
     pub(super) at: u64,
     pub(super) node: usize,
     pub(super) kind: Kind,
     pub(super) task: u64,
-    /// The index of the event that caused it; for a message that arrives, its sending.
+    /// The index of the event that caused it; for a delivery, the send.
     pub(super) cause: Option<usize>,
     line: (usize, usize),
 }
@@ -114,7 +114,7 @@ pub(super) struct Trace<'a> {
 const WORLD: &str = "world";
 
 impl<'a> Trace<'a> {
-    /// Reads a trace. The error names the line that is not one of a trace.
+    /// Parses a trace. The error names the invalid line.
     pub(super) fn read(text: &'a str) -> Result<Trace<'a>, String> {
         let mut trace = Trace { text, events: Vec::new(), nodes: vec![WORLD.into()] };
         let mut by_id: FxHashMap<u64, usize> = FxHashMap::default();
@@ -134,7 +134,7 @@ impl<'a> Trace<'a> {
                 trace.nodes.len() - 1
             });
             let index = trace.events.len();
-            // Only earlier events are known: whatever a damaged trace says, causes have no cycles.
+            // Causes can only refer to earlier events, so even a corrupt trace has no cycles.
             let by = if head.sent != 0 { head.sent } else { head.cause };
             let cause = by_id.get(&by).copied();
             if head.id != 0 {
@@ -170,7 +170,7 @@ impl<'a> Trace<'a> {
         if node == 0 { "the test" } else { &self.nodes[node] }
     }
 
-    /// Returns the number of events, without the lines that are none.
+    /// Returns the number of events, without other lines.
     pub(super) fn count(&self) -> usize {
         self.events.iter().filter(|event| event.id != 0).count()
     }

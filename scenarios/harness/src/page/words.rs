@@ -35,7 +35,7 @@ pub(super) fn first_word(text: &str) -> &str {
     text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default()
 }
 
-/// Returns the beginning of a long text.
+/// Truncates a long text.
 pub(super) fn cut(text: &str, most: usize) -> String {
     match text.char_indices().nth(most) {
         Some((at, _)) => format!("{}…", &text[..at]),
@@ -43,8 +43,7 @@ pub(super) fn cut(text: &str, most: usize) -> String {
     }
 }
 
-/// Describes a fault of a clock, as the trace has it, in a predicate and in a few words. `None` if it ends a
-/// fault.
+/// Describes a clock fault of the trace as a predicate and as a short label. `None` if it ends a fault.
 pub(super) fn clock_fault(what: &str) -> Option<(String, &'static str)> {
     let amount = what.split_once('(').and_then(|(_, rest)| rest.trim_end_matches(')').parse::<i64>().ok());
     let size = amount.unwrap_or(0).unsigned_abs();
@@ -70,7 +69,7 @@ pub(super) fn clock_fault(what: &str) -> Option<(String, &'static str)> {
     })
 }
 
-/// Describes a fault of a disk, as the trace has it, in a predicate.
+/// Describes a disk fault of the trace as a predicate.
 pub(super) fn disk_fault(what: &str, path: &str) -> String {
     let effect = match first_word(what) {
         "Stall" => {

@@ -1,4 +1,4 @@
-//! The spelling of this command, so that a printed command can be copied and run.
+//! How this program was invoked, so that a printed command can be copied and run.
 
 use std::path::Path;
 

@@ -79,11 +79,11 @@ fn count(stories: &[StoryTally]) -> Counts {
 fn case(xml: &mut String, tally: &StoryTally, system: &str) {
     let (name, runs) = (text(&tally.story), tally.runs);
     _ = writeln!(xml, "        <testcase name=\"{name}\" classname=\"{system}\" assertions=\"{runs}\">");
-    if tally.excused > 0 {
-        let excused = tally.excused;
+    if tally.inconclusive > 0 {
+        let inconclusive = tally.inconclusive;
         _ = writeln!(
             xml,
-            "            <properties>\n                <property name=\"excused\" value=\"{excused}\"/>\n            \
+            "            <properties>\n                <property name=\"excused\" value=\"{inconclusive}\"/>\n            \
              </properties>"
         );
     }

@@ -46,11 +46,11 @@ fn annotation(kind: &str, title: &str, text: &str) -> String {
     format!("::{kind} title={title}::{}", escaped(text))
 }
 
-/// The bytes of a page that are kept free for the note about sections without room.
+/// The bytes of a page that are reserved for the note about omitted sections.
 const ROOM_FOR_NOTE: usize = 100;
 
-/// Returns a Markdown page of at most `limit` bytes: verdicts, failures with the commands that replay them, and the
-/// number of times that each event occurred. The page says how many sections it has no room for.
+/// Returns a Markdown page of at most `limit` bytes: verdicts, failures with the commands that replay them,
+/// and the number of times that each event occurred. It says how many sections were omitted.
 pub(crate) fn markdown(result: &CampaignResult, limit: usize) -> String {
     let mut sections = vec![table(result)];
     for tally in &result.stories {
@@ -92,9 +92,9 @@ fn table(result: &CampaignResult) -> String {
     text.push_str("\n| story | runs | inconclusive | verdict | distinct failures |\n");
     text.push_str("| --- | ---: | ---: | --- | ---: |\n");
     for tally in &result.stories {
-        let StoryTally { story, runs, excused, .. } = tally;
+        let StoryTally { story, runs, inconclusive, .. } = tally;
         let failures = tally.failure_reports().count();
-        _ = writeln!(text, "| {story} | {runs} | {excused} | {} | {failures} |", answer(tally));
+        _ = writeln!(text, "| {story} | {runs} | {inconclusive} | {} | {failures} |", answer(tally));
     }
     text
 }
@@ -139,7 +139,7 @@ fn events(result: &CampaignResult) -> String {
     text
 }
 
-/// Returns, for each story, the events of other stories of its system whose code it did not reach, and what no run
+/// Returns the events that each story did not reach although others of its system did, and those that no run
 /// reached.
 fn unreached(result: &CampaignResult) -> String {
     let system = |tally: &StoryTally| tally.story.split('/').next().unwrap_or_default().to_owned();

@@ -147,8 +147,8 @@ pub(super) fn shares(tallies: &[StoryTally]) -> BTreeMap<Schedule, Share> {
 
 fn extras(tally: &StoryTally) -> String {
     let mut extras = String::new();
-    if tally.excused > 0 {
-        extras.push_str(&format!("  {} inconclusive", tally.excused));
+    if tally.inconclusive > 0 {
+        extras.push_str(&format!("  {} inconclusive", tally.inconclusive));
     }
     if tally.slowest_convergence_ns > 0 {
         let slowest = span(Duration::from_nanos(tally.slowest_convergence_ns));

@@ -82,8 +82,8 @@ pub(crate) fn verdict_line(outcome: &Outcome) -> String {
         line.push_str(&format!("  under {}", outcome.schedule));
     }
     line.push_str(&format!("  {verdict} after {} (simulated), digest {digest}", span(outcome.at())));
-    if let Some(excuse) = &outcome.excuse {
-        line.push_str(&format!("\n  inconclusive: {excuse}"));
+    if let Some(reason) = &outcome.excuse {
+        line.push_str(&format!("\n  inconclusive: {reason}"));
     }
     line
 }

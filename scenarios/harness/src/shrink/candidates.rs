@@ -7,8 +7,8 @@ use crate::error::CommandError;
 use crate::outcome::{Outcome, Verdict};
 use crate::run::MAX_EVENTS;
 
-/// The most events of a candidate, as a multiple of those of the failing run. A candidate with more is not
-/// the same failure.
+/// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
+/// count.
 const MAX_GROWTH: u64 = 4;
 
 /// Runs the candidates of a search, within its budget.
@@ -29,8 +29,7 @@ pub(super) trait Candidates {
     /// so, all later runs are cut off there.
     fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError>;
 
-    /// Sets the most events that a later run may have to be the same failure. `None` restores the original
-    /// limit.
+    /// Limits the events of later candidates. `None` restores the original limit.
     fn limit_events(&mut self, events: Option<u64>);
 
     /// Reserves a part of the budget for later. Replaces the previous reservation.
@@ -68,8 +67,8 @@ impl Failure {
         }
     }
 
-    /// Returns whether a run with a limit on its events had this failure before the limit. At the limit the
-    /// history may have the same violation, and another one if the run continues.
+    /// Returns whether a run had this failure before its event limit. A history that was cut off at the limit
+    /// does not count, since it could fail differently if the run continued.
     pub(super) fn matches_within(&self, outcome: &Outcome, max_events: Option<u64>) -> bool {
         let is_complete =
             outcome.verdict != Verdict::Safety || max_events.is_none_or(|max| outcome.events <= max);
@@ -171,7 +170,7 @@ impl Candidates for WorkerCandidates {
     }
 
     fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError> {
-        // A liveness violation needs its time limit.
+        // A liveness violation must run until its deadline.
         if self.is_exhausted() || self.failure.verdict != Verdict::Safety {
             return Ok(false);
         }

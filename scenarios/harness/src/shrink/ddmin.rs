@@ -7,7 +7,7 @@ pub(super) type First<'a, T, E> = dyn FnMut(usize, &dyn Fn(usize) -> Vec<T>) -> 
 /// Returns for each of the remaining items whether it still occurs in the run.
 pub(super) type Present<'a, T, E> = dyn FnMut(&[T]) -> Result<Vec<bool>, E> + 'a;
 
-/// The number of items above which a run is spent on finding those that no longer occur.
+/// Above this number of items, one run is spent on finding those that no longer occur.
 const MIN_ITEMS_TO_CHECK: usize = 100;
 
 /// Returns a part of `items` that still fails, and from which no single item can be removed. All items

@@ -15,7 +15,7 @@
 //! A candidate is accepted only if it fails with the same verdict and signature. Overrides name a decision by
 //! its stream and index, so they stay valid when other streams have more or fewer decisions. An eighth of the
 //! budget is reserved for the environment: if the system uses up the rest, every fault and operation that can
-//! be removed is removed all the same.
+//! be removed is still removed.
 
 mod candidates;
 mod ddmin;
@@ -128,11 +128,11 @@ struct Search<'a> {
     all_overridden: bool,
 }
 
-/// The number of steps in which the end of a run is moved.
+/// The number of intervals into which the search for an earlier end divides a run.
 const PARTS: u64 = 16;
 
-/// The divisor of the remaining budget: this share is reserved for the environment, and this share is the
-/// limit for a search that may find nothing.
+/// One `SHARE`th of the remaining budget is reserved for the environment, and as much limits a search that
+/// may find nothing.
 const SHARE: u64 = 8;
 
 impl<'a> Search<'a> {

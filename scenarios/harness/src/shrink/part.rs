@@ -7,7 +7,7 @@ use stormglass_sim::chance::{Decision, DecisionKind, Overrides, StreamName};
 
 use crate::streams::RandomStream;
 
-/// The part of a run that a stream decides about.
+/// The part of a run that a stream controls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
     /// Clients, operations and faults of the story.
@@ -53,7 +53,7 @@ impl Part {
         }
     }
 
-    /// Returns whether the part is what happens to the system, and not what the system does.
+    /// Returns whether the part is an input to the system rather than its own behaviour.
     pub(super) fn is_environment(self) -> bool {
         matches!(self, Part::Story | Part::Weather | Part::Fault)
     }

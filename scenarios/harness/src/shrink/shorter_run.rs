@@ -11,7 +11,7 @@ use super::part::{Part, is_independent};
 use super::{SHARE, Search};
 use crate::error::CommandError;
 
-/// The number of decisions up to which they can be calmed one after another.
+/// Up to this number of decisions, they are calmed one by one.
 pub(super) const MAX_SINGLE_DECISIONS: usize = 200;
 
 /// The fewest attempts at finding the next shorter run. With a large budget there are more: a shorter run is

@@ -1,4 +1,4 @@
-//! The shapes of partitions (after Jepsen's nemeses; most failures need but one isolated node, Alquraan et
+//! The shapes of partitions (after Jepsen's nemeses; most failures need only one isolated node, Alquraan et
 //! al. OSDI'18).
 
 use std::fmt;

@@ -74,7 +74,7 @@ impl FaultPlan {
         if !self.crash_points.is_empty() {
             faults.push(Box::pin(crash_at_points(&targets, &self.crash_points)));
         }
-        // Without faults the storm lasts as long.
+        // A storm without faults still lasts as long.
         faults.push(Box::pin(pending()));
         select(std::pin::pin!(sleep(self.lasts)), join_all(faults)).await;
         end_faults(&targets);
@@ -113,7 +113,7 @@ pub(super) fn happens(world: World, fault: WeatherFault) -> bool {
     stream(world, RandomStream::Happens(fault)).happens()
 }
 
-/// Draws a duration around a mean. Equal intervals would miss what happens between them.
+/// Draws a duration around a mean. Fixed intervals would never hit what happens between them.
 pub(super) fn about(stream: Stream, mean: Duration) -> Duration {
     mean.mul_f64(0.1) + Duration::from_nanos(stream.below(2 * mean.as_nanos().clamp(1, 1 << 62) as u64))
 }

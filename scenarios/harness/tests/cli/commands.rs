@@ -219,14 +219,14 @@ while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/; /"se
     let twice = compare("").code(0).out;
     let (_, digest) = twice.split_once("digest").unwrap();
     compare("--beside ./same --beside ./same").code(0).stdout("3 runs in each of 3 builds").stdout(digest);
-    compare("--beside ./same --beside ./other")
+    compare("--beside ./same --against ./other")
         .code(1)
         .stdout("seed 1  DIFFERS in ./other")
         .stdout("the second run");
-    let report: Value = serde_json::from_str(&compare("--beside ./other --json").code(1).out).unwrap();
+    let report: Value = serde_json::from_str(&compare("--against ./other --json").code(1).out).unwrap();
     assert_eq!((&report["seed"], &report["beside"]), (&json!(1), &json!("./other")));
-    compare("--beside ./other --from 9").code(1).stdout("no story is called `rough/gone`");
-    compare("--beside ./missing").code(64).stderr("--beside ./missing: No such file");
+    compare("--against ./other --from 9").code(1).stdout("no story is called `rough/gone`");
+    compare("--against ./missing").code(64).stderr("--against ./missing: No such file");
 }
 
 fn closed_stdout() {

@@ -47,22 +47,20 @@ fn dies(story: &str, oracle: &str, headline: &str, code: i32) {
         assert_eq!(found.len(), 1);
         let finding = read(folder.path().join("findings").join(&name));
         assert_eq!(finding["expected"]["fall"]["oracle"], oracle);
-        call(folder.path(), &format!("replay findings/{name} --patience 2s")).code(code).stdout(headline);
+        call(folder.path(), &format!("replay findings/{name} --timeout 2s")).code(code).stdout(headline);
     }
 }
 
 /// The run takes no processor time, so the limit on real time ends it, which is ten times as high.
 fn waits() {
-    alone("fuzz rough/waits --from 0 --seeds 20 --jobs 2 --patience 200ms")
+    alone("fuzz rough/waits --from 0 --seeds 20 --jobs 2 --timeout 200ms")
         .code(2)
         .stdout(&format!("rough/waits  seed {FATAL}  "))
         .stdout("HANG\n  the run had not ended after 2 s of real time: a step waits for something outside the run, or for a processor; killed");
 }
 
 fn starves() {
-    alone("fuzz rough/starves --from 0 --seeds 20 --jobs 2 --patience 200ms")
-        .code(0)
-        .stdout("20 runs  holds");
+    alone("fuzz rough/starves --from 0 --seeds 20 --jobs 2 --timeout 200ms").code(0).stdout("20 runs  holds");
 }
 
 /// Kills workers with `kill -9`. The result must equal that of an undisturbed campaign.
@@ -115,7 +113,7 @@ fn children(parent: u32) -> Vec<i32> {
 fn all_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let stories = "rough/aborts rough/exits rough/hangs rough/overflows rough/panics rough/holds";
-    call(folder.path(), &format!("fuzz {stories} --from 0 --seeds 20 --jobs 2 --patience 2s --json r.json"))
+    call(folder.path(), &format!("fuzz {stories} --from 0 --seeds 20 --jobs 2 --timeout 2s --json r.json"))
         .code(1);
     let report = read(folder.path().join("r.json"));
     for tally in report["stories"].as_array().unwrap() {

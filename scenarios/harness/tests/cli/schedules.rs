@@ -118,7 +118,7 @@ async fn rounds(stage: Stage) {
     }
 }
 
-/// Another task replaces the schedule shortly before the time limit is over.
+/// Another task replaces the schedule shortly before the timeout expires.
 async fn rounds_and_calm(stage: Stage) {
     let calm = stage.clone();
     drop(stormglass::sim::task::spawn(async move {
@@ -218,7 +218,7 @@ fn time_limits() {
     call(folder.path(), "fuzz order/punctual --from 0 --seeds 30 --schedule pos --json r.json").code(0);
     let result: Value = serde_json::from_slice(&fs::read(folder.path().join("r.json")).unwrap()).unwrap();
     let ended = result["stories"][0]["seen"]["the schedule was replaced"].as_u64();
-    assert!(ended.is_some_and(|ended| ended > 5), "the time limit starts again: {result}");
+    assert!(ended.is_some_and(|ended| ended > 5), "the timeout starts again: {result}");
 }
 
 fn complete() {

@@ -1,4 +1,4 @@
-//! Why a task has no result, and what becomes of its panic.
+//! Join errors, and the handling of a task's panic.
 
 use std::any::Any;
 use std::fmt;
@@ -50,7 +50,7 @@ impl JoinError {
         !self.0.is_panic()
     }
 
-    /// Returns whether the task panicked. In a world the panic is then no finding: the caller handles it.
+    /// Returns whether the task panicked. In a world the panic is then not a finding: the caller handles it.
     pub fn is_panic(&self) -> bool {
         if let Cause::Panic(panic) = &self.0 {
             panic.is_settled.store(true, Ordering::Relaxed);
@@ -84,7 +84,7 @@ pub(crate) struct TaskPanic {
     pub(crate) node: NodeId,
     pub(crate) message: String,
     pub(crate) backtrace: Option<String>,
-    /// Whether it was handled, or is a finding.
+    /// Whether it was handled or reported.
     is_settled: AtomicBool,
 }
 

@@ -8,7 +8,7 @@ use super::{Trace, payload};
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState, is_simulated};
 
-/// What a trace remembers, to write changes only and to name the fault that lost a message.
+/// The state of a trace writer: it writes only changes, and names the fault that dropped a message.
 #[derive(Default)]
 pub(super) struct Memory {
     /// The latest states of each node, by name.
@@ -20,7 +20,7 @@ pub(super) struct Memory {
     pub(super) payload: Option<String>,
 }
 
-/// Returns whether the running world writes a trace. Texts for the trace alone need no formatting without one.
+/// Returns whether the running world writes a trace. If not, callers can skip formatting.
 pub fn is_written() -> bool {
     is_simulated()
         && CONTEXT.with(|context| context.world.try_borrow().is_ok_and(|world| world.trace.is_some()))
@@ -57,7 +57,7 @@ pub fn operation(client: u64, number: u64, stage: &str, text: &str) {
 }
 
 impl Trace {
-    /// Keeps the text of a payload for the event of its sending, which must come next.
+    /// Keeps the text of a payload for the send event, which must come next.
     #[cold]
     pub(crate) fn describe_next(&mut self, payload: &impl Serialize) {
         self.memory.payload = Some(payload::describe(payload));
@@ -68,7 +68,8 @@ impl Trace {
         self.memory.cuts.insert((from, to), event);
     }
 
-    /// Remembers the event that stopped a node, until the node starts again. Its states end with both.
+    /// Remembers the event that stopped a node, until it restarts. Stopping and starting both clear its
+    /// states.
     pub(crate) fn remember_stop(&mut self, node: NodeId, what: &str, event: u64) {
         if matches!(what, "crash" | "exit" | "power off") {
             self.memory.stops.insert(node, event);
@@ -92,8 +93,8 @@ impl WorldState {
 }
 
 /// Records a state of the protocol that runs on this node, for the trace and the pages made of it:
-/// `state!("role", "leader of term {term}")`. It can stand where the state may have changed: only changes are
-/// written. An empty text ends the state. It is no event, and without a trace nothing is formatted.
+/// `state!("role", "leader of term {term}")`. Call it wherever the state may have changed: only changes are
+/// written. An empty text ends the state. It is not an event, and without a trace nothing is formatted.
 #[macro_export]
 macro_rules! state {
     ($name:literal, $($text:tt)+) => {

@@ -76,8 +76,8 @@ impl WorldState {
         self.digest_event(code, node, a, b)
     }
 
-    /// Does the same as [`count_event`](Self::count_event) for an event between steps, to which the limit of a step does not
-    /// apply.
+    /// Like [`count_event`](Self::count_event), for an event between steps, to which the limit per step does
+    /// not apply.
     #[inline(always)]
     pub(crate) fn digest_event(&mut self, code: Code, node: NodeId, a: u64, b: u64) -> u64 {
         self.events += 1;

@@ -13,7 +13,7 @@ const LONGEST: usize = 240;
 /// The call is dynamic, so that the JSON serializer is compiled once and not for every type of message.
 pub(super) fn describe(value: &dyn erased_serde::Serialize) -> String {
     let mut text = Cut(Vec::new());
-    // An error means that the rest was cut off, or that JSON has no form for it.
+    // An error means that the output was truncated, or that the value has no JSON form.
     let is_whole = value.serialize(&mut Serializer::with_formatter(&mut text, Words::default())).is_ok();
     let mut text = String::from_utf8_lossy(&text.0).trim_end_matches('\u{fffd}').to_owned();
     if !is_whole {
@@ -22,7 +22,7 @@ pub(super) fn describe(value: &dyn erased_serde::Serialize) -> String {
     text
 }
 
-/// Takes bytes until there are too many.
+/// A writer that fails once it has too many bytes.
 struct Cut(Vec<u8>);
 
 impl Write for Cut {

@@ -15,7 +15,7 @@ use crate::net::address::Target;
 use crate::network::{Buffer, CallKey, Content, Status};
 use crate::timers::TimerKey;
 
-/// Sends `request` and waits for the reply, at most for `patience` on the clock of the running node.
+/// Sends `request` and waits for the reply. `timeout` is measured on the clock of the running node.
 ///
 /// Dropping the future abandons the call. The request may still take effect.
 ///
@@ -24,11 +24,11 @@ use crate::timers::TimerKey;
 pub fn call<R: Request>(
     to: impl Into<Target>,
     request: &R,
-    patience: Duration,
+    timeout: Duration,
 ) -> impl Future<Output = Result<R::Reply, Error>> {
     let method = const { &Method { name: R::NAME, number: method_of::<R>() } };
     let (to, stage) = (to.into(), ManuallyDrop::new(Stage::Unsent));
-    Typed { request, exchange: Exchange { to, method, patience: nanos(patience), stage } }
+    Typed { request, exchange: Exchange { to, method, timeout: nanos(timeout), stage } }
 }
 
 /// Returns the error for a request that the server did not accept.
@@ -86,7 +86,7 @@ struct Exchange {
     to: Target,
     method: &'static Method,
     /// In nanoseconds.
-    patience: u64,
+    timeout: u64,
     /// Dropped by [`Exchange::abandon`], which `drop` calls if needed. `ManuallyDrop` stops the compiler from inlining
     /// the destructor of `Stage` into every future that makes a call.
     stage: ManuallyDrop<Stage>,
@@ -150,11 +150,11 @@ impl Exchange {
                 std::mem::swap(buffer, &mut payload)
             });
             context.buffer.set(Some(payload));
-            let deadline = world.local_time(node).saturating_add(self.patience);
+            let deadline = world.local_time(node).saturating_add(self.timeout);
             let timer = world.arm(node, deadline, context.cause.get(), cx.waker());
             context.wait.set(Wait::Reply(server));
             self.stage = ManuallyDrop::new(Stage::Sent(Sent { call, server, deadline, timer }));
-            if self.patience == 0 { self.time_out() } else { Poll::Pending }
+            if self.timeout == 0 { self.time_out() } else { Poll::Pending }
         })
     }
 
@@ -176,9 +176,9 @@ impl Exchange {
 
     #[inline(never)]
     fn send_over_stream(&mut self, payload: Buffer, cx: &mut Context<'_>) -> Reply {
-        let patience = Duration::from_nanos(self.patience);
+        let timeout = Duration::from_nanos(self.timeout);
         *self.stage =
-            Stage::OverStream(Box::pin(stream::call(self.to.clone(), self.method, payload, patience)));
+            Stage::OverStream(Box::pin(stream::call(self.to.clone(), self.method, payload, timeout)));
         self.poll_reply(cx)
     }
 
@@ -206,8 +206,8 @@ impl Exchange {
 
     #[cold]
     fn time_out(&self) -> Reply {
-        let patience = Duration::from_nanos(self.patience);
-        failed(Error::Unknown(format!("no reply from {} within {patience:?}", self.to)))
+        let timeout = Duration::from_nanos(self.timeout);
+        failed(Error::Unknown(format!("no reply from {} within {timeout:?}", self.to)))
     }
 
     /// Ends a call without a reply.
@@ -237,7 +237,7 @@ impl Drop for Exchange {
     }
 }
 
-/// What a call has led to.
+/// The state of a call after a poll.
 enum Progress {
     Waiting,
     TimedOut,
@@ -255,7 +255,7 @@ fn look(context: &ThreadContext, sent: &mut Sent, waker: &Waker) -> (Progress, O
     if let Some(index) = call.reply.take() {
         let status = world.net.messages.get(index).status();
         let payload = world.net.messages.exchange_payload(index, context.take_buffer());
-        // The arrival of the reply took the waker.
+        // The waker was consumed when the reply arrived.
         world.net.calls.close(sent.call);
         return (Progress::Answered(status, payload), world.timers.cancel(&mut world.queue, sent.timer));
     }

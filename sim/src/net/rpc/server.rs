@@ -88,7 +88,7 @@ impl<R: Request> Call<R> {
         self.reply.encode(reply);
     }
 
-    /// Sends the reply that `answer` makes of the request, which needs no copy of it. Otherwise like
+    /// Replies with the result of `answer`, which takes the request by value. Otherwise like
     /// [`reply`](Call::reply).
     #[inline]
     pub fn answer(self, answer: impl FnOnce(R) -> R::Reply) {
@@ -137,7 +137,7 @@ impl Server {
         Fut: Future<Output = Option<R::Reply>> + 'static,
     {
         let serve = move |from, payload: Buffer, to: ReplyTo| match decode::<R>(payload) {
-            // Unlike an async block, `map` has no room for a second copy of the handler's future.
+            // `map` instead of an async block, which would reserve space for the handler's future twice.
             Ok(request) => drop(spawn(handler(from, request).map(move |reply: Option<R::Reply>| {
                 if let Some(reply) = reply {
                     to.encode(&reply);
@@ -209,7 +209,7 @@ impl ReplyTo {
         self.send(why, Buffer::default(), &|_| ());
     }
 
-    /// Answers that the request could not be decoded, in a task like that of a handler.
+    /// Replies that the request could not be decoded, from a new task as a handler would.
     #[cold]
     fn refuse_in_task(self) {
         drop(spawn(async move { self.refuse(Status::Undecodable) }));

@@ -27,7 +27,7 @@ use crate::engine::{CONTEXT, is_simulated, with_world};
 use crate::net::address::Target;
 use crate::net::tcp::{TcpListener, TcpStream};
 use crate::network::{Buffer, Status};
-use crate::time::{Sleep, sleep, timeout};
+use crate::time::{self, Sleep, sleep};
 
 const REQUEST: u8 = 0;
 /// The maximum length of a frame. A longer one is an error of the peer and ends the connection.
@@ -46,7 +46,7 @@ pub(super) async fn call(
     to: Target,
     method: &Method,
     payload: Buffer,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Buffer, Error> {
     let refused = |error: io::Error| Error::Refused(format!("{to}: {error}"));
     // Whether the request may have been sent. Until then a timeout means that it had no effect.
@@ -64,10 +64,10 @@ pub(super) async fn call(
             other => Err(refusal(other, &to, method.name)),
         }
     };
-    match timeout(patience, exchange).await {
+    match time::timeout(timeout, exchange).await {
         Ok(result) => result,
-        Err(_) if sent.get() => Err(Error::Unknown(format!("no reply from {to} within {patience:?}"))),
-        Err(_) => Err(Error::Refused(format!("no connection to {to} within {patience:?}"))),
+        Err(_) if sent.get() => Err(Error::Unknown(format!("no reply from {to} within {timeout:?}"))),
+        Err(_) => Err(Error::Refused(format!("no connection to {to} within {timeout:?}"))),
     }
 }
 
@@ -207,7 +207,7 @@ pub(super) struct Accepting {
     connections: JoinSet<()>,
     calls: mpsc::Receiver<RawCall>,
     gather: mpsc::Sender<RawCall>,
-    /// Runs after an error, which may last.
+    /// The backoff after an accept error, which may persist.
     pause: Option<Pin<Box<Sleep>>>,
 }
 

@@ -1,4 +1,4 @@
-//! A handle to one end of a simulated connection. It consists of numbers only, so it is `Send`.
+//! A handle to one endpoint of a simulated connection. It holds only indices, so it is `Send`.
 
 use std::io;
 use std::net::SocketAddr;
@@ -31,17 +31,17 @@ impl Handle {
         })
     }
 
-    /// Returns the first handle of an end, which was counted when the end was created.
+    /// Returns the first handle of an endpoint, which its reference count already includes.
     pub(super) fn of(streams: &mut Streams, index: u32) -> Option<Handle> {
         let generation = streams.endpoints.generation(index)?;
         let endpoint = streams.endpoints.get(index)?;
         Some(Handle { key: Key { index, generation }, local: endpoint.local, remote: endpoint.remote })
     }
 
-    /// Creates another handle to the same end.
+    /// Creates another handle to the same endpoint.
     pub(super) fn share(&self) -> Handle {
         let Handle { key, local, remote } = *self;
-        // If the end is gone already, the count does not matter.
+        // If the endpoint is gone already, the count does not matter.
         let _ = self.with(|_, world| world.net.streams.endpoints.get(key.index).map(|it| it.handles += 1));
         Handle { key, local, remote }
     }
@@ -58,7 +58,8 @@ impl Handle {
         self.remote
     }
 
-    /// Calls `f` with the state of the world. Fails if the end is gone, by a crash or the end of its world.
+    /// Calls `f` with the state of the world. Fails if the endpoint is gone, by a crash or the end of its
+    /// world.
     fn with<R>(&self, f: impl FnOnce(&ThreadContext, &mut WorldState) -> R) -> io::Result<R> {
         let done = CONTEXT.try_with(|context| {
             let world = &mut *context.world.borrow_mut();
@@ -94,7 +95,7 @@ impl Handle {
         })
     }
 
-    /// Registers the running task as waiting for the end.
+    /// Registers the waker of the running task with the endpoint.
     fn wait<R>(&self, wait_for: StreamWait, cx: &mut Context<'_>) -> Poll<io::Result<R>> {
         let waits = self.endpoint(|endpoint| {
             let waiters =

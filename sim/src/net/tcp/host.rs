@@ -13,7 +13,7 @@ use crate::network::{self, Content, Protocol};
 use crate::timers::{Kind, Planned};
 
 impl WorldState {
-    /// Creates an end of a connection.
+    /// Creates an endpoint.
     fn add_endpoint(&mut self, connection: Connection, ends: Ends, parent: Option<u32>) -> Key {
         let (node, port, peer, peer_port) = ends;
         let address = |node: NodeId, port| SocketAddr::new(self.nodes[node.index()].ip, port);
@@ -46,7 +46,7 @@ impl WorldState {
         };
         let mut port = self.claim_port(Protocol::Stream, node, 0)?;
         if (node, port) == (peer, address.port()) {
-            // Otherwise the stream would be its own peer.
+            // Avoid a self-connection.
             port = self.claim_port(Protocol::Stream, node, 0)?;
         }
         self.net.bind(Protocol::Stream, node, port, NO_LISTENER);
@@ -102,7 +102,8 @@ impl WorldState {
         None
     }
 
-    /// Returns whether a node reaches a listener. One at a loopback address is only there for its own node.
+    /// Returns whether a node can reach a listener. One on a loopback address is reachable only from its own
+    /// node.
     fn is_reachable(&mut self, listener: u32, from: NodeId) -> bool {
         self.net.streams.listeners.get(listener).is_some_and(|it| !it.is_loopback || it.node == from)
     }
@@ -119,8 +120,8 @@ impl WorldState {
         self.transmit(node, peer, label, Content::Segment, payload);
     }
 
-    /// Updates an end after any change: sends its segments, wakes waiting tasks, sets its timer, and removes
-    /// it if it is over.
+    /// Updates an endpoint after any change: sends its segments, wakes waiting tasks, sets its timer, and
+    /// removes it if it is closed.
     pub(super) fn settle(&mut self, index: u32) {
         let now = self.now;
         loop {
@@ -161,7 +162,7 @@ impl WorldState {
         if over { self.remove_endpoint(index) } else { self.set_timer(index) }
     }
 
-    /// Removes the association of a connection's segments with this end.
+    /// Stops routing the connection's segments to this endpoint.
     fn forget_connection(&mut self, index: u32) {
         let Some(endpoint) = self.net.streams.endpoints.get(index) else { return };
         let ends = endpoint.ends();
@@ -196,7 +197,7 @@ impl WorldState {
         }
     }
 
-    /// Plans the next deadline of an end, unless an earlier entry in the queue already covers it.
+    /// Schedules the next deadline of an endpoint, unless an earlier entry in the queue already covers it.
     fn set_timer(&mut self, index: u32) {
         let streams = &mut self.net.streams;
         let (Some(generation), Some(endpoint)) =
@@ -246,7 +247,7 @@ impl WorldState {
         true
     }
 
-    /// Returns whether a probe by a stalled end would have an effect: its peer is gone or has space again.
+    /// Returns whether a zero-window probe would have an effect: the peer is gone or has space again.
     fn probe_has_effect(&mut self, index: u32) -> bool {
         let streams = &mut self.net.streams;
         let Some(endpoint) = streams.endpoints.get(index) else { return false };
@@ -271,7 +272,7 @@ impl WorldState {
         }
     }
 
-    /// Removes an end immediately. If `reset_peer` is set, the peer receives RST.
+    /// Removes an endpoint immediately. If `reset_peer` is set, the peer receives RST.
     pub(super) fn end_stream(&mut self, index: u32, reset_peer: bool) {
         if reset_peer && let Some(endpoint) = self.net.streams.endpoints.get(index) {
             endpoint.connection.reset();

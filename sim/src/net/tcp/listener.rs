@@ -137,11 +137,11 @@ impl Drop for TcpListener {
 }
 
 impl WorldState {
-    /// Takes a place in the backlog for a new handshake. Returns `false` if there is none.
+    /// Reserves a backlog slot for a new handshake. Returns `false` if the backlog is full.
     pub(super) fn take_backlog(&mut self, listener: u32) -> bool {
         self.net.streams.listeners.get(listener).is_some_and(|listening| {
             let waiting = listening.handshakes as usize + listening.complete.len();
-            // As on Linux, one more than asked for.
+            // Linux accepts one more than the backlog.
             let room = waiting <= listening.backlog as usize;
             listening.handshakes += u32::from(room);
             room

@@ -1,4 +1,4 @@
-//! What streams and listeners can do without waiting, for the sockets of processes.
+//! Readiness of streams and listeners, for the sockets of processes.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,7 +24,7 @@ pub(crate) struct StreamState {
     /// Whether the peer has closed its direction and all data has arrived.
     pub(crate) is_at_end: bool,
     pub(crate) broken: Option<io::ErrorKind>,
-    /// Whether a call has returned the reason why the stream is broken.
+    /// Whether the connection's error was already reported.
     pub(crate) is_reported: bool,
 }
 
@@ -86,7 +86,7 @@ impl TcpStream {
         self.handle()?.poll_peek(cx, buffer)
     }
 
-    /// Returns the reason why the stream is broken, unless a call has returned it already.
+    /// Takes the connection's error, unless it was already reported.
     pub(crate) fn take_error(&self) -> Option<io::ErrorKind> {
         let broken = self.handle().ok()?.endpoint(|endpoint| {
             let why = endpoint.connection.broken().filter(|_| !endpoint.is_reported);
@@ -96,7 +96,7 @@ impl TcpStream {
         broken.ok().flatten()
     }
 
-    /// Returns the state. `waker` is woken when reading or writing becomes possible that is not now.
+    /// Returns the state, and registers `waker` for the next change of readiness.
     pub(crate) fn state(&self, waker: &Waker) -> io::Result<StreamState> {
         Ok(self.handle()?.state(waker))
     }
@@ -127,7 +127,7 @@ impl TcpListener {
     }
 }
 
-/// A port for streams on which nothing listens yet.
+/// A TCP port that is bound but not yet listening.
 #[derive(Debug)]
 pub(crate) struct ReservedPort {
     node: NodeId,

@@ -67,7 +67,7 @@ impl WorldState {
         Some(count)
     }
 
-    /// Releases a handle. The end is closed with its last handle.
+    /// Releases a handle. The endpoint is closed with its last handle.
     pub(super) fn release_stream(&mut self, index: u32) {
         let Some(endpoint) = self.net.streams.endpoints.get(index) else { return };
         endpoint.handles -= 1;

@@ -1,5 +1,5 @@
-//! One end of a connection: the state machine of RFC 9293, without input or output. It takes segments and the
-//! time, and returns what to send.
+//! One endpoint of a connection: the state machine of RFC 9293, without input or output. It takes segments
+//! and the time, and returns what to send.
 
 use std::io;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use super::segment::{ACK, FIN, Header, PROBE, RST, SYN};
 use super::sending::Sending;
 use super::{Break, SECOND};
 
-/// The maximum number of repetitions of a SYN and of a SYN-ACK, as on Linux.
+/// The maximum number of retransmissions of a SYN and of a SYN-ACK, as on Linux.
 const SYN_RETRIES: u32 = 6;
 const SYN_ACK_RETRIES: u32 = 5;
 
@@ -31,12 +31,12 @@ pub(crate) struct Connection {
     pub(crate) receiving: Receiving,
     /// The sequence number of this side's SYN.
     syn: u64,
-    /// The number of repetitions of the SYN or SYN-ACK, and the time of the last one.
+    /// The number of retransmissions of the SYN or SYN-ACK, and the time of the last one.
     tries: u32,
     tried: u64,
     /// The flags of a segment that must be sent as soon as possible.
     due_flags: u8,
-    /// Whether no handle refers to this end any more.
+    /// Whether no handle refers to this endpoint any more.
     abandoned: bool,
 }
 
@@ -62,12 +62,12 @@ impl Connection {
         }
     }
 
-    /// Creates the end that connects.
+    /// Creates the endpoint of an active open.
     pub(crate) fn connect(syn: u64, now: u64) -> Connection {
         Connection::new(State::Connecting, syn, 0, now)
     }
 
-    /// Creates the end that answers a SYN.
+    /// Creates the endpoint of a passive open, from a SYN.
     pub(crate) fn answer(syn: u64, header: &Header, now: u64) -> Connection {
         Connection::new(State::Accepting, syn, header.seq + 1, now)
     }
@@ -83,7 +83,7 @@ impl Connection {
         }
     }
 
-    /// Returns whether the end can be removed.
+    /// Returns whether the endpoint can be removed.
     pub(crate) fn is_over(&self) -> bool {
         self.abandoned && (self.broken().is_some() || self.sending.is_finished())
     }
@@ -117,8 +117,8 @@ impl Connection {
         }
     }
 
-    /// Handles a segment. Returns `false` if it belongs to no connection of this end and must be answered
-    /// with RST.
+    /// Handles a segment. Returns `false` if it belongs to no connection of this endpoint and must be
+    /// answered with RST.
     pub(crate) fn receive(&mut self, header: &Header, data: &[u8], now: u64) -> bool {
         match self.state {
             State::Connecting => return self.receive_connecting(header, now),
@@ -132,8 +132,8 @@ impl Connection {
             return true;
         }
         if header.has(SYN) {
-            // A repeated SYN, because its answer was lost, or one of another connection, whose sender will
-            // recognise that.
+            // A retransmitted SYN whose SYN-ACK was lost, or a SYN of another connection, whose sender will
+            // notice the mismatch.
             self.due_flags |= if self.state == State::Accepting { SYN } else { ACK };
             return true;
         }
@@ -250,8 +250,7 @@ impl Connection {
         "timed out"
     }
 
-    /// Removes the first unread bytes, which have been read. Returns whether the peer must learn of the free
-    /// space.
+    /// Removes bytes that were read. Returns whether to send a window update.
     pub(crate) fn consume(&mut self, count: usize) -> bool {
         let opens = self.receiving.consume(count);
         if opens && self.is_open() {

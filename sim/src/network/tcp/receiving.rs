@@ -12,7 +12,7 @@ pub(crate) struct Receiving {
     next: u64,
     /// Data that is in order and unread.
     ready: VecDeque<u8>,
-    /// Data that arrived before earlier data, by its first sequence number.
+    /// Out-of-order data, by its first sequence number.
     early: BTreeMap<u64, Vec<u8>>,
     /// The sequence number of the peer's FIN, once it has arrived.
     fin: Option<u64>,
@@ -30,7 +30,7 @@ impl Receiving {
         self.next
     }
 
-    /// Returns the first sequence number for which there is no space. It never decreases.
+    /// Returns the right edge of the window. It never decreases.
     pub(crate) fn edge(&self) -> u64 {
         self.next + (BUFFER - self.ready.len() as u64)
     }
@@ -74,8 +74,8 @@ impl Receiving {
             if seq == self.next {
                 self.append(data);
             } else {
-                // Of two pieces with the same start the first one is kept. If the second is longer, its end
-                // is sent again.
+                // Of two segments with the same start, keep the first. If the second is longer, the peer
+                // retransmits the rest.
                 self.early.entry(seq).or_insert_with(|| data.to_vec());
             }
         }
@@ -99,8 +99,8 @@ impl Receiving {
         self.ready.as_slices()
     }
 
-    /// Removes the first bytes, which have been read. Returns whether to advertise the free space: once it
-    /// has grown by half the buffer (to avoid the silly window syndrome, RFC 1122 §4.2.3.3).
+    /// Removes bytes that were read. Returns whether to send a window update: once the window has grown by
+    /// half the buffer, which avoids the silly window syndrome (RFC 1122 §4.2.3.3).
     pub(crate) fn consume(&mut self, count: usize) -> bool {
         self.ready.drain(..count);
         !self.is_at_end() && self.edge() - self.advertised >= BUFFER / 2

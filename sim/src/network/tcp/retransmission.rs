@@ -2,19 +2,19 @@
 
 use super::SECOND;
 
-/// The interval before a round trip was measured.
+/// The retransmission timeout before the first round trip is measured.
 pub(crate) const INITIAL: u64 = SECOND;
 const SHORTEST: u64 = SECOND / 5;
 const LONGEST: u64 = 60 * SECOND;
 /// The time without progress after which the connection breaks.
-const PATIENCE: u64 = 120 * SECOND;
+const USER_TIMEOUT: u64 = 120 * SECOND;
 
 #[derive(Debug)]
 pub(crate) struct RetransmissionTimer {
     /// The smoothed round-trip time and its deviation.
     measured: Option<(u64, u64)>,
-    /// The number of times the interval was doubled.
-    add_copy: u32,
+    /// The backoff exponent: how often the interval was doubled.
+    backoff: u32,
     /// The time at which the timer was started, while it is running.
     started: Option<u64>,
     /// The time of the last progress.
@@ -25,7 +25,7 @@ pub(crate) struct RetransmissionTimer {
 
 impl RetransmissionTimer {
     pub(crate) const fn new() -> RetransmissionTimer {
-        RetransmissionTimer { measured: None, add_copy: 0, started: None, progress: 0, timed: None }
+        RetransmissionTimer { measured: None, backoff: 0, started: None, progress: 0, timed: None }
     }
 
     /// Updates the interval with a measured round trip.
@@ -41,7 +41,7 @@ impl RetransmissionTimer {
     fn interval(&self) -> u64 {
         let base = self.measured.map_or(INITIAL, |(smooth, deviation)| smooth + 4 * deviation);
         // From any base, ten doublings exceed the longest interval.
-        (base.max(SHORTEST) << self.add_copy.min(10)).min(LONGEST)
+        (base.max(SHORTEST) << self.backoff.min(10)).min(LONGEST)
     }
 
     /// Measures the round trip of the sequence number `seq`, unless another measurement is under way.
@@ -74,25 +74,25 @@ impl RetransmissionTimer {
         if let Some((_, sent)) = self.timed.take_if(|(seq, _)| *seq < ack) {
             self.measure(now - sent);
         }
-        self.add_copy = 0;
+        self.backoff = 0;
         self.progress = now;
         self.started = more.then_some(now);
     }
 
     /// Returns the time at which the timer expires.
     pub(crate) fn deadline(&self) -> Option<u64> {
-        self.started.map(|started| (started + self.interval()).min(self.progress + PATIENCE))
+        self.started.map(|started| (started + self.interval()).min(self.progress + USER_TIMEOUT))
     }
 
     /// Handles the expiry: restarts the timer with twice the interval. Returns `false` if the connection must
     /// break.
     pub(crate) fn expire(&mut self, now: u64) -> bool {
-        self.add_copy += 1;
+        self.backoff += 1;
         self.started = Some(now);
-        // The round trip of a repeated segment cannot be measured: the acknowledgement could belong to either
-        // copy (Karn).
+        // Karn's algorithm: do not time a retransmitted segment, since the acknowledgement could be for
+        // either copy.
         self.timed = None;
-        now < self.progress + PATIENCE
+        now < self.progress + USER_TIMEOUT
     }
 }
 
@@ -102,34 +102,34 @@ mod tests {
 
     #[test]
     fn intervals_double_up_to_a_minute_and_the_connection_breaks_after_two() {
-        let mut pace = RetransmissionTimer::new();
-        pace.measure(SECOND / 100);
-        pace.start(0);
+        let mut timer = RetransmissionTimer::new();
+        timer.measure(SECOND / 100);
+        timer.start(0);
         let mut tries = Vec::new();
         let end = loop {
-            let now = pace.deadline().expect("runs");
-            if !pace.expire(now) {
+            let now = timer.deadline().expect("runs");
+            if !timer.expire(now) {
                 break now;
             }
             tries.push(now / 100_000_000);
         };
         assert_eq!(tries, [2, 6, 14, 30, 62, 126, 254, 510, 1022]);
-        assert_eq!(end, PATIENCE);
+        assert_eq!(end, USER_TIMEOUT);
     }
 
     #[test]
     fn interval_follows_round_trips_and_progress_resets_the_doubling() {
-        let mut pace = RetransmissionTimer::new();
-        assert_eq!(pace.interval(), INITIAL);
+        let mut timer = RetransmissionTimer::new();
+        assert_eq!(timer.interval(), INITIAL);
         for _ in 0..100 {
-            pace.measure(SECOND / 2);
+            timer.measure(SECOND / 2);
         }
-        assert_eq!(pace.interval() / 10_000_000, 50);
-        pace.start(0);
-        assert!(pace.expire(SECOND) && pace.interval() >= SECOND);
-        pace.acknowledged(1, true, SECOND);
-        assert_eq!(pace.deadline().expect("more is on its way") / 10_000_000, 150);
-        pace.acknowledged(2, false, SECOND);
-        assert_eq!(pace.deadline(), None);
+        assert_eq!(timer.interval() / 10_000_000, 50);
+        timer.start(0);
+        assert!(timer.expire(SECOND) && timer.interval() >= SECOND);
+        timer.acknowledged(1, true, SECOND);
+        assert_eq!(timer.deadline().expect("more is in flight") / 10_000_000, 150);
+        timer.acknowledged(2, false, SECOND);
+        assert_eq!(timer.deadline(), None);
     }
 }

@@ -7,7 +7,7 @@ pub(crate) const SYN: u8 = 1;
 pub(crate) const ACK: u8 = 2;
 pub(crate) const FIN: u8 = 4;
 pub(crate) const RST: u8 = 8;
-/// Requests an acknowledgement, to learn whether the peer has space again.
+/// A zero-window probe: requests an acknowledgement with the current window.
 pub(crate) const PROBE: u8 = 16;
 
 /// The header of a segment.

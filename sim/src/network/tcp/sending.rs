@@ -1,4 +1,4 @@
-//! The sending direction of a connection: determines what to send and what to send again.
+//! The sending direction of a connection: transmission and retransmission.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -16,9 +16,9 @@ pub(crate) struct Sending {
     acknowledged: u64,
     /// The next sequence number to send. After a timeout it returns to the first unacknowledged one.
     next: u64,
-    /// The end of everything that was ever sent.
+    /// The highest sequence number sent so far, exclusive.
     top: u64,
-    /// The first sequence number for which the peer has no space.
+    /// The right edge of the peer's window.
     edge: u64,
     /// The sequence number of the FIN, once the direction is closed.
     fin: Option<u64>,
@@ -28,7 +28,7 @@ pub(crate) struct Sending {
     /// Whether small segments are sent immediately, even if earlier data is unacknowledged (Nagle's algorithm
     /// is off, RFC 896).
     pub(crate) nodelay: bool,
-    /// Whether the peer has no space and probes would have no effect.
+    /// Whether the peer's window is zero and probes would have no effect.
     probing_stopped: bool,
 }
 
@@ -92,7 +92,7 @@ impl Sending {
         self.acknowledged + self.buffer.len() as u64
     }
 
-    /// Returns whether there is data to send, none is unacknowledged, and the peer has no space.
+    /// Returns whether the sender is blocked by a zero window, with nothing in flight.
     pub(crate) fn is_stalled(&self) -> bool {
         self.acknowledged == self.next && self.next < self.end() && self.edge <= self.next
     }

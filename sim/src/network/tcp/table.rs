@@ -1,4 +1,4 @@
-//! The ends of all connections and all listeners of a world.
+//! The connection endpoints and listeners of a world.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ pub(crate) struct Key {
     pub(crate) generation: u32,
 }
 
-/// The key of a connection at one end: this node and port, and the peer's node and port.
+/// The four-tuple of an endpoint: this node and port, and the peer's node and port.
 pub(crate) type Ends = (NodeId, u16, NodeId, u16);
 
 #[derive(Debug)]
@@ -28,18 +28,18 @@ pub(crate) struct Endpoint {
     pub(crate) local: SocketAddr,
     pub(crate) remote: SocketAddr,
     pub(crate) connection: Connection,
-    /// Whether a call has returned the reason why the connection is broken. As on Linux, only one does: later ones see
-    /// the end of the stream and a broken pipe.
+    /// Whether the connection's error was reported. As on Linux, that happens once: later calls see the end
+    /// of the stream or a broken pipe.
     pub(crate) is_reported: bool,
     /// The number of handles. The queue of a listener counts as one.
     pub(crate) handles: u8,
     /// The listener, until the handshake is complete.
     pub(crate) parent: Option<u32>,
-    /// Whether this end connected, and so occupies an ephemeral port.
+    /// Whether this endpoint connected, and so occupies an ephemeral port.
     pub(crate) owns_port: bool,
     pub(crate) readers: Waiters,
     pub(crate) writers: Waiters,
-    /// The time of the earliest entry in the queue for the timer of this end.
+    /// The time of the earliest entry in the queue for the timer of this endpoint.
     pub(crate) queued: Option<u64>,
     /// The event that set the timer.
     pub(crate) cause: u64,
@@ -118,7 +118,7 @@ impl<T> Slots<T> {
     }
 }
 
-/// The value for a port that belongs to a connecting end, on which nothing listens.
+/// The marker of a port that an outgoing connection uses, so that nothing listens on it.
 pub(crate) const NO_LISTENER: u32 = u32::MAX;
 
 pub(crate) struct Streams {
@@ -128,7 +128,7 @@ pub(crate) struct Streams {
     pub(crate) ends: FxHashMap<Ends, u32>,
     /// The random stream of each direction between two nodes.
     pub(crate) chance: FxHashMap<(NodeId, NodeId), StreamId>,
-    /// The number of ends created so far.
+    /// The number of endpoints created so far.
     pub(crate) made: u64,
 }
 
@@ -143,9 +143,9 @@ impl Streams {
         }
     }
 
-    /// Returns the first sequence number of a new end. Each end has its own range of 2⁴⁰, so that segments of
-    /// an earlier connection cannot be mistaken for those of a later one. (RFC 6528 achieves this with a
-    /// clock.)
+    /// Returns the initial sequence number of a new endpoint. Each has its own range of 2⁴⁰, so that segments
+    /// of an earlier connection cannot be mistaken for those of a later one. (RFC 6528 uses a clock for
+    /// this.)
     pub(crate) fn first_number(&mut self) -> u64 {
         self.made += 1;
         self.made << 40

@@ -1,4 +1,4 @@
-//! The strategy for one run of a search: it follows a path, and then avoids events that need not be explored.
+//! The strategy for one run of a search: follows a given prefix, then avoids events in the sleep set.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,8 +12,7 @@ use crate::strategy::{Dice, Event, Kind, Lateness, Strategy};
 #[derive(Clone, Debug, Default)]
 pub struct Run {
     path: Vec<u64>,
-    /// The sleep set: at the end of the path, the events that were explored from there; later, those that
-    /// need not be explored.
+    /// The sleep set: events that need not be explored from the current point.
     sleep_set: Vec<Step>,
     frames: Vec<Frame>,
     places: Vec<u64>,

@@ -60,7 +60,7 @@ struct Frame {
     shared_access: bool,
     /// The events that could have happened.
     enabled: Vec<u64>,
-    /// Whether time passed directly before, because only timers were left.
+    /// Whether time advanced just before, because only timers were left.
     time_passed: bool,
     /// The sleep set: events whose alternatives from here have been explored.
     sleep_set: Vec<Step>,
@@ -85,7 +85,7 @@ impl Frame {
 pub struct Search {
     max_runs: u64,
     frames: Vec<Frame>,
-    /// The number of choices that the next run has in common with the last one.
+    /// The length of the prefix that the next run shares with the last one.
     shared: usize,
     started: bool,
     over: bool,
@@ -178,9 +178,8 @@ impl Search {
         self.add_missed_events(&sleep_set);
     }
 
-    /// Adds events that could have happened but did not, because the run ended or another event prevented
-    /// them. They are in no race. Each is added to the source set of the last choice at which it could have
-    /// happened.
+    /// Adds events that were enabled but never happened, because the run ended or another event disabled
+    /// them. No race covers them, so each joins the source set of the last choice at which it was enabled.
     fn add_missed_events(&mut self, sleep_set: &[Step]) {
         let happened = self.frames.iter().map(|frame| frame.event.id);
         let mut known: FxHashSet<u64> = happened.chain(sleep_set.iter().map(|step| step.id)).collect();

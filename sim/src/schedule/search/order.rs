@@ -8,7 +8,7 @@ pub(super) struct Order {
     before: Vec<Vec<u64>>,
     /// For each event the index of its cause.
     cause: Vec<Option<usize>>,
-    /// For each event the index of the last one before which time passed.
+    /// For each event, the index of the latest advance of time before it.
     floor: Vec<usize>,
 }
 
@@ -48,7 +48,7 @@ impl Order {
         has(&self.before[other], one)
     }
 
-    /// Returns where another choice must be made, and which, for every race that ends at `from` or later.
+    /// Returns the backtrack points, with their events, for every race that ends at `from` or later.
     pub(super) fn reversals(&self, frames: &[Frame], from: usize) -> Vec<(usize, u64)> {
         let mut reversals: Vec<(usize, u64)> = Vec::new();
         for later in from..frames.len() {
@@ -65,8 +65,8 @@ impl Order {
                 }
                 match initials.iter().find(|id| frame.enabled.contains(id)) {
                     Some(&id) => reversals.push((earlier, id)),
-                    // Timers can become impossible again, so it is not known which event leads there. All of
-                    // them must be tried.
+                    // A timer can be disabled again, so it is unknown which event enables it. Try all of
+                    // them.
                     None => reversals.extend(
                         frame
                             .enabled
@@ -89,8 +89,8 @@ impl Order {
                 .any(|between| self.is_before(earlier, between) && self.is_before(between, later))
     }
 
-    /// Returns the events with which a run may continue in place of `earlier`, so that `later` happens before
-    /// it.
+    /// Returns the initials of a race: the events that can run instead of `earlier` so that `later` comes
+    /// first.
     fn initials(&self, frames: &[Frame], earlier: usize, later: usize) -> Vec<u64> {
         let free = (earlier + 1..later).filter(|&between| !self.is_before(earlier, between));
         let free: Vec<usize> = free.chain([later]).collect();

@@ -1,10 +1,10 @@
-//! The event queue, ordered by time and then by the order of planning.
+//! The event queue, ordered by time and then by insertion.
 //!
-//! Few entries are in a sorted list. More are in a calendar queue: time is divided into ticks of about two
-//! milliseconds. The entries of the current tick are sorted. Those of the following second are unsorted, in one
-//! page per tick, and are sorted when their tick begins. Later ones are in a heap. So the cost of planning does
-//! not depend on the number of pending entries, and a timer that is cancelled before its tick, like most
-//! timeouts, is never sorted.
+//! A small queue is a sorted list, a larger one a calendar queue: time is divided into ticks of about two
+//! milliseconds. The entries of the current tick are sorted. Those of the following second are unsorted, in
+//! one page per tick, and are sorted when their tick begins. Later ones are in a heap. So the cost of an
+//! insertion does not depend on the number of pending entries, and a timer that is cancelled before its tick,
+//! like most timeouts, is never sorted.
 
 #[cfg(test)]
 mod tests;
@@ -14,13 +14,13 @@ use std::collections::BinaryHeap;
 
 use super::planned::{Entry, Planned};
 
-/// The most entries of the list. The queue returns to the list when a quarter of them is left.
+/// The maximum length of the list. The calendar turns back into a list at a quarter of this.
 const FEW: usize = 8;
 /// The length of a tick is 2²¹ ns.
 const SHIFT: u32 = 21;
 /// The number of pages, one per tick. Together they cover about a second.
 const PAGES: usize = 512;
-/// The most entries of a page that is searched for a cancelled event.
+/// The maximum size of a page that is searched for a cancelled event.
 const SEARCHED: usize = 16;
 
 pub(crate) struct Queue {
@@ -41,7 +41,7 @@ pub(crate) struct Queue {
     far: BinaryHeap<Reverse<Entry>>,
     /// The number of entries planned so far.
     sequence: u64,
-    /// The number of entries that are gone again.
+    /// The number of entries removed so far.
     removed: u64,
     /// The number of entries whose event was cancelled.
     stale: usize,
@@ -261,7 +261,7 @@ impl Queue {
         if self.is_list
             && let Some(place) = self.sorted.iter().position(|entry| entry.planned == planned)
         {
-            // So few entries move faster one by one than through `remove`.
+            // With so few entries, a loop is faster than `remove`.
             (place + 1..self.sorted.len()).for_each(|next| self.sorted.swap(next - 1, next));
             self.sorted.pop();
             self.removed += 1;

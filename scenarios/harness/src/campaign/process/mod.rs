@@ -28,8 +28,7 @@ const STDERR_GRACE: Duration = Duration::from_millis(300);
 /// Real time in which a process that has closed its pipes must end.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The limit on a run's real time, as a multiple of the limit on its processor time. It ends runs that wait
-/// for something outside the run, which takes no processor time.
+/// The limit on a run's real time, as a multiple of that on its processor time. It catches runs that are blocked.
 const REAL_TIME_FACTOR: u32 = 10;
 
 /// Real time in which a worker must be ready.
@@ -57,8 +56,7 @@ impl Event {
         }
     }
 
-    /// Returns what the code under test has printed. A line that the worker addresses to its parent may begin
-    /// with it.
+    /// Returns the output of the code under test, which may precede a protocol message on the same line.
     pub(super) fn output(&self) -> Option<&str> {
         let (Event::Stdout(_, line) | Event::Stderr(_, line)) = self else { return None };
         let own = [MARK, RUN_BEGINS].iter().filter_map(|mark| line.find(mark)).min();
@@ -85,13 +83,13 @@ pub(super) struct Worker {
     stderr_closed: bool,
     /// The last lines of the stderr of the latest run.
     output: VecDeque<String>,
-    /// The number of runs that began, by what its stderr says.
+    /// The number of runs that have started, according to the marks on stderr.
     begun: u64,
     /// The sum of the processor time of all runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
 }
 
-/// The unit that a process was working on with the cause of the end, and the units that had not begun.
+/// What a dead worker leaves: the unit in progress with the cause of death, and the units not yet started.
 type Remains = (Option<(Unit, Cause)>, VecDeque<Unit>);
 
 impl Worker {
@@ -108,7 +106,8 @@ impl Worker {
         command
             .arg0(name)
             .arg("worker")
-            .arg(format!("--patience={}ms", limits.patience.as_millis().max(1)))
+            // The former name, which other builds also know.
+            .arg(format!("--patience={}ms", limits.timeout.as_millis().max(1)))
             .arg(format!("--memory={}", limits.memory))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -215,7 +214,7 @@ impl Worker {
         if let Some(nth) = message.strip_prefix(HUNG) {
             // The run may have been answered since.
             if nth.parse() == Ok(self.answered) && !self.units.is_empty() {
-                self.kill(Hang::Cpu(self.limits.patience));
+                self.kill(Hang::Cpu(self.limits.timeout));
             }
             return Ok(None);
         }
@@ -233,7 +232,7 @@ impl Worker {
     pub(super) fn check_time(&mut self, passed: Duration) {
         self.waited += passed;
         let limit =
-            if self.ready { self.limits.patience.saturating_mul(REAL_TIME_FACTOR) } else { START_TIMEOUT };
+            if self.ready { self.limits.timeout.saturating_mul(REAL_TIME_FACTOR) } else { START_TIMEOUT };
         if !self.units.is_empty() && self.accepts_units() && self.waited > limit {
             self.kill(Hang::RealTime(limit));
         }
@@ -250,8 +249,8 @@ impl Worker {
         self.stdout_closed.is_some_and(|since| self.stderr_closed || since.elapsed() > STDERR_GRACE)
     }
 
-    /// Cleans up after the process. Returns the unit that was in progress with the cause of the end, and the
-    /// units that had not begun. `is_retry`: the unit in progress has lost a process before.
+    /// Reaps the process. Returns the unit in progress with the cause of death, and the units not yet
+    /// started. `is_retry` says that the unit in progress has already lost a worker.
     pub(super) fn finish(mut self, is_retry: bool) -> io::Result<Remains> {
         drop(self.stdin.take());
         let (status, ended_itself) = self.wait()?;
@@ -314,7 +313,7 @@ fn read_lines(
         let mut pipe = BufReader::new(pipe);
         let mut line = Vec::new();
         while let Ok(1..) = pipe.read_until(b'\n', &mut line) {
-            // An answer without its end is not valid: the process was killed while it wrote.
+            // Discard a partial line: the process was killed while writing.
             if !line.ends_with(b"\n") && line.windows(MARK.len()).any(|part| part == MARK.as_bytes()) {
                 break;
             }

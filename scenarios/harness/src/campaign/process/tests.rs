@@ -14,7 +14,7 @@ fn witness(events: Vec<Event>) -> String {
         waited: Duration::ZERO,
         ready: true,
         hung: None,
-        limits: Limits { patience: Duration::from_secs(1), memory: 0, any_addresses: false },
+        limits: Limits { timeout: Duration::from_secs(1), memory: 0, any_addresses: false },
         stdout_closed: None,
         stderr_closed: false,
         output: VecDeque::new(),

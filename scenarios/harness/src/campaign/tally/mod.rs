@@ -22,7 +22,7 @@ pub(crate) const FILES_PER_FAILURE: usize = 3;
 /// The percentage of inconclusive runs above which a story gets a warning.
 const MAX_INCONCLUSIVE_PERCENT: u64 = 2;
 
-/// The number of runs from which on that percentage counts.
+/// The minimum number of runs for that percentage to apply.
 const MIN_RUNS_FOR_PERCENTAGE: u64 = 100;
 
 /// The sum of all runs of one story.
@@ -35,7 +35,8 @@ pub(crate) struct StoryTally {
     pub(crate) liveness_violated: u64,
     pub(crate) undecided: u64,
     /// The number of inconclusive runs.
-    pub(crate) excused: u64,
+    #[serde(rename = "excused")]
+    pub(crate) inconclusive: u64,
     pub(crate) broken: u64,
     pub(crate) events: u64,
     /// Virtual time of all runs, in nanoseconds.
@@ -128,7 +129,7 @@ impl StoryTally {
             safety_violated: 0,
             liveness_violated: 0,
             undecided: 0,
-            excused: 0,
+            inconclusive: 0,
             broken: 0,
             events: 0,
             simulated_ns: 0,
@@ -152,7 +153,7 @@ impl StoryTally {
             (&mut self.safety_violated, other.safety_violated),
             (&mut self.liveness_violated, other.liveness_violated),
             (&mut self.undecided, other.undecided),
-            (&mut self.excused, other.excused),
+            (&mut self.inconclusive, other.inconclusive),
             (&mut self.broken, other.broken),
             (&mut self.uncounted_failures, other.uncounted_failures),
             (&mut self.events, other.events),
@@ -198,7 +199,7 @@ impl StoryTally {
         add(&mut self.schedules, &schedule);
         *match outcome.verdict {
             Verdict::Holds => &mut self.holds,
-            Verdict::Excused => &mut self.excused,
+            Verdict::Excused => &mut self.inconclusive,
             Verdict::Undecided => &mut self.undecided,
             Verdict::Liveness => &mut self.liveness_violated,
             Verdict::Safety => &mut self.safety_violated,
@@ -216,8 +217,7 @@ impl StoryTally {
         });
         let (seeds, first) = (vec![outcome.seed], outcome.clone());
         failure.merge(&Failure { count: 1, schedules: schedule, seeds, first });
-        // Files are never removed, also if a lower seed fails later. There are few such files, as seeds end
-        // nearly in order.
+        // Files are kept even if a lower seed fails later. That is rare, since seeds finish nearly in order.
         let lower = failure.seeds.iter().filter(|seed| **seed <= outcome.seed).count();
         Counted { is_new, needs_file: lower <= FILES_PER_FAILURE }
     }
@@ -240,14 +240,14 @@ impl StoryTally {
         if has_bug {
             return;
         }
-        if self.runs > 0 && self.excused == self.runs {
+        if self.runs > 0 && self.inconclusive == self.runs {
             self.warnings.push(format!("all {} runs were inconclusive", self.runs));
         } else if self.runs >= MIN_RUNS_FOR_PERCENTAGE
-            && self.excused * 100 > self.runs * MAX_INCONCLUSIVE_PERCENT
+            && self.inconclusive * 100 > self.runs * MAX_INCONCLUSIVE_PERCENT
         {
             self.warnings.push(format!(
                 "{} of {} runs were inconclusive, more than {MAX_INCONCLUSIVE_PERCENT} %: inject fewer faults",
-                self.excused, self.runs
+                self.inconclusive, self.runs
             ));
         }
         if self.runs >= self.min_runs {
@@ -259,7 +259,7 @@ impl StoryTally {
         }
     }
 
-    /// Returns the gravest verdict of all runs; with a warning, at least undecided.
+    /// Returns the most severe verdict of all runs; with a warning, at least undecided.
     pub(crate) fn verdict(&self) -> Verdict {
         let counts = [
             (self.broken, Verdict::Broken),

@@ -1,4 +1,4 @@
-//! Lying nodes: a failure is reduced to the fewest lies, and the outcome lists them.
+//! Byzantine nodes: a failure is reduced to the fewest lies, and the outcome lists them.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -15,7 +15,7 @@ async fn numbers(stage: Stage) {
     let lies = Lies::draw(&stage, &nodes, 1);
     let Some(general) = nodes.iter().find(|node| lies.is_liar(node)) else { return };
     let liar = lies.liar(general, |_, number: &u64, _| Some((number + 100, "a wrong number".into())));
-    assert_eq!(liar.send(general, 1), [1], "lying nodes tell each other the truth");
+    assert_eq!(liar.send(general, 1), [1], "Byzantine nodes tell each other the truth");
     for receiver in nodes.iter().filter(|node| *node != general) {
         let is_wrong = |number: &u64| liar.send(receiver, *number).iter().any(|received| *received >= 100);
         if (0..20).filter(is_wrong).count() >= 2 {
@@ -42,7 +42,7 @@ async fn answers(stage: Stage) {
     }
 }
 
-/// A lie that lasts is one, however often the server lies again in the first run.
+/// A persistent lie counts once, however often the server repeats it in the first run.
 #[test]
 fn a_lasting_lie_is_one() {
     let story = Story::new("test/answers", "c", answers);
