@@ -15,9 +15,10 @@ pub(crate) struct Bar {
     pub(crate) marked: bool,
 }
 
-/// The width of a bar besides its label: `|- ` and ` -|`.
+/// The width of a bar without its label: `|- ` and ` -|`.
 const FRAME: usize = 6;
-/// The least width to which labels are cut. If the drawing is still too wide, the earliest bars are left out.
+/// The minimum width to which labels are truncated. If the drawing is still too wide, the earliest bars are
+/// left out.
 const SHORTEST_LABEL: usize = 6;
 
 /// Draws one row per client, or several if its bars overlap, in at most `width` columns.
@@ -54,7 +55,7 @@ fn cut(label: &str, to: usize) -> String {
 
 /// The column of every instant at which an operation is called or returns.
 struct Columns {
-    /// The columns by time and kind. At one instant calls stand before returns, since intervals are closed.
+    /// The columns by time and kind. At one instant calls come before returns, since intervals are closed.
     of: BTreeMap<(u64, bool), usize>,
     end: usize,
 }
@@ -100,7 +101,7 @@ impl Columns {
 
 fn paint(bars: &[Bar], label: usize, margin: usize, left_out: usize) -> String {
     let columns = Columns::new(bars, label);
-    // The name and the rows of each client, as far as they are painted.
+    // The name and the rows of each client, as painted so far.
     let mut rows: BTreeMap<u64, (&str, Vec<Vec<char>>)> = BTreeMap::new();
     for bar in bars {
         let (start, end) = columns.span(bar);

@@ -41,7 +41,7 @@ pub fn holds<M: Model>(
     holds_by(model, history, budget, Paths::All)
 }
 
-/// Does the same as [`holds`] with the given ways to decide, to measure them.
+/// Like [`holds`], with the given algorithms, for benchmarks.
 #[doc(hidden)]
 pub fn holds_by<M: Model>(
     model: &M,
@@ -80,7 +80,7 @@ fn holds_by_search(
     }
 }
 
-/// Checks a history as [`check`] does, and returns what decided besides the verdict.
+/// Like [`check`], but also returns which algorithm decided.
 pub fn check_detailed<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -89,7 +89,7 @@ pub fn check_detailed<M: Model>(
     check_by(model, history, budget, Paths::All)
 }
 
-/// Does the same as [`check_detailed`] with the given ways to decide, to measure them.
+/// Like [`check_detailed`], with the given algorithms, for benchmarks.
 #[doc(hidden)]
 pub fn check_by<M: Model>(
     model: &M,
@@ -103,8 +103,8 @@ pub fn check_by<M: Model>(
     result
 }
 
-/// Does the same as [`check_detailed`] with the keys spread over `cores` threads. The result does not depend
-/// on their number. Not for use inside a simulated world, which has one thread.
+/// Like [`check_detailed`], with the keys spread over `cores` threads. The result does not depend on their
+/// number. Not for use inside a simulated world, which has one thread.
 pub fn check_parallel<M>(
     cores: usize,
     model: &M,
@@ -142,8 +142,8 @@ fn with_sentence<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]
     }
 }
 
-/// Checks many histories one after the other and reuses its memory. A linearizable history that is no larger
-/// than those before it and needs no search costs no allocation.
+/// Checks many histories and reuses its memory. It allocates nothing for a linearizable history that needs no
+/// search and is no larger than an earlier one.
 ///
 /// ```
 /// use stormglass_checker::{Budget, Checker, Operation, models::register::{Input, Output, Register}};

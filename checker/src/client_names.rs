@@ -41,7 +41,7 @@ impl ClientNames {
     }
 
     /// Returns the name of a client for explanations: quoted if it contains more than letters, digits and a
-    /// few signs; `c3` for client 3 without a name.
+    /// few punctuation marks; `c3` for client 3 without a name.
     pub fn show(&self, client: u64) -> String {
         const LONGEST: usize = 40;
         let Some(name) = self.names.get(&client).filter(|name| !name.is_empty()) else {
@@ -58,7 +58,7 @@ impl ClientNames {
     }
 }
 
-/// Gives every client of a file a number. Clients without names keep theirs.
+/// Numbers the clients of a file. Clients that have a number keep it.
 #[derive(Default)]
 pub(crate) struct Numbering {
     names: ClientNames,
@@ -69,7 +69,7 @@ pub(crate) struct Numbering {
 }
 
 impl Numbering {
-    /// Numbers of names among numbered clients.
+    /// The first number for names in a file that also has numbered clients.
     const ABOVE_ALL: u64 = 1 << 63;
 
     /// Returns the number of a client with a number; an error says what was expected.

@@ -62,7 +62,7 @@ impl Workspace {
     }
 }
 
-/// Returns an empty vector with the same memory: collecting a vector's own elements reuses it.
+/// Returns an empty vector that reuses this one's allocation, by collecting in place.
 fn emptied<'b>(mut entries: Vec<Entry<'_>>) -> Vec<Entry<'b>> {
     entries.clear();
     entries.into_iter().map(|_| -> Entry<'b> { unreachable!("the vector is empty") }).collect()
@@ -200,7 +200,7 @@ fn refuted(key: Option<&str>, core: Core, dead_end: DeadEnd) -> Verdict {
     }))
 }
 
-/// Returns the deepest dead end of a partition if a pruning ended the search before it; `known` if that takes
+/// Returns the deepest dead end of a partition whose search was pruned earlier; `known` if finding it takes
 /// too long.
 fn deepest(
     object: &dyn Object,

@@ -116,7 +116,7 @@ impl<'a, M: Model> Explainer<'a, M> {
             let other = &self.history[index];
             other.precedes(culprit) || is_next(other, culprit)
         };
-        // Beside a concurrent reply, none of those before contradicts the culprit by itself.
+        // With a concurrent reply, no earlier one contradicts the culprit by itself.
         let before = match others.clone().all(precedes) {
             true => others.clone().max_by_key(|index| self.history[*index].returned_at()),
             false => None,
@@ -179,7 +179,8 @@ impl<'a, M: Model> Explainer<'a, M> {
     }
 }
 
-/// Says why a reply is wrong whatever all others were: nothing explains it, or nothing that was called in time.
+/// Says why a reply is wrong regardless of all others: no operation explains it, or none that was called in
+/// time.
 fn why_alone(object: &dyn Object, culprit: usize) -> &'static str {
     let at_any_time = |index: usize| match object.view(index) {
         view if index == culprit => View { call: 1, ret: Some(1), ..view },
@@ -196,7 +197,7 @@ fn why_alone(object: &dyn Object, culprit: usize) -> &'static str {
     }
 }
 
-/// Escapes the characters that could end a line, steer a terminal or reverse the direction of writing.
+/// Escapes the characters that could end a line, control a terminal or change the text direction.
 pub(crate) fn escaped(text: &str) -> String {
     let is_unsafe = |c: char| {
         c.is_control()
@@ -217,7 +218,7 @@ fn is_next<I, O>(reply: &Operation<I, O>, call: &Operation<I, O>) -> bool {
     reply.client == call.client && reply.returned_at() == Some(call.call) && reply.call < call.call
 }
 
-/// Returns nanoseconds in the largest unit below them, with a decimal below ten: "1.3 ms", "40 ms".
+/// Formats nanoseconds in the largest fitting unit, with one decimal below ten: "1.3 ms", "40 ms".
 pub(crate) fn duration(ns: u64) -> String {
     let (unit, name) = match ns {
         0..1_000 => return format!("{ns} ns"),

@@ -1,15 +1,15 @@
 //! Faults that the checker's own tests plant in the search and in the special algorithms, to show that the
 //! comparison with brute force notices each.
 
-/// A planted fault; `None` is the checker as it should be.
+/// A planted fault; `None` is the correct checker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Fault {
     /// No fault.
     #[default]
     None,
-    /// Takes operations of unknown outcome for failed.
+    /// Treats operations of unknown outcome as failed.
     UnknownTakenAsFailed,
-    /// Takes operations of unknown outcome for completed.
+    /// Treats operations of unknown outcome as completed.
     UnknownTakenAsDone,
     /// Lets an operation of unknown outcome take effect only until the next return of another.
     PendingDropped,
@@ -31,7 +31,7 @@ pub enum Fault {
     EquivalentsBeforeTheirCall,
     /// Ignores that operations of unknown outcome may still write a value or change a balance.
     UnknownMakesNothing,
-    /// Takes the result of the search without unlikely operations for that of the whole.
+    /// Trusts the result of the search without unlikely operations.
     OptimismBelieved,
     /// Registers: ignores conflicts with a chain that fits into one instant.
     BackwardZonesIgnored,
@@ -53,13 +53,13 @@ pub enum Fault {
     EmptyWherever,
     /// Stacks: lets any element be the lowest.
     StackUnordered,
-    /// Locks: takes a lock that is not released for free.
+    /// Locks: treats a lock that is not released as free.
     LocksFreeThemselves,
     /// Counters: lets a read miss increments that returned before it was called.
     CountsUnordered,
     /// Sets: accepts reads in an order in which a growing set shrinks.
     ReadsUnordered,
-    /// Sets: lets a look for an element add it.
+    /// Sets: lets a `contains` add its element.
     ElementsComeAndGo,
     /// Priority queues: lets an element leave before one with a lower priority number.
     WorseFirst,

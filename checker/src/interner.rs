@@ -1,14 +1,14 @@
-//! Interning: equal things get equal numbers.
+//! Interning: equal values get equal numbers.
 
 use rustc_hash::FxBuildHasher;
 use std::hash::{BuildHasher, Hash};
 
-/// An open-addressing hash table of numbers. It neither owns nor borrows the things, so that its memory can
+/// An open-addressing hash table of numbers. It neither owns nor borrows the values, so that its memory can
 /// be reused for others.
 #[derive(Default)]
 pub(crate) struct Interner {
-    /// Each slot holds a number and the hash of its thing. The length is a power of two, at least twice the
-    /// number of things.
+    /// Each slot holds a number and the hash of its value. The length is a power of two, at least twice the
+    /// number of values.
     slots: Vec<(u32, u32)>,
     used: usize,
 }
@@ -16,15 +16,15 @@ pub(crate) struct Interner {
 const FREE: (u32, u32) = (u32::MAX, 0);
 
 impl Interner {
-    /// Removes everything, and reserves memory for `capacity` things; more may be added.
+    /// Removes everything, and reserves memory for `capacity` values; more may be added.
     pub(crate) fn clear(&mut self, capacity: usize) {
         self.used = 0;
         self.slots.clear();
         self.slots.resize((2 * capacity).next_power_of_two().max(16), FREE);
     }
 
-    /// Returns the number of a thing, which becomes `next` if the thing is new. `is` compares the thing with
-    /// that of a number.
+    /// Returns the number of a value, which is `next` if the value is new. `is` compares it with the value of
+    /// a number.
     pub(crate) fn number(&mut self, thing: impl Hash, next: u32, mut is: impl FnMut(u32) -> bool) -> u32 {
         let hash = (FxBuildHasher.hash_one(thing).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as u32;
         let mut at = hash as usize & (self.slots.len() - 1);

@@ -10,8 +10,8 @@ pub type Seen<'a, M> = (&'a <M as Model>::Input, Option<&'a <M as Model>::Output
 /// A sequential object: its states, and the effect of each operation in each state.
 ///
 /// Only [`init`](Model::init) and [`step`](Model::step) are required. The other methods make the search
-/// faster or its result easier to read. Some answers are promises, which the documentation marks so: if a
-/// promise does not hold, verdicts are wrong.
+/// faster or its result easier to read. Some answers are marked as promises: if one is broken, verdicts are
+/// wrong.
 pub trait Model {
     /// The state of the object, or of one partition if [`key`](Model::key) splits it. It is cloned and hashed
     /// often.
@@ -26,8 +26,8 @@ pub trait Model {
 
     /// Returns every state that may follow when the operation takes effect in `state` and returns `output`;
     /// [`Next::Nowhere`] if it cannot return that. If the reply is unknown, `output` is `None`, and the
-    /// result has the states that may follow with any output. That the operation may not have taken effect at
-    /// all need not be among them: the search takes care of it.
+    /// result has the states that may follow with any output. They need not include the case that the
+    /// operation had no effect, which the search handles.
     fn step(
         &self,
         state: &Self::State,
@@ -51,8 +51,8 @@ pub trait Model {
     }
 
     /// Returns whether the operation is read-only. Answering `true` is a promise: with this output (if
-    /// `None`, with any) `step` returns nothing but the state that it was given, whichever that is. That it
-    /// changes nothing in some states is not enough.
+    /// `None`, with any) `step` returns nothing but the state that it was given, whichever that is. Changing
+    /// nothing in only some states is not enough.
     fn read_only(&self, input: &Self::Input, output: Option<&Self::Output>) -> bool {
         let _ = (input, output);
         false
@@ -68,8 +68,8 @@ pub trait Model {
 
     /// Returns for each of `unknown`, operations of unknown outcome, whether it may be needed to explain the
     /// replies to others. Answering `false` is a promise: a legal sequence stays legal without these
-    /// operations, perhaps after taking out more of unknown outcome; and that holds also if more replies
-    /// become unknown. `others` are all operations of the partition, `unknown` among them.
+    /// operations, perhaps after removing others of unknown outcome, even if more replies become unknown.
+    /// `others` are all operations of the partition, `unknown` among them.
     fn needed(&self, unknown: &[&Self::Input], others: &[Seen<'_, Self>]) -> Vec<bool>
     where
         Self: Sized,

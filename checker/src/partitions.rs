@@ -21,7 +21,7 @@ pub(crate) struct Partitions {
     members: Vec<u32>,
 }
 
-/// What the operations of a partition have in common: the key, or for a planted fault the client.
+/// The grouping of partitions: by key, or for a planted fault by client.
 pub(crate) type Group<'a> = (Option<&'a str>, u64);
 
 impl Partitions {
@@ -49,8 +49,7 @@ impl Partitions {
         sorted.clear();
         sorted.extend(0..firsts.len() as u32);
         sorted.sort_unstable_by(|one, other| compare(firsts[*one as usize], firsts[*other as usize]));
-        // Counting sort: the sizes of the partitions, then their beginnings, which move to their ends as they
-        // fill.
+        // Counting sort: count the sizes, turn them into start offsets, and advance those while filling.
         let mut begins = std::mem::take(ends);
         begins.clear();
         begins.resize(firsts.len(), 0);
@@ -87,8 +86,8 @@ impl Partitions {
 }
 
 /// Merges the linearizations of the partitions into one of the whole history (the constructive half of
-/// locality). They stand one after the other in `orders`, and each ends at one of `ends`.
-/// `unsorted_calls` has the times of the calls, unless the history is sorted by them. `counts` is a buffer.
+/// locality). They are concatenated in `orders`, and each ends at one of `ends`. `unsorted_calls` has the
+/// times of the calls, unless the history is sorted by them. `counts` is a buffer.
 ///
 /// Let the *point* of an operation be the latest call among the operations of its partition up to it. The
 /// point is not before its own call, and not after its return: an operation that was called later than that

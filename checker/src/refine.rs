@@ -1,4 +1,4 @@
-//! Refines equal times: a client calls only after it received its last reply.
+//! Breaks ties between equal times by program order: a client calls only after its last reply.
 //!
 //! Intervals are closed, so two operations of which one returns when the other is called are concurrent. But
 //! if both are of one client, the one that returned came first. If exactly one client received a reply and
@@ -74,7 +74,7 @@ const RETURNED: u64 = 5;
 /// ```
 pub fn refine<I, O>(operations: &mut [Operation<I, O>]) -> Refined {
     let (ties, mut coarse) = ties(operations);
-    // Each division adds to the times after it.
+    // Each divided instant shifts all later times.
     let room = RETURNED.saturating_mul(ties.len() as u64 + 1);
     let latest = operations.iter().map(|operation| operation.returned_at().unwrap_or(operation.call)).max();
     if ties.is_empty() || latest.is_some_and(|latest| latest >= u64::MAX - room) {

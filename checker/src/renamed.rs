@@ -9,13 +9,13 @@ use crate::{Checker, Clock, Paths};
 #[deprecated(since = "0.2.0", note = "renamed to `Checker`")]
 pub type Judge<M> = Checker<M>;
 
-/// Checks a history, and returns what decided besides the verdict.
+/// Checks a history, and also returns which algorithm decided.
 #[deprecated(since = "0.2.0", note = "renamed to `check_detailed`")]
 pub fn judge<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], budget: Budget) -> CheckResult {
     crate::check_detailed(model, history, budget)
 }
 
-/// Does the same as `check_detailed` with the given ways to decide.
+/// Like `check_detailed`, with the given algorithms.
 #[doc(hidden)]
 #[deprecated(since = "0.2.0", note = "renamed to `check_by`")]
 pub fn judge_by<M: Model>(
@@ -27,7 +27,7 @@ pub fn judge_by<M: Model>(
     crate::check_by(model, history, budget, paths)
 }
 
-/// Does the same as `check_detailed` with the keys spread over threads.
+/// Like `check_detailed`, with the keys spread over threads.
 #[deprecated(since = "0.2.0", note = "renamed to `check_parallel`")]
 pub fn judge_on<M>(
     cores: usize,

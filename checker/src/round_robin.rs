@@ -109,7 +109,7 @@ impl<'a> Worker<'a> {
         };
         let before = search.explored();
         let memo = report.entries_before.saturating_add(turn.memo);
-        // Where no more memory is left, the oldest entries make room.
+        // If no memory is left, evict the oldest entries.
         let mut status = search.run(turn.states, memo);
         while status == Status::MemoFull && turn.last && search.forget() {
             status = search.run(turn.states.saturating_sub(search.explored() - before), memo);
@@ -150,7 +150,7 @@ pub(crate) fn decide(object: &dyn Object, parts: &[Partition<'_>], budget: Budge
     })
 }
 
-/// Does the same on several threads. Each partition stays on one of them.
+/// Searches all partitions on several threads. Each partition stays on one of them.
 pub(crate) fn decide_on(
     cores: usize,
     object: &(dyn Object + Sync),

@@ -4,8 +4,8 @@ use crate::path::Path;
 use std::collections::BTreeMap;
 use std::fmt::{Display, Formatter};
 
-/// The most that a check may cost. Counted in configurations and not in seconds, so that a history gets the
-/// same verdict on every machine.
+/// The maximum cost of a check. It counts configurations, not seconds, so that a history gets the same
+/// verdict on every machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
     /// Configurations that may be explored, over all partitions. Where more than 64 operations are in flight
@@ -78,10 +78,10 @@ impl Verdict {
 pub struct CheckResult {
     /// The verdict.
     pub verdict: Verdict,
-    /// The number of partitions that each way decided. A check ends at the first violation, which may leave
-    /// other partitions undecided: see [`refuted_by`](CheckResult::refuted_by).
+    /// The number of partitions that each algorithm decided. A check ends at the first violation, which may
+    /// leave other partitions undecided: see [`refuted_by`](CheckResult::refuted_by).
     pub decided_by: BTreeMap<Path, usize>,
-    /// The way that found the violation, if there is one.
+    /// The algorithm that found the violation, if there is one.
     pub refuted_by: Option<Path>,
 }
 

@@ -18,21 +18,21 @@ pub enum Convergence<V> {
         /// The element of each there; `None` beyond the end.
         elements: [Option<V>; 2],
     },
-    /// All final reads are equal, but an acknowledged write is missing, or there too few times.
+    /// All final reads are equal, but an acknowledged write is missing, or occurs too rarely.
     Lost {
         /// The element.
         value: V,
-        /// The least expected number of copies, and the actual number.
+        /// The minimum expected number of copies, and the actual number.
         counts: [usize; 2],
     },
-    /// All final reads are equal, but have an element that was not written, or too many times.
+    /// All final reads are equal, but have an element that was not written, or occurs too often.
     Unfounded {
         /// The element.
         value: V,
-        /// The greatest expected number of copies, and the actual number.
+        /// The maximum expected number of copies, and the actual number.
         counts: [usize; 2],
     },
-    /// There is no final read, so that nothing is known.
+    /// There is no final read, so nothing is known.
     Unread,
 }
 
@@ -41,9 +41,9 @@ pub enum Convergence<V> {
 pub struct Bound<V> {
     /// The element.
     pub value: V,
-    /// The least number.
+    /// The minimum.
     pub least: usize,
-    /// The greatest number.
+    /// The maximum.
     pub most: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Operations of registers and lists as transactions that do one thing each.
+//! Operations of registers and lists as single-operation transactions.
 //!
 //! Sequential consistency is then serializability in an order that respects each client's program, which
 //! [`transactions`](crate::transactions) decides by what each read saw: without trying orders, as long as
@@ -14,8 +14,8 @@ use crate::verdict::Budget;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
-/// Returns a sequentially consistent order, or `Some(None)` if there is none; `None` if this cannot be said
-/// here.
+/// Returns a sequentially consistent order, or `Some(None)` if there is none; `None` if this method cannot
+/// decide.
 pub(super) fn sequential(
     object: &dyn Object,
     programs: &BTreeMap<u64, Vec<usize>>,
@@ -33,8 +33,8 @@ pub(super) fn sequential(
     }
 }
 
-/// Moves the transactions of a client apart where they touch, so that their times alone say which came first;
-/// `None` if there is no time left.
+/// Separates the transactions of a client where they touch, so that times alone order them; `None` if the
+/// times would overflow.
 fn follow_each_other(transactions: &mut [Transaction], program: &[usize]) -> Option<()> {
     let mut free = 0;
     for at in program {
@@ -62,8 +62,8 @@ fn transactions(object: &dyn Object) -> Option<Vec<Transaction>> {
             Role::Look => Vec::new(),
             Role::Read(saw) => vec![read(key, saw)],
             Role::Write(Some(value)) => vec![Op::Write { key, value: text(value) }],
-            // A compare-and-set of unknown outcome has no form here: the reads of such a transaction are not
-            // checked.
+            // A compare-and-set of unknown outcome cannot be expressed: the reads of such a transaction are
+            // not checked.
             Role::Swap { from, to: Some(to) } if view.has_reply => {
                 vec![read(key.clone(), from), Op::Write { key, value: text(to) }]
             }

@@ -20,7 +20,7 @@ use crate::fault::Fault;
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
 
-/// A value that a reply shows: the one right after the operation, or the one that it read.
+/// A value that a reply shows: the one that it read, or the one right after the operation.
 struct Sight<'a> {
     at: usize,
     value: Cow<'a, str>,

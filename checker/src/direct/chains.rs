@@ -115,8 +115,7 @@ pub(super) fn order_in(entries: &[Entry<'_>], room: &mut Room, fault: Fault) -> 
     Ruling::Holds(order)
 }
 
-/// Sorts by insertion as long as that is cheap: chains come in the order of their writes, and few of them
-/// have to move far.
+/// Insertion sort, while that is cheap: chains arrive in the order of their writes, and few move far.
 fn sort_nearly_sorted(zones: &mut [Zone], before: impl Fn(&Zone, &Zone) -> bool) {
     let mut moves = 16 * zones.len();
     for at in 1..zones.len() {
@@ -134,7 +133,7 @@ fn sort_nearly_sorted(zones: &mut [Zone], before: impl Fn(&Zone, &Zone) -> bool)
     }
 }
 
-/// Returns a whole chain, of which `zone` has only the beginning.
+/// Returns the whole chain of which `zone` is a prefix.
 fn grown(placed: &[(Place, usize)], zone: Zone) -> Zone {
     let chain = placed[zone.start].0.chain;
     Zone { end: placed.partition_point(|(place, _)| place.chain <= chain), ..zone }

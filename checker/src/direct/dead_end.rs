@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 /// The number of configurations per operation that the search for a prefix may enter.
 const STATES: u64 = 16;
 
-/// Returns a linearization of these operations, if one is found soon.
+/// Returns a linearization of these operations, if one is found quickly.
 fn explain(object: &dyn Object, views: &[View], room: &mut Room) -> Option<Vec<usize>> {
     match rule_once(object, views, Fault::None, room).1 {
         Ruling::Holds(order) => return Some(order),
@@ -31,7 +31,7 @@ fn explain(object: &dyn Object, views: &[View], room: &mut Room) -> Option<Vec<u
 pub(crate) fn dead_end(object: &dyn Object, views: &[View], key: Option<&str>) -> DeadEnd {
     let mut by_ret: Vec<usize> = (0..views.len()).filter(|at| views[*at].ret.is_some()).collect();
     by_ret.sort_unstable_by_key(|at| (views[*at].ret, views[*at].call, *at));
-    // Forgetting replies only permits more, so the first return that is too many can be found by bisection.
+    // Forgetting replies only permits more, so bisection finds the first return that cannot be explained.
     let (mut explained, mut too_many) = (0, by_ret.len());
     let (mut order, mut room) = (Vec::new(), Room::default());
     while explained + 1 < too_many {

@@ -82,8 +82,8 @@ fn check_minimal_holds(entries: &[Entry<'_>], by_owner: &[(u64, bool, usize)], f
     for owned in by_owner.chunk_by(|one, other| one.0 == other.0) {
         let owned = Owned::of(entries, owned);
         let perhaps = owned.perhaps_releases.first().map_or(u64::MAX, |at| entries[*at].call);
-        // By release, in the order of returns: the first call from there on. The releases that may come after
-        // an acquire are the last ones in this order.
+        // For each release, in the order of returns: the earliest call from there on. The releases that may
+        // follow an acquire are a suffix of this order.
         let mut by_ret: Vec<(u64, u64)> =
             owned.releases.iter().map(|at| (entries[*at].ret, entries[*at].call)).collect();
         by_ret.sort_unstable();

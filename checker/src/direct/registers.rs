@@ -28,7 +28,7 @@ const NONE: u32 = u32::MAX;
 /// A value of the register.
 #[derive(Clone, Copy)]
 struct Known {
-    /// The first operation with this value, times two, plus one if the operation read it.
+    /// `2 * operation`, for the first operation with this value, plus 1 if that operation read it.
     name: u32,
     /// The last operation that writes it, and the number of such operations.
     writer: u32,
@@ -66,7 +66,7 @@ impl Room {
         (&self.makes, &self.sees)
     }
 
-    /// Returns whether a number stands for a value, and not for none.
+    /// Returns whether a number stands for a value rather than for none.
     pub(super) fn is_value(&self, number: u32) -> bool {
         number != NONE
     }

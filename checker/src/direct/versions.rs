@@ -70,12 +70,12 @@ fn all(entries: &[Entry<'_>]) -> Ruling {
     Ruling::Wrong((0..entries.len()).filter(|at| entries[*at].completed).collect())
 }
 
-/// Returns the earliest schedule. After the last version that a reply shows, it goes on as long as there are
-/// puts.
+/// Returns the earliest schedule. After the last version that a reply shows, it continues as long as there
+/// are puts.
 fn schedule(entries: &[Entry<'_>], table: &Table<'_>) -> Result<Schedule, Ruling> {
     let mut schedule = Schedule::new();
-    // The earliest instant for the next version, the operation whose call it is, and the version of that
-    // operation.
+    // The earliest instant for the next version, the operation whose call sets it, and that operation's
+    // version.
     let mut earliest = (table.missing.iter().map(|at| (entries[*at].call, *at)).max(), 0);
     for (index, version) in table.versions.iter().enumerate() {
         let from = earliest.0.map_or(0, |(call, _)| call).max(version.not_before);
@@ -180,9 +180,9 @@ fn lay_out(entries: &[Entry<'_>], schedule: &[(u64, usize)]) -> Vec<usize> {
 }
 
 impl Table<'_> {
-    /// Returns the violation that version `late.0 + 1` must be created both before and after some instant.
-    /// `early` is the operation of a lower version whose call it must follow. `late.1` is the read that it
-    /// must precede; if that is `None`, all puts that could create it returned too early.
+    /// Returns the violation in which version `late.0 + 1` must be created both before and after some
+    /// instant: after the call of `early`, an operation of a lower version, and before the read `late.1`. If
+    /// that is `None`, all puts that could create it returned too early.
     fn contradiction(
         &self,
         entries: &[Entry<'_>],

@@ -61,10 +61,10 @@ fn add(mut balances: BTreeMap<Text, i128>, account: &Text, amount: i128) -> BTre
     balances
 }
 
-/// Changes that are tried before it is left open whether some of them add up.
+/// The number of steps after which the subset-sum search gives up.
 const STEPS: u32 = 1000;
 
-/// Adds what an operation does to the balances, `times` over.
+/// Adds the effect of an operation to the balances, multiplied by `times`.
 fn change<'a>(balances: &mut BTreeMap<&'a str, i128>, input: &'a Input, times: i128) {
     let mut add = |account: &'a str, amount: i128| *balances.entry(account).or_default() += times * amount;
     match input {
@@ -88,7 +88,7 @@ fn is_sum<'a>(missing: &mut BTreeMap<&'a str, i128>, changes: &[&'a Input], step
         Input::Deposit { to, .. } => **to == *account,
         Input::Read => false,
     };
-    // One of them changes this account. If none of those before will do, they are in no sum.
+    // One of the changes must affect this account. Those already tried for it are in no solution.
     for (at, input) in changes.iter().enumerate().filter(|(_, input)| is_of_account(input)) {
         *steps = steps.saturating_sub(1);
         if *steps == 0 {
@@ -159,7 +159,7 @@ impl Model for Bank {
         others.iter().map(|(_, output)| matches!(output, Some(Output::Balances(_)))).collect()
     }
 
-    /// The balances that a read saw are those of the state and the sum of the changes between.
+    /// A read's balances must be those of the state plus the changes in between.
     fn is_reachable<'c>(
         &self,
         state: &Self::State,

@@ -94,8 +94,8 @@ impl Model for CasRegister {
         !matches!(output, Output::Swapped(false))
     }
 
-    /// An operation whose value no reply shows is not needed, unless a compare-and-set failed: that says that
-    /// the value was another one, and any write may be the reason.
+    /// An operation whose value no reply shows is not needed, unless a compare-and-set failed: that shows
+    /// that the value differed, and any write may be the reason.
     fn needed(&self, unknown: &[&Input], others: &[Seen<'_, Self>]) -> Vec<bool> {
         let (failed, found) = (failed(others), found(others));
         let needed = |input: &&Input| match input {

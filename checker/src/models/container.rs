@@ -16,9 +16,9 @@ pub enum Output {
 /// Returns for each operation of unknown outcome whether it may be needed to explain the replies. `inserted`
 /// are the elements that these operations add, `None` for those that take one out.
 ///
-/// An element that no reply shows stays in for good, with everything behind or below it, or went to a removal
-/// of unknown outcome, which is then not needed either. Without the reply to a removal nothing is seen at
-/// all.
+/// An element that no reply shows stays in permanently, with everything behind or below it, or went to a
+/// removal of unknown outcome, which is then not needed either. Without the reply to a removal nothing is
+/// seen at all.
 pub(super) fn needed<'a>(
     inserted: impl Iterator<Item = Option<&'a Text>>,
     outputs: impl Iterator<Item = Option<&'a Output>>,

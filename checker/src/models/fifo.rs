@@ -6,14 +6,13 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
 /// A persistent queue of texts: the banker's queue (Okasaki 1998, §6.3.2). An operation allocates a few
-/// links, however long the queue is and however many queues derive from it. New elements are reversed in
-/// pieces, each when the elements before it are gone, and once for all queues that share it. Two queues are
-/// equal if their elements are.
+/// links, however long the queue is and however many queues derive from it. New elements are reversed lazily
+/// in pieces, once for all queues that share a piece. Two queues are equal if their elements are.
 #[derive(Clone, Default)]
 pub struct Fifo {
     /// The first elements, in reverse order; empty only if the queue is.
     front: Chain,
-    /// The elements after `front`, the oldest piece first; fewer pieces than a length has bits.
+    /// The elements after `front`, the oldest piece first; logarithmically many.
     pieces: Arc<[Arc<Piece>]>,
     /// The last elements, no more than there are before them.
     back: Chain,

@@ -73,9 +73,8 @@ impl Model for Lock {
     }
 
     /// An acquire and a release of one owner, both of unknown outcome, can be taken out of a legal sequence
-    /// as a pair, or the acquire alone if it is the last operation. That a lock was held shows only where a
-    /// request was refused, or where the owner released it; and a lock that was not acquired needs no
-    /// release.
+    /// as a pair, or the acquire alone if it is the last operation. A hold is visible only through a refused
+    /// request or the owner's release.
     fn needed(&self, unknown: &[&Input], others: &[Seen<'_, Self>]) -> Vec<bool> {
         let refused = others.iter().any(|(_, output)| *output == Some(&Output::Refused));
         let (mut acquirers, mut certain) = (FxHashSet::default(), FxHashSet::default());

@@ -1,5 +1,5 @@
-//! Priority queues by name: the element with the least priority number comes out first, and of equal ones
-//! any. A queue starts empty; a pop from an empty queue answers `None` and does not wait.
+//! Priority queues by name: the element with the least priority number comes out first, with ties in any
+//! order. A queue starts empty; a pop from an empty queue answers `None` and does not wait.
 
 use super::{Text, container, shown};
 use crate::model::{Model, Next, Phrase, Seen};

@@ -1,8 +1,8 @@
 //! Persistent texts and lists that grow at the end.
 //!
-//! A history of appends has a state for every order of them. To copy and hash a state of `n` bytes takes time
-//! `n`; here an append takes constant time. Two equal states of a search nearly always derive from a common
-//! one, so that comparing them ends at the first link that they share.
+//! A history of appends has a state for every order of them. Copying and hashing a state takes linear time;
+//! here an append takes constant time. Two equal states of a search nearly always derive from a common one,
+//! so that comparing them ends at the first link that they share.
 
 use super::Text;
 use std::hash::{Hash, Hasher};
@@ -23,7 +23,7 @@ struct Link {
     byte_hash: u64,
 }
 
-/// The base of polynomial hashes modulo 2^64, a prime. Collisions cost time and nothing else.
+/// The base of polynomial hashes modulo 2^64, a prime. Collisions only cost time.
 pub(super) const BASE: u64 = 0x9e37_79b9_7f4a_7c55;
 
 /// Returns the hash of a text, for the hashes of lists.
@@ -31,7 +31,7 @@ pub(super) fn hash_text(text: &Text) -> u64 {
     text.bytes().fold(1, |sum, byte| sum.wrapping_mul(BASE) ^ u64::from(byte))
 }
 
-/// Returns the hash of a text that was extended, from the hash of its beginning.
+/// Returns the hash of a text that was extended, from the hash of its prefix.
 fn extend_hash(hash: u64, text: &str) -> u64 {
     text.bytes().fold(hash, |hash, byte| hash.wrapping_mul(BASE).wrapping_add(u64::from(byte) + 1))
 }
@@ -119,7 +119,7 @@ impl Chain {
         true
     }
 
-    /// Returns whether both are the same links, and not only equal.
+    /// Returns whether both are the same links (pointer equality).
     pub(super) fn shares(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {
             (Some(one), Some(other)) => Arc::ptr_eq(one, other),

@@ -1,5 +1,4 @@
-//! Sets by name. A set starts empty. To add an element that is in the set changes nothing, and neither does
-//! to remove one that is not.
+//! Sets by name. A set starts empty. Adding a present element or removing an absent one changes nothing.
 
 use super::{Text, shown, shown_list};
 use crate::model::{Model, Next, Phrase, Seen};

@@ -61,8 +61,8 @@ impl<S: Clone + Eq> Configuration<S> {
         self
     }
 
-    /// Returns whether everything that is possible from `other`, which has the same state and transitions, is
-    /// possible from here.
+    /// Returns whether this configuration allows everything that `other` does. Both have the same state and
+    /// transitions.
     fn dominates(&self, other: &Self, fault: Fault) -> bool {
         let (fewer, more) = match fault {
             Fault::DominationReversed => (other, self),

@@ -50,7 +50,7 @@ impl<M: Model> Frontier<M> {
         Self { configurations, weights, open: BTreeMap::new(), exhausted: false }
     }
 
-    /// Returns the number of configurations, and of entries that weigh as much as their states.
+    /// Returns the number of configurations, and the weight of their states in entries.
     pub(super) fn held(&self) -> usize {
         self.configurations.len() + self.weights.entries()
     }

@@ -95,7 +95,7 @@ pub enum Fault {
     /// No fault.
     #[default]
     None,
-    /// Takes lost operations for failed.
+    /// Treats lost operations as failed.
     LostTakenAsFailed,
     /// Does not compare the transition of an operation that was placed early with its reply.
     EarlyStepsBelieved,

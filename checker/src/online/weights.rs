@@ -31,7 +31,7 @@ impl Weights {
         states(next).into_iter().map(|state| self.put(model, state)).collect()
     }
 
-    /// Returns how many entries of a memo take as much memory as the states.
+    /// Returns the memory of the states, in memo entries.
     pub(super) fn entries(&self) -> usize {
         self.0.load(Ordering::Relaxed) / Budget::ENTRY as usize
     }

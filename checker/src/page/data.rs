@@ -17,8 +17,8 @@ const MOST: usize = 3000;
 const MOST_OF_WRONG: usize = 2000;
 /// The most keys that can be selected.
 const MOST_KEYS: usize = 300;
-/// The bytes for keys and operations, `<` counted as the script spells it. The rest of the page needs less
-/// than what remains.
+/// The bytes for keys and operations, with `<` counted in its escaped form. The rest of the page fits in what
+/// remains.
 const CAPACITY: usize = LARGEST - (128 << 10);
 /// The most characters of one text.
 const LONGEST: usize = 160;
@@ -55,13 +55,13 @@ struct Part {
 #[derive(Serialize)]
 struct Drawn {
     index: usize,
-    /// The index of the client's name. A script cannot hold every client's number.
+    /// The index of the client's name. JavaScript cannot represent every client number.
     client: u64,
     call: u64,
     #[serde(rename = "return", skip_serializing_if = "Option::is_none")]
     ret: Option<u64>,
     label: String,
-    /// The place in the order, from 1.
+    /// The position in the order, from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     place: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,7 +77,7 @@ struct Drawn {
 
 impl Data {
     pub(super) fn to_json(&self) -> String {
-        // Numbers, texts and lists of them can always be written.
+        // Serializing numbers, strings and lists cannot fail.
         serde_json::to_string(self).unwrap_or_default()
     }
 }
@@ -263,8 +263,8 @@ fn states<M: Model>(
                 }
             }
         }
-        // Too many possible states, or a step that the model does not allow: no state is better than a wrong
-        // one.
+        // Too many possible states, or a step that the model does not allow: show no state rather than a
+        // wrong one.
         if following.is_empty() || following.len() > STATES {
             return shown;
         }
@@ -277,7 +277,7 @@ fn states<M: Model>(
     shown
 }
 
-/// Returns the beginning of a text, without characters that could reverse the direction of writing.
+/// Truncates a text, and removes bidirectional control characters.
 fn clip(text: &str) -> String {
     cut(&escaped(text), LONGEST)
 }

@@ -16,10 +16,10 @@ use crate::verdict::Verdict;
 #[doc(hidden)]
 pub use data::states_after;
 
-/// The most bytes of a page.
+/// The maximum size of a page in bytes.
 pub const LARGEST: usize = 1 << 20;
 
-/// Facts about the history that the page shows besides the verdict.
+/// Facts about the history that the page shows with the verdict.
 #[derive(Clone, Copy, Debug)]
 pub struct About<'a> {
     /// The name of the file.
@@ -81,7 +81,7 @@ pub fn page_with_clients<M: Model>(
     .concat()
 }
 
-/// The policy keeps the page from the network, whatever the history contains.
+/// The content security policy blocks all network access, whatever the history contains.
 const HEAD: &str = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
 <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
 <meta http-equiv=\"Content-Security-Policy\" \

@@ -1,7 +1,7 @@
-//! Pruning by bounds: a configuration from which a reply to come is impossible is not entered.
+//! Pruning by bounds: skips configurations from which a future reply is impossible.
 //!
-//! Where states only grow, a state that has grown past a read makes the read impossible, unless a write is
-//! left that the text of the read begins with.
+//! Where states only grow, a state that has grown past a read makes the read impossible, unless a remaining
+//! write sets a prefix of the text that it read.
 
 use super::depth_first::{Configuration, DepthFirst};
 use super::window::Window;

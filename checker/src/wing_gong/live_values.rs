@@ -69,7 +69,8 @@ impl LiveValues {
 }
 
 impl<const N: usize> DepthFirst<'_, N> {
-    /// Returns whether the operation `id`, placed last in `to`, overwrites a live value of `state` for good.
+    /// Returns whether the operation `id`, placed last in `to`, overwrites a live value of `state`
+    /// irrecoverably.
     pub(super) fn loses_value(&mut self, state: u32, id: u32, to: &Configuration<N>) -> bool {
         let Some(values) = &mut self.values else { return false };
         if values.written[id as usize] == NONE {

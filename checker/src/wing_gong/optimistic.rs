@@ -29,7 +29,7 @@ impl<'a> Optimistic<'a> {
     }
 }
 
-/// Returns the views without those that the model takes for unlikely; `None` if there are none.
+/// Returns the views without those that the model considers unlikely; `None` if there are none.
 pub(super) fn likely(object: &dyn Object, views: &[View]) -> Option<Vec<View>> {
     let unknown: Vec<View> = views.iter().filter(|view| view.ret.is_none()).copied().collect();
     if unknown.is_empty() {

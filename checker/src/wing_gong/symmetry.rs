@@ -19,7 +19,7 @@ use crate::role::Role;
 use rustc_hash::FxHashMap;
 
 const NONE: u32 = u32::MAX;
-/// The number of earlier equivalent operations that are looked at. To miss one costs time and nothing else.
+/// The number of earlier equivalent operations to examine. Missing one only costs time.
 const LOOKS: usize = 128;
 
 /// The equivalent operations of a history. Empty if no two are equivalent.
@@ -27,8 +27,8 @@ const LOOKS: usize = 128;
 pub(super) struct Equivalents {
     /// By operation, the number of its class; equivalent operations have the same.
     classes: Vec<u32>,
-    /// For a completed operation, the equivalent one that returns next before it; for an optional one, the
-    /// equivalent optional one that was called next before it.
+    /// For a completed operation, the previous equivalent one by return; for an optional one, the previous
+    /// equivalent optional one by call.
     previous: Vec<u32>,
 }
 

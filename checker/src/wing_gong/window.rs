@@ -38,8 +38,8 @@ impl Lists {
     }
 }
 
-/// Sorts operations by return, and returns their new places in the order of their calls. They mostly come in
-/// that order, so that one sort of small items does.
+/// Sorts operations by return, and returns their new positions in the order of their calls. They mostly
+/// arrive in that order, so one sort of small items suffices.
 fn sort_by_return(operations: &mut Vec<View>) -> Vec<u32> {
     let key = |view: &View| (view.call, view.ret, view.index);
     if !operations.is_sorted_by_key(key) {

@@ -1,4 +1,4 @@
-//! Fork-linearizability: what a server that lies cannot hide from its clients.
+//! Fork-linearizability: the guarantee that clients can get from a Byzantine server.
 //!
 //! If a server shows different histories to different clients, the clients alone cannot detect it. But after
 //! it has hidden an operation from a client, it must never show that client the later operations of the
@@ -11,12 +11,12 @@
 //!
 //! An operation of unknown outcome is in no view, or in that of its client and perhaps in others.
 //!
-//! By the third condition, views are the paths through a tree: they have a common beginning and then
-//! branches, and no operation is in two branches. So each branch after a fork only has operations of its own
-//! clients. With a single branch, the history is linearizable, which is checked first. Otherwise a
-//! depth-first search decides, over the operations placed, the states and the group of clients that still
-//! share a view. Where no operation is legal, it tries every division of the group into two. The search is
-//! exact within its budget. If there is no fork to find, each additional client may double its time.
+//! By the third condition, views are the paths through a tree: they have a common prefix and then branch, and
+//! no operation is in two branches. So each branch after a fork only has operations of its own clients. With
+//! a single branch, the history is linearizable, which is checked first. Otherwise a depth-first search
+//! decides, over the operations placed, the states and the group of clients that still share a view. Where no
+//! operation is legal, it tries every split of the group into two. The search is exact within its budget. If
+//! there is no fork to find, each additional client may double its time.
 
 mod search;
 
@@ -78,7 +78,7 @@ pub enum ForkFault {
     NeverForks,
     /// Lets views join after a fork.
     ViewsJoin,
-    /// Takes operations of unknown outcome for failed.
+    /// Treats operations of unknown outcome as failed.
     UnknownTakenAsFailed,
     /// Leaves the states out of the memo's key.
     MemoWithoutState,
@@ -136,8 +136,8 @@ fn check(object: &dyn Object, budget: Budget, fault: ForkFault) -> Forks {
     }
     let completed = |at: &usize| object.view(*at).has_reply;
     let all: Vec<usize> = (0..object.len()).filter(completed).collect();
-    // Replies that break a session guarantee are likely to contradict each other here, too. To forget the
-    // others only permits more, so if there are no views then, there are none for the whole history.
+    // Replies that break a session guarantee are likely to conflict here too. Forgetting the others only
+    // permits more, so if these have no views, neither has the whole history.
     let suspects = match session::check(object, &Guarantee::ALL, SessionFault::None) {
         Sessions::Violated(found) => Some(found.operations.into_iter().filter(completed).collect()),
         _ => None,
@@ -172,12 +172,12 @@ fn refuted(
     matches!(search.run(budget), Ok(None)).then_some((kept, search.explored))
 }
 
-/// Returns the violation with as few as possible of the replies that contradict each other. `each` is the budget for
-/// leaving out one of them, a small multiple of what it took to find the violation.
+/// Returns the violation with as few conflicting replies as possible. `each` is the budget for dropping one
+/// of them, a small multiple of the cost of finding the violation.
 fn minimized(object: &dyn Object, mut kept: Vec<usize>, each: Budget, fault: ForkFault) -> Forks {
     let mut minimal = true;
     kept.sort_by_key(|at| (object.view(*at).ret, *at));
-    // Last replies first: what was forgotten then is forgotten for the rest.
+    // Last replies first: a reply that is dropped stays dropped.
     for at in kept.clone().into_iter().rev() {
         let less: Vec<usize> = kept.iter().copied().filter(|other| *other != at).collect();
         match Search::new(object, &less, fault).map(|mut search| search.run(each)) {

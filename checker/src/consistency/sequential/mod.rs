@@ -52,20 +52,21 @@ pub enum Fault {
     None,
     /// Ignores the order of a client's operations.
     ProgramOrderForgotten,
-    /// Takes operations of unknown outcome for failed.
+    /// Treats operations of unknown outcome as failed.
     UnknownTakenAsFailed,
     /// Leaves the states out of the memo's key.
     MemoWithoutState,
     /// Checks each key independently.
     KeysByThemselves,
-    /// Takes every linearization for a sequentially consistent order.
+    /// Accepts every linearization as a sequentially consistent order.
     ClientsReordered,
-    /// Lets a transaction that was called when the last one of its client returned come before it.
+    /// Lets a transaction precede its client's previous one if it was called at the instant of that one's
+    /// return.
     TiesUnordered,
 }
 
 impl Fault {
-    /// Returns whether the fault is one of the search, so that nothing else may decide.
+    /// Returns whether the fault is in the search, so that no other algorithm may decide.
     fn is_of_search(self) -> bool {
         !matches!(self, Fault::None | Fault::ClientsReordered | Fault::TiesUnordered)
     }
@@ -127,8 +128,8 @@ fn check(object: &dyn Object, budget: Budget, fault: Fault) -> Verdict {
 
 /// Returns a sequentially consistent order that is a linearization, if one is found.
 ///
-/// In other linearizations, operations of a client change places if one returned when the other was called:
-/// intervals are closed. `reordered` accepts these, too: a planted fault.
+/// Intervals are closed, so a linearization may swap two operations of a client that touch. `reordered`, a
+/// planted fault, accepts those too.
 pub(super) fn in_real_time(
     object: &dyn Object,
     programs: &BTreeMap<u64, Vec<usize>>,
@@ -138,7 +139,7 @@ pub(super) fn in_real_time(
     linearization(object, budget).filter(|order| reordered || respects(object, programs, order))
 }
 
-/// Returns whether each operation in an order comes after all to which its client had replies before.
+/// Returns whether each operation in an order follows all that had returned to its client before.
 fn respects(object: &dyn Object, programs: &BTreeMap<u64, Vec<usize>>, order: &[usize]) -> bool {
     let mut places = vec![None; object.len()];
     order.iter().enumerate().for_each(|(place, at)| places[*at] = Some(place));

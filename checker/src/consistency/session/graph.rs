@@ -91,7 +91,7 @@ impl Program {
     }
 
     /// Returns the order of writes that the sessions imply. The first nodes are the writes, the others are
-    /// places in the sessions: a write with a path to a place comes before all writes after that place.
+    /// positions in the sessions: a write with a path to a position comes before all writes after it.
     pub(super) fn order(&self, asked: &BTreeSet<Guarantee>) -> DiGraph<(), Edge> {
         let mut graph = DiGraph::new();
         let writes: Vec<NodeIndex> = self.writes.iter().map(|_| graph.add_node(())).collect();
@@ -124,13 +124,13 @@ impl Program {
 /// The reason why a node comes before another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Edge {
-    /// The order of places in a session.
+    /// Program order within a session.
     Along,
     /// This operation read the write there.
     ReadBy(usize),
     /// The session executed the write there.
     Wrote,
-    /// The replica of the read at this place of this session holds the first write, and the read saw the
+    /// The replica of the read at this position of this session holds the first write, and the read saw the
     /// second.
     Held { session: usize, place: usize },
 }

@@ -134,7 +134,7 @@ pub enum SessionsOpen {
     },
 }
 
-/// The greatest number of writes: with more, the bits for each pair would not fit into half a gigabyte.
+/// The maximum number of writes: with more, one bit per pair would exceed half a gigabyte.
 pub const MOST_WRITES: usize = 1 << 16;
 
 impl Display for SessionsOpen {
@@ -176,13 +176,13 @@ pub enum SessionFault {
     None,
     /// Ignores the writes that a replica holds because it holds others.
     HoldingsNotClosed,
-    /// Takes writes of unknown outcome for completed.
+    /// Treats writes of unknown outcome as completed.
     UnknownTakenAsDone,
     /// Accepts all reads that saw no write.
     MissingNeverWrong,
     /// Ignores cycles of more than one step.
     CyclesIgnored,
-    /// Takes an order for possible in which operations of a client change places.
+    /// Accepts an order in which the operations of a client are swapped.
     ClientsReordered,
 }
 

@@ -72,7 +72,7 @@ fn held_with(
     if !closes || fault == SessionFault::HoldingsNotClosed {
         return held;
     }
-    // By place that still has successors to visit, their number and the writes before it.
+    // For each position with unvisited successors: their number, and the writes before it.
     let mut places: FxHashMap<usize, (usize, Writes)> = FxHashMap::default();
     for node in sorted {
         let mut all = Writes::default();
@@ -97,8 +97,7 @@ fn held_with(
     held
 }
 
-/// The writes to a register that the replicas of a session hold, without those that come before another of
-/// them.
+/// The latest writes to a register that the replicas of a session hold: those that precede no other.
 #[derive(Default)]
 struct Held {
     /// The writes that have an edge to `chain`, or to a node before it.

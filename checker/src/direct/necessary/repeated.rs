@@ -11,13 +11,13 @@ struct Appends {
     by_call: Vec<usize>,
     /// Those that returned, by return.
     by_return: Vec<usize>,
-    /// The number of copies met on the way through a list.
+    /// The number of copies seen so far in a list.
     met: usize,
 }
 
 /// A copy of an element that every later read has.
 struct Settled<'a> {
-    /// The time from which on it is in the list.
+    /// The time from which it is in the list.
     since: u64,
     /// The least length of a list with this copy.
     length: usize,
