@@ -110,11 +110,23 @@ fn every_system_has_a_known_failure() {
 }
 
 #[test]
-fn the_page_has_all_systems() {
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/systems/README.md")).unwrap();
-    let written = stormglass("systems --markdown");
-    assert_eq!(page, written, "`cargo run -- systems --markdown > docs/systems/README.md` writes the page");
+fn the_manual_has_all_systems() {
+    let page = |name: &str| {
+        let path = format!("{}/../docs/systems/{name}.md", env!("CARGO_MANIFEST_DIR"));
+        std::fs::read_to_string(&path).expect(&path)
+    };
+    let index = page("README");
+    let (topics, table) = index.split_once("<!-- systems -->\n").unwrap();
+    let remedy = "`cargo xtask systems` writes it";
+    assert!(table.starts_with(&(stormglass("systems --markdown") + "<!--")), "the table differs: {remedy}");
+    for system in serde_json::from_str::<Vec<Value>>(&stormglass("systems --json")).unwrap() {
+        let name = system["name"].as_str().unwrap();
+        assert!(topics.contains(&format!("]({name}.md)")), "{name} is missing in the reading order");
+        for field in ["text", "command"] {
+            let text = system["known_failure"][field].as_str().unwrap();
+            assert!(page(name).contains(text), "the failure of {name} differs: {remedy}");
+        }
+    }
 }
 
 #[test]

@@ -1,7 +1,8 @@
-//! Attacks nodes of Bitcoin. Run by `cargo xtask bitcoin-double-spends`.
+//! Attacks nodes of Bitcoin. Run by `cargo xtask figure bitcoin`.
 
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig, rpc};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, Seed, Sim, World};
@@ -34,19 +35,27 @@ const ATTACKER: &str = "attacker:7000";
 /// Prints for each share of the attacker how many of its double spends succeed against a receiver that waits for 1, 2, … confirmations,
 /// and which share of the blocks a selfish miner gets.
 fn main() {
+    check_formulas();
+    figure::table("attacker's share | z | simulated | Rosenfeld | Nakamoto");
     for percent in [10, 20, 30] {
         let mut successes = [0; MOST];
         for seed in 0..ATTACKS {
             let succeeds = Sim::new(Seed(seed)).run(move |world| double_spend(world, percent)).unwrap();
             successes.iter_mut().zip(succeeds).for_each(|(sum, succeeds)| *sum += u64::from(succeeds));
         }
-        let shares: Vec<String> =
-            successes.iter().map(|count| (*count as f64 / ATTACKS as f64).to_string()).collect();
-        println!("DOUBLE {percent} {}", shares.join(" "));
+        let q = percent as f64 / 100.0;
+        for z in [1, 2, 3, 4, 6, 10] {
+            let simulated = successes[z as usize - 1] as f64 / ATTACKS as f64;
+            let cells =
+                [simulated, exact(q, z), nakamoto(q, z)].map(|share| format!("{:.2} %", share * 100.0));
+            println!("| {percent} % | {z} | {} |", cells.join(" | "));
+        }
     }
+    figure::table("share of the computing power | simulated | formula");
     for percent in [20, 30, 35, 40, 45] {
         let share = Sim::new(Seed(percent)).run(move |world| mine_selfishly(world, percent)).unwrap();
-        println!("SELFISH {percent} {share}");
+        let formula = selfish(percent as f64 / 100.0);
+        println!("| {percent} % | {:.1} % | {:.1} % |", share * 100.0, formula * 100.0);
     }
 }
 
@@ -158,4 +167,46 @@ async fn headers(node: &str, known: &[Digest]) -> Vec<Header> {
 /// Returns whether a node accepts a transaction.
 async fn submit(node: &str, transaction: Transaction) -> bool {
     rpc::call(node, &Submit(transaction), Duration::from_secs(1)).await.unwrap().is_ok()
+}
+
+/// Returns the probability that an attacker with the share `q` ever catches up after so many confirmations. The number of its blocks until
+/// then has a negative binomial distribution.
+fn exact(q: f64, confirmations: u32) -> f64 {
+    let (p, z) = (1.0 - q, confirmations as i32);
+    let mut ways = 1.0;
+    let mut fails = 0.0;
+    for found in 0..=z {
+        fails += ways * (p.powi(z) * q.powi(found) - p.powi(found) * q.powi(z));
+        ways *= f64::from(found + z) / f64::from(found + 1);
+    }
+    1.0 - fails
+}
+
+/// Returns the same by the program in section 11 of Nakamoto's paper.
+fn nakamoto(q: f64, confirmations: u32) -> f64 {
+    let (p, z) = (1.0 - q, confirmations as i32);
+    let expected = f64::from(z) * q / p;
+    let mut poisson = (-expected).exp();
+    let mut fails = 0.0;
+    for found in 0..=z {
+        fails += poisson * (1.0 - (q / p).powi(z - found));
+        poisson *= expected / f64::from(found + 1);
+    }
+    1.0 - fails
+}
+
+/// Returns the share of the blocks of a selfish miner with the share `a` of the computing power.
+fn selfish(a: f64) -> f64 {
+    (a * (1.0 - a).powi(2) * 4.0 * a - a.powi(3)) / (1.0 - a * (1.0 + (2.0 - a) * a))
+}
+
+/// Asserts that the formulas give the values that their papers print.
+fn check_formulas() {
+    let is_near = |found: f64, expected: f64| assert!((found - expected).abs() < 1e-6, "{found} {expected}");
+    is_near(nakamoto(0.1, 1), 0.204_587_3);
+    is_near(nakamoto(0.1, 5), 0.000_913_7);
+    is_near(nakamoto(0.3, 10), 0.041_660_5);
+    is_near(exact(0.1, 2), 0.056);
+    is_near(exact(0.1, 6), 0.000_591_4);
+    assert!((selfish(0.35) - 0.3665).abs() < 1e-4);
 }

@@ -1,10 +1,11 @@
-//! Measures how many queries a chain answers while an object is updated, with chain replication and with CRAQ. Run by `cargo
-//! xtask chain-reads`.
+//! Measures how many queries a chain answers while an object is updated, with chain replication and with
+//! CRAQ. Run by `cargo xtask figure chain`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
@@ -23,6 +24,7 @@ const READERS: u32 = 4;
 
 /// Prints for each number of servers and of updates per second the queries per second, of both kinds of chain.
 fn main() {
+    figure::table("servers | updates per second | chain replication | CRAQ | ratio | in the paper");
     for servers in [3, 5, 7] {
         for updates in [0, 5, 20, 100] {
             let [chain, craq] = [false, true].map(|is_apportioned| {
@@ -30,7 +32,14 @@ fn main() {
                     Sim::new(Seed(1)).run(move |world| measure(world, servers, updates, is_apportioned));
                 run.unwrap()
             });
-            println!("READS {servers} {updates} {chain} {craq}");
+            let ratio = craq as f64 / chain as f64;
+            let paper = match (servers, updates) {
+                (3, 0) => "3",
+                (7, 0) => "7",
+                (_, 100) => "about 2",
+                _ => "",
+            };
+            println!("| {servers} | {updates} | {chain} | {craq} | {ratio:.1} | {paper} |");
         }
     }
 }

@@ -1,10 +1,11 @@
-//! Measures how the latency of storage limits transactions on a key that all want, with and without a dry run, and what reads
-//! without locks cost. Run by `cargo xtask chardonnay-locks`.
+//! Measures how the latency of storage limits transactions on a key that all want, with and without a dry
+//! run, and what reads without locks cost. Run by `cargo xtask figure chardonnay`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::fs::{Disk, DiskConfig};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
@@ -33,18 +34,24 @@ const READS: u32 = 50;
 const KEEP: Duration = Duration::from_millis(50);
 
 fn main() {
+    figure::table(
+        "read from disk, ms | transactions/s | without dry run | ms between commits | without dry run",
+    );
     for micros in [50, 200, 1000, 5000, 10_000] {
         let [with, without] = [true, false].map(|has_dry_runs| {
             // A file is read in two operations.
             let read = Duration::from_micros(micros / 2);
             Sim::new(Seed(1)).run(move |world| throughput(world, read, has_dry_runs)).unwrap()
         });
-        println!("STORAGE {:.2} {with} {without}", micros as f64 / 1000.0);
+        let millis = micros as f64 / 1000.0;
+        let between = |throughput: u64| 1000.0 / throughput as f64;
+        println!("| {millis} | {with} | {without} | {:.2} | {:.2} |", between(with), between(without));
     }
+    figure::table("epoch, ms | sees all that has ended, ms | sees earlier epochs, ms");
     for millis in [2, 10, 50] {
         let period = Duration::from_millis(millis);
         let (strict, recent) = Sim::new(Seed(1)).run(move |world| reads(world, period)).unwrap();
-        println!("EPOCH {millis} {strict:.2} {recent:.2}");
+        println!("| {millis} | {strict:.2} | {recent:.2} |");
     }
 }
 

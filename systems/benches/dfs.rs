@@ -1,10 +1,11 @@
-//! Measures how many reads of files are stale, and what they cost, by the way in which clients keep their copies right. Run by
-//! `cargo xtask dfs-staleness`.
+//! Measures how many reads of files are stale, and what they cost, by the way in which clients keep their
+//! copies right. Run by `cargo xtask figure dfs`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
@@ -20,15 +21,16 @@ const READERS: u64 = 20;
 /// Prints for each scheme the share of stale reads, and the requests for each read.
 fn main() {
     let seconds = |seconds| Caching::AsksAfter(Duration::from_secs(seconds));
+    figure::table("<a client | stale reads | requests for each read");
     for (name, caching) in [
-        ("promises", Caching::Promises),
-        ("asks", Caching::Asks),
-        ("3", seconds(3)),
-        ("10", seconds(10)),
-        ("60", seconds(60)),
+        ("is told by the server", Caching::Promises),
+        ("asks whenever it opens the file", Caching::Asks),
+        ("asks at most every 3 s", seconds(3)),
+        ("asks at most every 10 s", seconds(10)),
+        ("asks at most every 60 s", seconds(60)),
     ] {
         let (stale, cost) = Sim::new(Seed(1)).run(move |world| measure(world, caching)).unwrap();
-        println!("STALE {name} {stale:.4} {cost:.3}");
+        println!("| {name} | {:.1} % | {cost:.2} |", stale * 100.0);
     }
 }
 

@@ -1,9 +1,10 @@
-//! Measures how many versions reads return. Run by `cargo xtask dynamo-versions`.
+//! Measures how many versions reads return. Run by `cargo xtask figure dynamo`.
 
 use std::cell::RefCell;
 use std::time::Duration;
 
 use futures::future::join_all;
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
@@ -30,14 +31,17 @@ type Counts = [u64; 4];
 /// Prints for each number of clients that write one key, without and with failures, the shares of reads with one, two, three, and
 /// more versions.
 fn main() {
+    figure::table("clients of one cart | <failures | one version | two | three | more");
     for writers in [1, 2, 4, 8, 16] {
         for fails in [false, true] {
             let counts = Sim::new(Seed(1)).run(move |world| measure(world, writers, fails)).unwrap();
             let all: u64 = counts.iter().sum();
-            let shares = counts.map(|count| (count as f64 / all as f64).to_string());
-            println!("VERSIONS {writers} {} {}", u8::from(fails), shares.join(" "));
+            let shares = counts.map(|count| format!("{:.2} %", count as f64 / all as f64 * 100.0));
+            let failures = if fails { "yes" } else { "none" };
+            println!("| {writers} | {failures} | {} |", shares.join(" | "));
         }
     }
+    println!("| Amazon's carts, in 24 hours | | 99.94 % | 0.00057 % | 0.00047 % | 0.00009 % |");
 }
 
 async fn measure(world: World, writers: u64, fails: bool) -> Counts {

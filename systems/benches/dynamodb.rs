@@ -1,10 +1,11 @@
-//! Measures how many requests a table refuses for lack of throughput, with and without global admission control. Run by `cargo
-//! xtask dynamodb-throttling`.
+//! Measures how many requests a table refuses for lack of throughput, with and without global admission
+//! control. Run by `cargo xtask figure dynamodb`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::rpc;
 use stormglass_sim::rand::below;
 use stormglass_sim::task::spawn;
@@ -42,12 +43,13 @@ enum Limit {
 /// Prints for each skew, in hundredths, the requests in a million that are refused: with limits of the partitions, with
 /// bursts, and with global admission control.
 fn main() {
+    figure::table("s | limits of partitions | with bursts | global admission control");
     for skew in [0, 80, 99, 120, 150] {
         let measured = [Limit::Partition(1), Limit::Partition(300), Limit::Table].map(|limit| {
             let run = Sim::new(Seed(1)).run(move |world| measure(world, skew, limit));
-            run.unwrap().to_string()
+            format!("{:.1} %", run.unwrap() as f64 / 10_000.0)
         });
-        println!("THROTTLED {skew} {}", measured.join(" "));
+        println!("| {:.2} | {} |", f64::from(skew) / 100.0, measured.join(" | "));
     }
 }
 

@@ -1,10 +1,11 @@
-//! Measures how long transactions by one-sided reads and writes stand still after a failure, and how many abort under contention.
-//! Run by `cargo xtask farm-recovery`.
+//! Measures how long transactions by one-sided reads and writes stand still after a failure, and how many
+//! abort under contention. Run by `cargo xtask figure farm`.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure::{self, Sample};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
 use stormglass_sim::task::spawn;
@@ -26,19 +27,20 @@ const REPLICAS: usize = 3;
 /// The number of objects that are written after a failure.
 const OBJECTS: u64 = 24;
 
-/// Prints the times in milliseconds after which all objects can be written again when a member or the manager has failed, and
-/// the percentage of transactions that abort, by the number of objects.
 fn main() {
-    for (name, is_manager) in [("member", false), ("manager", true)] {
-        let times = (1..=20).map(|seed| {
-            let ran = Sim::new(Seed(seed)).run(move |world| recovery(world, is_manager));
-            format!("{:.1}", ran.unwrap())
-        });
-        println!("RECOVERY {name} {}", times.collect::<Vec<_>>().join(" "));
+    figure::table("<what fails | median | worst of 20 | median in the paper");
+    for is_manager in [false, true] {
+        let run = |seed| Sim::new(Seed(seed)).run(move |world| recovery(world, is_manager)).unwrap();
+        let times: Sample = (1..=20).map(run).collect();
+        let [name, paper] = if is_manager { ["manager", "about 110 ms"] } else { ["member", "about 50 ms"] };
+        println!("| {name} | {:.0} ms | {:.0} ms | {paper} |", times.quantile(0.5), times.quantile(1.0));
     }
+    figure::table("objects | commits per second | aborted");
     for objects in [4, 16, 64, 256, 1024] {
         let (committed, aborted) = Sim::new(Seed(1)).run(move |world| contention(world, objects)).unwrap();
-        println!("ABORTS {objects} {committed} {aborted}");
+        let share = 100.0 * aborted as f64 / (committed + aborted).max(1) as f64;
+        // The run lasts 100 ms.
+        println!("| {objects} | {} | {share:.1} % |", committed * 10);
     }
 }
 

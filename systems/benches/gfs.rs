@@ -1,9 +1,11 @@
-//! Measures how fast clients append to one file of the Google File System, and to a file each. Run by `cargo xtask gfs-appends`.
+//! Measures how fast clients append to one file of the Google File System, and to a file each. Run by `cargo
+//! xtask figure gfs`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
@@ -27,12 +29,18 @@ const SECONDS: u64 = 3;
 
 /// Prints for each number of clients how many kilobytes they append in a second, to one file and to a file each.
 fn main() {
+    figure::table("clients | one file | in the paper | a file each | in the paper");
     for clients in [1, 2, 4, 8, 16] {
         let [one, own] = [1, clients].map(|files| {
             let run = Sim::new(Seed(1)).run(move |world| measure(world, clients, files));
-            run.unwrap()
+            run.unwrap() as f64 / 1000.0
         });
-        println!("APPENDS {clients} {one} {own}");
+        let [paper_one, paper_own] = match clients {
+            1 => ["6.0", "6.3"],
+            16 => ["4.8", "35"],
+            _ => [""; 2],
+        };
+        println!("| {clients} | {one:.1} | {paper_one} | {own:.1} | {paper_own} |");
     }
 }
 

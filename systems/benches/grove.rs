@@ -1,10 +1,11 @@
-//! Measures how many requests the leased replicated store answers with one, two and three servers. Run by `cargo xtask
-//! grove-reads`.
+//! Measures how many requests the leased replicated store answers with one, two and three servers. Run by
+//! `cargo xtask figure grove`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
 use stormglass_sim::task::spawn;
@@ -25,12 +26,13 @@ const CLIENTS: u32 = 30;
 
 /// Prints for each share of updates the requests per second of one, two and three servers.
 fn main() {
+    figure::table("updates | 1 server | 2 servers | 3 servers | 3 against 1");
     for updates in [0, 5, 50] {
-        let measured = [1, 2, 3].map(|servers| {
+        let [one, two, three] = [1, 2, 3].map(|servers| {
             let run = Sim::new(Seed(1)).run(move |world| measure(world, servers, updates));
-            run.unwrap().to_string()
+            run.unwrap()
         });
-        println!("READS {updates} {}", measured.join(" "));
+        println!("| {updates} % | {one} | {two} | {three} | {:.1} |", three as f64 / one as f64);
     }
 }
 

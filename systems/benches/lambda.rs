@@ -1,8 +1,9 @@
-//! Measures from which cache the chunks of functions come, and how long a chunk takes from cache nodes that are slow at times.
-//! Run by `cargo xtask lambda-caches`.
+//! Measures from which cache the chunks of functions come, and how long a chunk takes from cache nodes that
+//! are slow at times. Run by `cargo xtask figure lambda`.
 
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::{below, random_u64};
 use stormglass_sim::{Seed, Sim, World};
@@ -24,10 +25,19 @@ const CHUNK: u32 = 256;
 
 fn main() {
     let tiers = Sim::new(Seed(1)).run(measure_tiers).unwrap();
-    println!("TIERS {} {} {}", tiers.worker, tiers.caches, tiers.origin);
-    for (name, answers, needed) in [("one", 1, 1), ("all", ENOUGH, ENOUGH), ("code", STRIPES, ENOUGH)] {
-        let [median, late] = quantiles(answers, needed);
-        println!("READ {name} {median} {late}");
+    let percent = |chunks| 100.0 * chunks as f64 / (tiers.worker + tiers.caches + tiers.origin) as f64;
+    figure::table("<tier | simulated | paper");
+    println!("| the worker | {:.1} % | 67 % |", percent(tiers.worker));
+    println!("| cache nodes | {:.1} % | 32 % |", percent(tiers.caches));
+    println!("| the origin | {:.1} % | < 0.1 % |", percent(tiers.origin));
+    figure::table("<a read needs | median | 99.9th percentile");
+    for (name, answers, needed) in [
+        ("the chunk from one node", 1, 1),
+        ("four stripes of four", ENOUGH, ENOUGH),
+        ("four stripes of five", STRIPES, ENOUGH),
+    ] {
+        let [median, late] = quantiles(answers, needed).map(|micros| micros as f64 / 1000.0);
+        println!("| {name} | {median:.1} ms | {late:.1} ms |");
     }
 }
 

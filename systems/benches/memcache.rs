@@ -1,8 +1,9 @@
-//! Counts the database queries for a key that is read often and written now and then, with and without leases. Run by
-//! `cargo xtask memcache-queries`.
+//! Counts the database queries for a key that is read often and written now and then, with and without
+//! leases. Run by `cargo xtask figure memcache`.
 
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
@@ -25,14 +26,19 @@ const WINDOW: Duration = Duration::from_millis(100);
 
 /// Prints for different numbers of writes in a second the queries in a second: without leases the mean and the most, then with leases.
 fn main() {
+    figure::table(
+        "writes in a second | queries in a second, without leases | with leases | \
+         peak without leases | peak with leases | ratio of the peaks",
+    );
     for writes in [1, 5, 20, 50] {
         // Every reader that finds nothing asks the database, and caches what it gets.
         let without = [Bug::GrantsAlways, Bug::SetsWithoutLease].into_iter().collect();
-        let [without, with] = [without, Bugs::NONE].map(|bugs| {
+        let [(mean_without, peak_without), (mean_with, peak_with)] = [without, Bugs::NONE].map(|bugs| {
             let ran = Sim::new(Seed(1)).run(move |world| measure(world, writes, bugs));
             ran.unwrap()
         });
-        println!("QUERIES {writes} {} {} {} {}", without.0, without.1, with.0, with.1);
+        let ratio = peak_without as f64 / peak_with as f64;
+        println!("| {writes} | {mean_without} | {mean_with} | {peak_without} | {peak_with} | {ratio:.0} |");
     }
 }
 

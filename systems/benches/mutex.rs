@@ -1,8 +1,9 @@
-//! Counts the messages of mutual exclusion and of elections. Run by `cargo xtask mutex-messages`.
+//! Counts the messages of mutual exclusion and of elections. Run by `cargo xtask figure mutex`.
 
 use std::time::Duration;
 
 use futures::future::join_all;
+use stormglass_base::figure;
 use stormglass_sim::chance::Stream;
 use stormglass_sim::net::{Latency, LinkConfig, rpc};
 use stormglass_sim::time::sleep;
@@ -21,22 +22,32 @@ const ELECTIONS: usize = 2000;
 
 /// Prints the messages of an entry, if one member wants to enter and if all do, and those of an election.
 fn main() {
-    for algorithm in &Algorithm::ALL[..4] {
-        for members in SIZES {
+    figure::table("<algorithm | N | K | one wants to enter | all want to enter | <by the paper");
+    for (algorithm, name, formula) in [
+        (Algorithm::Lamport, "Lamport, 1978", "3 (N − 1)"),
+        (Algorithm::RicartAgrawala, "Ricart and Agrawala, 1981", "2 (N − 1)"),
+        (Algorithm::Maekawa, "Maekawa, 1985", "3 (K − 1) to 5 (K − 1)"),
+        (Algorithm::RingBully, "token ring", "N to 1"),
+    ] {
+        for (members, quorum) in SIZES.into_iter().zip(["2", "3", "4", "5"]) {
             let run = |clients| {
-                let ran = Sim::new(Seed(1)).run(move |world| measure(world, *algorithm, members, clients));
+                let ran = Sim::new(Seed(1)).run(move |world| measure(world, algorithm, members, clients));
                 ran.unwrap()
             };
-            println!("ENTRY {algorithm:?} {members} {:.1} {:.1}", run(1), run(members));
+            let quorum = if matches!(algorithm, Algorithm::Maekawa) { quorum } else { "" };
+            println!("| {name} | {members} | {quorum} | {:.1} | {:.1} | {formula} |", run(1), run(members));
         }
     }
+    figure::table("N | ring, mean of 2000 | N · H(N) + N | bully, lowest begins");
     for members in SIZES {
         let ran = Sim::new(Seed(1)).run(move |world| async move {
             let stream = world.stream("rings");
             let sent: usize = (0..ELECTIONS).map(|_| election_on_ring(members, stream)).sum();
             sent as f64 / ELECTIONS as f64
         });
-        println!("ELECTION {members} {:.1} {}", ran.unwrap(), bully(members));
+        let harmonic: f64 = (1..=members).map(|number| 1.0 / f64::from(number)).sum();
+        let expected = f64::from(members) * (harmonic + 1.0);
+        println!("| {members} | {:.1} | {expected:.1} | {} |", ran.unwrap(), bully(members));
     }
 }
 

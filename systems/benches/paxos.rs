@@ -1,11 +1,12 @@
-//! Measures how long servers that compete to lead need for a first decision, and what a command costs later. Run by `cargo
-//! xtask paxos-duels`.
+//! Measures how long servers that compete to lead need for a first decision, and what a command costs later.
+//! Run by `cargo xtask figure paxos`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::sync::mpsc;
 use stormglass_sim::time::{sleep, timeout};
@@ -50,6 +51,7 @@ impl StateMachine for Nothing {
 }
 
 fn main() {
+    figure::table("competing servers | first back-off | median | 95 % | undecided after 10 s");
     for proposers in [1, 2, 5] {
         for backoff in [0, 10, 40, 160] {
             let times =
@@ -59,13 +61,15 @@ fn main() {
             times.resize(RUNS as usize, LIMIT);
             times.sort_unstable();
             let [median, worst] = [times.len() / 2, times.len() * 95 / 100].map(|at| times[at].as_millis());
-            println!("DUEL {proposers} {backoff} {median} {worst} {undecided}");
+            let backoff = if backoff == 0 { "none".to_owned() } else { format!("{backoff} ms") };
+            println!("| {proposers} | {backoff} | {median} ms | {worst} ms | {undecided} |");
         }
     }
+    figure::table("servers | messages | formula | round trips | formula");
     for servers in [3, 5, 7] {
         let ran = Sim::new(Seed(1)).run(move |world| cost(world, servers));
         let (messages, round_trips) = ran.unwrap();
-        println!("COST {servers} {messages} {round_trips:.1}");
+        println!("| {servers} | {messages} | 2(n − 1) | {round_trips:.1} | 1 |");
     }
 }
 

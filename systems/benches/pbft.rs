@@ -1,8 +1,9 @@
-//! Counts the runs in which honest replicas disagree, by the numbers of replicas and of liars, and the messages of a request. Run
-//! by `cargo xtask pbft-liars`.
+//! Counts the runs in which honest replicas disagree, by the numbers of replicas and of Byzantine ones, and
+//! the messages of a request. Run by `cargo xtask figure pbft`.
 
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{Seed, Sim, World};
@@ -19,18 +20,26 @@ use stormglass_systems::signature::{Digest, SecretKey};
 const RUNS: u64 = 20;
 
 fn main() {
+    let sizes = 3..=11;
+    let titles: String = sizes.clone().map(|replicas| format!(" | {replicas} replicas")).collect();
+    figure::table(&format!("f | needed according to the paper{titles}"));
     for liars in 1..=3 {
-        for replicas in 2 * liars + 1..=3 * liars + 2 {
-            let disagree = (0..RUNS).filter(|seed| {
-                let run = Sim::new(Seed(*seed)).run(move |world| disagree(world, replicas, liars));
-                run.unwrap()
-            });
-            println!("LIARS {liars} {replicas} {} {RUNS}", disagree.count());
-        }
+        let cell = |replicas| {
+            if !(2 * liars + 1..=3 * liars + 2).contains(&replicas) {
+                return String::new();
+            }
+            let run = |seed: &u64| {
+                Sim::new(Seed(*seed)).run(move |world| disagree(world, replicas, liars)).unwrap()
+            };
+            format!("{} %", (0..RUNS).filter(run).count() as u64 * 100 / RUNS)
+        };
+        let cells: Vec<String> = sizes.clone().map(cell).collect();
+        println!("| {liars} | {} | {} |", 3 * liars + 1, cells.join(" | "));
     }
-    for replicas in [4, 7, 10, 13] {
-        let run = Sim::new(Seed(1)).run(move |world| messages(world, replicas));
-        println!("MESSAGES {replicas} {}", run.unwrap());
+    figure::table("replicas | messages | 2n² | the paper's");
+    for n in [4, 7, 10, 13] {
+        let measured = Sim::new(Seed(1)).run(move |world| messages(world, n)).unwrap();
+        println!("| {n} | {measured} | {} | {} |", 2 * n * n, 2 * n * n - n + 1);
     }
 }
 

@@ -1,7 +1,8 @@
-//! Measures how old the values are that partial quorums return. Run by `cargo xtask quorum-staleness`.
+//! Measures how old the values are that partial quorums return. Run by `cargo xtask figure quorum`.
 
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::{Seed, Sim, World};
 use stormglass_systems::kv;
@@ -21,12 +22,19 @@ const VERSIONS: [u64; 4] = [1, 2, 3, 5];
 /// Prints for each number of replicas and each size of the quorums for reads and writes the share of reads whose value is
 /// one of the last 1, 2, 3 and 5.
 fn main() {
+    figure::table("N | R | W | k = 1 | k = 2 | k = 3 | k = 5");
     for (replicas, read, write) in
         [(3, 1, 1), (3, 1, 2), (3, 2, 1), (3, 2, 2), (5, 1, 1), (5, 2, 2), (5, 3, 3)]
     {
         let shares = Sim::new(Seed(1)).run(move |world| measure(world, replicas, read, write)).unwrap();
-        let shares: Vec<String> = shares.iter().map(ToString::to_string).collect();
-        println!("STALENESS {replicas} {read} {write} {}", shares.join(" "));
+        // The probability that a read meets no replica of a write.
+        let miss = |asked| (replicas - write).saturating_sub(asked) as f64 / (replicas - asked) as f64;
+        let misses: f64 = (0..read).map(miss).product();
+        let cell = |(share, versions): (f64, u64)| {
+            format!("{:.1} % ({:.1} %)", share * 100.0, (1.0 - misses.powi(versions as i32)) * 100.0)
+        };
+        let cells: Vec<String> = shares.into_iter().zip(VERSIONS).map(cell).collect();
+        println!("| {replicas} | {read} | {write} | {} |", cells.join(" | "));
     }
 }
 

@@ -1,12 +1,12 @@
-//! Measurements on five simulated raft servers. `raft figure-16 TRIALS` measures how long a cluster is
-//! without a leader, and `raft load SECONDS` how fast a cluster under load is simulated. Used by `cargo xtask
-//! figure16` and `cargo xtask bench raft`.
+//! Measures five simulated Raft servers: how long they are without a leader (`cargo xtask figure raft`), and
+//! how fast they are simulated under load (`cargo xtask bench raft`).
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use stormglass_base::figure::{self, Axis, Chart, Sample};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
@@ -40,11 +40,13 @@ const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    match (arguments.first().map(String::as_str), arguments.get(1).and_then(|number| number.parse().ok())) {
-        (Some("figure-16"), Some(trials)) => figure_16(trials),
-        (Some("load"), Some(seconds)) => load(Duration::from_secs(seconds)),
+    let number = arguments.last().and_then(|number| number.parse().ok());
+    match (&arguments[..], number) {
+        ([], _) => figure_16(1000),
+        ([_], Some(trials)) => figure_16(trials),
+        ([word, _], Some(seconds)) if word == "load" => load(Duration::from_secs(seconds)),
         _ => {
-            eprintln!("usage: raft figure-16 TRIALS | raft load SECONDS");
+            eprintln!("usage: raft [TRIALS] | raft load SECONDS");
             return ExitCode::from(64);
         }
     }
@@ -134,18 +136,50 @@ async fn elected(servers: &[(NodeId, ProposalQueue)], above: Term, look: Duratio
     }
 }
 
-/// Prints one line per curve: the message latency, the timeouts, and the sorted downtimes of all trials in
-/// milliseconds.
+/// The times without a leader, in milliseconds, for one range of the election timeout.
+struct Curve {
+    name: String,
+    downtimes: Sample,
+}
+
+/// Prints the tables and the picture.
 fn figure_16(trials: u64) {
-    for (fast, slow) in MESSAGES {
-        let way = Duration::from_millis(fast)..=Duration::from_millis(slow);
-        for (low, high) in CURVES {
-            let mut downtimes: Vec<f64> =
-                (0..trials).map(|trial| downtime(way.clone(), low, high, trial)).collect();
-            downtimes.sort_by(f64::total_cmp);
-            let downtimes: Vec<String> = downtimes.iter().map(|time| format!("{time:.1}")).collect();
-            println!("CURVE {fast} {slow} {low} {high} {}", downtimes.join(" "));
-        }
+    let [slow, quick] = MESSAGES.map(|(min, max)| {
+        let way = Duration::from_millis(min)..=Duration::from_millis(max);
+        CURVES.map(|(low, high)| Curve {
+            name: format!("{low}–{high} ms"),
+            downtimes: (0..trials).map(|trial| downtime(way.clone(), low, high, trial)).collect(),
+        })
+    });
+    print_curves(&slow);
+    figure::table("< | <paper | <here, messages of 5–10 ms | <of 1–2 ms");
+    let compare = |what: &str, paper: &str, name: &str, value: fn(&Sample) -> f64| {
+        let [slow, quick] = [&slow, &quick].map(|curves| {
+            value(&curves.iter().find(|curve| curve.name == name).expect("a measured curve").downtimes)
+        });
+        println!("| {what} | {paper} | {slow:.0} ms | {quick:.0} ms |");
+    };
+    let median = |times: &Sample| times.quantile(0.5);
+    let worst = |times: &Sample| times.quantile(1.0);
+    compare("no randomness at all: median", "more than 10 s, by split votes", "150–150 ms", median);
+    compare("5 ms of randomness: median", "287 ms", "150–155 ms", median);
+    compare("50 ms of randomness: worst of 1000", "513 ms", "150–200 ms", worst);
+    compare("12–24 ms: mean", "35 ms", "12–24 ms", Sample::mean);
+    compare("12–24 ms: worst", "152 ms", "12–24 ms", worst);
+    print_curves(&quick);
+    // The first six curves vary the randomness, the others the length of the timeout.
+    figure::picture(&[&slow[..6], &slow[6..]].map(|curves| Chart {
+        x: Axis::logarithmic("time without a leader, ms", &[10.0, 100.0, 1000.0, 20_000.0]),
+        y: Axis::linear("trials, %", 100.0),
+        lines: curves.iter().map(|curve| curve.downtimes.distribution(&curve.name)).collect(),
+    }));
+}
+
+fn print_curves(curves: &[Curve]) {
+    figure::table("<election timeout | min | median | mean | 99 % | worst");
+    for Curve { name, downtimes } in curves {
+        let [min, median, high, worst] = [0.0, 0.5, 0.99, 1.0].map(|share| downtimes.quantile(share));
+        println!("| {name} | {min:.0} | {median:.0} | {:.0} | {high:.0} | {worst:.0} |", downtimes.mean());
     }
 }
 

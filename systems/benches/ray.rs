@@ -1,9 +1,10 @@
-//! Measures how many tasks workers execute per second if one process owns all of them, and if each worker owns its part. Run by
-//! `cargo xtask ray-tasks`.
+//! Measures how many tasks workers execute per second if one process owns all of them, and if each worker
+//! owns its part. Run by `cargo xtask figure ray`.
 
 use std::time::Duration;
 
 use futures::future::try_join_all;
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{Seed, Sim, World};
@@ -19,9 +20,10 @@ const WORK: Duration = Duration::from_micros(100);
 
 /// Prints for each number of workers the tasks per second with one owner, and with an owner at each worker.
 fn main() {
+    figure::table("workers | tasks per second, one owner | an owner at each worker");
     for workers in [1, 2, 4, 8, 16] {
         let rate = |owners| Sim::new(Seed(1)).run(move |world| measure(world, workers, owners)).unwrap();
-        println!("TASKS {workers} {:.0} {:.0}", rate(1), rate(workers));
+        println!("| {workers} | {:.0} | {:.0} |", rate(1), rate(workers));
     }
 }
 

@@ -1,13 +1,13 @@
-//! Measures how shardkv serves requests while shards move between three simulated groups: `shardkv moves TRIALS`.
-//! Run by `cargo xtask shardkv-moves`.
+//! Measures how shardkv serves requests while shards move between three simulated groups. Run by
+//! `cargo xtask figure shardkv`.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::process::ExitCode;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure::{self, Axis, Chart, Line, Sample};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::JoinHandle;
 use stormglass_sim::time::sleep;
@@ -34,22 +34,21 @@ const THREE_ROUND_TRIPS: Duration = Duration::from_millis(30);
 
 /// The measured designs: a name, whether a controller moves the shards, and a planted bug.
 const DESIGNS: [(&str, bool, Option<Bug>); 4] = [
-    ("followers", false, None),
-    ("followers-stop", false, Some(Bug::StopsDuringMoves)),
-    ("followers-wait", false, Some(Bug::WaitsForAllShards)),
-    ("controller", true, None),
+    ("groups follow a controller (2024)", false, None),
+    ("the same, a group stops while its shards move", false, Some(Bug::StopsDuringMoves)),
+    ("the same, a group waits until all have arrived", false, Some(Bug::WaitsForAllShards)),
+    ("a controller moves them (2025)", true, None),
 ];
 
-fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    match (arguments.first().map(String::as_str), arguments.get(1).and_then(|number| number.parse().ok())) {
-        (Some("moves"), Some(trials)) => DESIGNS.iter().for_each(|design| moves(design, trials)),
-        _ => {
-            eprintln!("usage: shardkv moves TRIALS");
-            return ExitCode::from(64);
-        }
-    }
-    ExitCode::SUCCESS
+fn main() {
+    let trials = std::env::args().nth(1).map_or(100, |text| text.parse().expect("a number of trials"));
+    figure::table(
+        "<design | appends on shards that stay | within three round trips | \
+         downtime of moving shards: median | 99 % | worst",
+    );
+    let lines = DESIGNS.iter().map(|design| moves(design, trials)).collect();
+    let x = Axis::logarithmic("downtime of a shard that moves, ms", &[20.0, 50.0, 100.0, 200.0, 500.0]);
+    figure::picture(&[Chart { x, y: Axis::linear("shards, %", 100.0), lines }]);
 }
 
 /// The result of one trial.
@@ -63,9 +62,8 @@ struct Trial {
     away: Vec<f64>,
 }
 
-/// Prints one line per design: its name, the number of operations on shards that did not move, how many of them were
-/// prompt, and how long each moving shard was unavailable, in ascending order.
-fn moves(design: &(&str, bool, Option<Bug>), trials: u64) {
+/// Prints the row of a design, and returns the distribution of its downtimes.
+fn moves(design: &(&str, bool, Option<Bug>), trials: u64) -> Line {
     let mut all = Trial::default();
     for trial in 0..trials {
         let one = measure(design, trial);
@@ -73,9 +71,11 @@ fn moves(design: &(&str, bool, Option<Bug>), trials: u64) {
         all.prompt += one.prompt;
         all.away.extend(one.away);
     }
-    all.away.sort_by(f64::total_cmp);
-    let away: Vec<String> = all.away.iter().map(|time| format!("{time:.1}")).collect();
-    println!("MOVES {} {} {} {}", design.0, all.unaffected, all.prompt, away.join(" "));
+    let prompt = 100.0 * all.prompt as f64 / all.unaffected as f64;
+    let away = Sample::from_iter(all.away);
+    let downtimes = [0.5, 0.99, 1.0].map(|share| format!("{:.0} ms", away.quantile(share))).join(" | ");
+    println!("| {} | {} | {prompt:.2} % | {downtimes} |", design.0, all.unaffected);
+    away.distribution(design.0)
 }
 
 fn peers(name: &str) -> BTreeMap<u64, String> {

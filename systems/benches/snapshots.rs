@@ -1,9 +1,10 @@
-//! Takes snapshots of a bank while money is on its way. Run by `cargo xtask snapshot-cuts`.
+//! Takes snapshots of a bank while money is in flight. Run by `cargo xtask figure snapshots`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
 use stormglass_sim::task::spawn;
@@ -20,10 +21,17 @@ const SNAPSHOTS: u64 = 300;
 /// Prints for each rate and latency: how many snapshots had a cut that existed at no instant, how many had a wrong total, at how many
 /// instants money was on its way, and how many transfers were.
 fn main() {
+    figure::table(
+        "transfers a second | latency | snapshots | of these, existed at no instant | \
+         had a wrong total | instants at which money was in flight | transfers in flight | rate × latency",
+    );
     for (rate, latency) in [(10, 10), (100, 10)] {
         let ran = Sim::new(Seed(1)).run(move |world| measure(world, rate, Duration::from_millis(latency)));
         let (unseen, wrong, moving, mean) = ran.unwrap();
-        println!("CUTS {rate} {latency} {SNAPSHOTS} {unseen} {wrong} {moving} {mean:.2}");
+        let [unseen, moving] = [unseen, moving].map(|count| 100.0 * count as f64 / SNAPSHOTS as f64);
+        let expected = (rate * latency) as f64 / 1000.0;
+        print!("| {rate} | {latency} ms | {SNAPSHOTS} | {unseen:.0} % | {wrong} | {moving:.0} % ");
+        println!("| {mean:.2} | {expected:.2} |");
     }
 }
 

@@ -1,8 +1,9 @@
-//! Measures the latency of Spanner's transactions against the uncertainty of the clocks, and against the number of groups that
-//! take part. Run by `cargo xtask spanner-waits`.
+//! Measures the latency of Spanner's transactions against the uncertainty of the clocks, and against the
+//! number of groups that take part. Run by `cargo xtask figure spanner`.
 
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{Seed, Sim, World};
@@ -21,17 +22,19 @@ const REPLICATION: [Duration; 2] = [NEAR, Duration::from_micros(4500)];
 const COUNT: u32 = 20;
 
 fn main() {
+    figure::table("uncertainty ε | append, no replication delay | append, replication takes 9 ms | read");
     for uncertainty in [0, 1, 2, 4, 7, 10].map(Duration::from_millis) {
         let [near, far] = REPLICATION.map(|latency| {
             Sim::new(Seed(1)).run(move |world| measure(world, uncertainty, latency, 1)).unwrap()
         });
-        println!("WAIT {} {:.1} {:.1} {:.1}", uncertainty.as_millis(), near.0, far.0, far.1);
+        println!("| {} | {:.1} | {:.1} | {:.1} |", uncertainty.as_millis(), near.0, far.0, far.1);
     }
+    figure::table("groups in a transaction | append in each");
     for groups in [1, 2, 5, 10] {
         let uncertainty = Duration::from_millis(4);
         let ran =
             Sim::new(Seed(1)).run(move |world| measure(world, uncertainty, REPLICATION[1], groups)).unwrap();
-        println!("GROUPS {groups} {:.1}", ran.0);
+        println!("| {groups} | {:.1} |", ran.0);
     }
 }
 

@@ -1,10 +1,11 @@
-//! Measures how soon users notice that a SUNDR server keeps them apart. Run by `cargo xtask sundr-detection`.
+//! Measures how soon users notice that a SUNDR server keeps them apart. Run by `cargo xtask figure sundr`.
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{Seed, Sim, World};
 use stormglass_systems::outgoing::Outgoing;
@@ -24,16 +25,19 @@ const RUNS: u64 = 200;
 
 /// Prints the mean time in seconds from a fork until the first user notices it, for each interval and number of users.
 fn main() {
+    figure::table("each user talks every | 2 users | 4 users | 8 users | 16 users");
     for interval in INTERVALS {
-        for users in USERS {
+        let cells = USERS.map(|users| {
             let run = |seed| {
                 let ran = Sim::new(Seed(seed))
                     .run(move |world| detect(world, users, Duration::from_secs(interval)));
                 ran.unwrap().as_secs_f64()
             };
             let mean = (0..RUNS).map(run).sum::<f64>() / RUNS as f64;
-            println!("DETECTED {interval} {users} {mean:.2}");
-        }
+            let expected = 2.0 * f64::from(users - 1) * interval as f64 / f64::from(users * users);
+            format!("{mean:.1} s ({expected:.1} s)")
+        });
+        println!("| {interval} s | {} |", cells.join(" | "));
     }
 }
 

@@ -1,9 +1,10 @@
-//! Measures SWIM beside its paper's formulas, and heartbeats beside φ. Run by `cargo xtask swim-detection`.
+//! Measures SWIM against its paper's formulas, and heartbeats against φ. Run by `cargo xtask figure swim`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::sleep;
@@ -19,29 +20,36 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Prints the number of periods until a failure is noticed, by the number of members; the share of probes that suspect a
 /// live member, by loss and helpers; and the mistakes and the detection time of detectors by heartbeats.
 fn main() {
+    figure::table("members | periods | formula");
     for count in [2, 4, 8, 16, 32] {
         let samples = 300;
         let total: u64 = (0..samples)
             .map(|seed| Sim::new(Seed(seed)).run(move |world| detection(world, count)).unwrap())
             .sum();
-        println!("DETECTION {count} {}", total as f64 / samples as f64);
+        let others = count as f64 - 1.0;
+        let formula = 1.0 / (1.0 - (1.0 - 1.0 / others).powf(others));
+        println!("| {count} | {:.2} | {formula:.2} |", total as f64 / samples as f64);
     }
+    figure::table("loss | k = 0 | k = 1 | k = 3");
     for loss in [1, 5, 10, 20] {
-        let shares = [0, 1, 3].map(|helpers| {
+        let cells = [0, 1, 3].map(|helpers| {
             let (probes, unanswered) =
                 Sim::new(Seed(1)).run(move |world| mistakes(world, loss, helpers)).unwrap();
-            unanswered as f64 / probes as f64
+            let arrives = 1.0 - loss as f64 / 100.0;
+            let formula = (1.0 - arrives.powi(2)) * (1.0 - arrives.powi(4)).powi(helpers as i32);
+            format!("{:.3} % ({:.3} %)", unanswered as f64 / probes as f64 * 100.0, formula * 100.0)
         });
-        println!("LOSS {loss} {} {} {}", shares[0], shares[1], shares[2]);
+        println!("| {loss} % | {} |", cells.join(" | "));
     }
+    figure::table("<rule | suspected before a heartbeat | promised | failure noticed after");
     let limits = [1100, 1500].map(|limit| Rule::Timeout(Duration::from_millis(limit)));
     for rule in [1, 2, 3, 5].map(Rule::Phi).into_iter().chain(limits) {
         let (mistakes, delay) = Sim::new(Seed(1)).run(move |world| heartbeats(world, rule)).unwrap();
-        let name = match rule {
-            Rule::Phi(phi) => format!("φ={phi}"),
-            Rule::Timeout(limit) => format!("{}ms", limit.as_millis()),
+        let [name, promised] = match rule {
+            Rule::Phi(phi) => [format!("φ = {phi}"), format!("{} %", 100.0 / 10_f64.powf(f64::from(phi)))],
+            Rule::Timeout(limit) => [format!("{} ms", limit.as_millis()), String::new()],
         };
-        println!("HEARTBEATS {name} {mistakes} {delay}");
+        println!("| {name} | {:.2} % | {promised} | {delay:.0} ms |", mistakes * 100.0);
     }
 }
 

@@ -1,9 +1,10 @@
-//! Measures the messages per second of one connection by its window and the loss of datagrams. Run by `cargo xtask
-//! transport-throughput`.
+//! Measures the messages per second of one connection by its window and the loss of datagrams. Run by `cargo
+//! xtask figure transport`.
 
 use std::io;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::{Seed, Sim, World};
@@ -16,13 +17,14 @@ const ONE_WAY: Duration = Duration::from_millis(5);
 /// The number of messages of a measurement.
 const MESSAGES: u32 = 2000;
 
-/// Prints the messages per second for each window and loss.
 fn main() {
+    figure::table("window | window / round trip | 0 % lost | 1 % lost | 5 % lost | 10 % lost");
     for window in [1, 8, 32] {
-        for loss in [0, 1, 5, 10] {
-            let rate = Sim::new(Seed(1)).run(move |world| measure(world, window, loss)).unwrap();
-            println!("RATE {window} {loss} {rate:.0}");
-        }
+        let rates = [0, 1, 5, 10].map(|loss| {
+            format!("{:.0}", Sim::new(Seed(1)).run(move |world| measure(world, window, loss)).unwrap())
+        });
+        let limit = window as f64 / (2 * ONE_WAY).as_secs_f64();
+        println!("| {window} | {limit:.0} | {} |", rates.join(" | "));
     }
 }
 

@@ -1,10 +1,11 @@
-//! Counts the messages and forced writes of two-phase commit, and measures its time in round trips. Run by `cargo xtask
-//! twopc-costs`.
+//! Counts the messages and forced writes of two-phase commit, and measures its time in round trips. Run by
+//! `cargo xtask figure twopc`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
@@ -30,11 +31,18 @@ enum Case {
 
 /// Prints for each case and number of participants the messages, the forced writes, and the time in round trips.
 fn main() {
+    figure::table("<transaction | N | messages | formula | forced writes | formula | round trips");
     for case in [Case::Commit, Case::ReadOnly, Case::Abort] {
+        let [name, messages_formula, forced_formula] = match case {
+            Case::Commit => ["all append, commit", "4N", "2N + 1"],
+            Case::ReadOnly => ["all only read", "2N", "0"],
+            Case::Abort => ["one votes no, abort", "3N − 1", "N − 1"],
+        };
         for count in [2, 3, 5] {
             let ran = Sim::new(Seed(1)).run(move |world| measure(world, case, count));
             let (messages, forced, round_trips) = ran.unwrap();
-            println!("COST {case:?} {count} {messages} {forced} {round_trips:.1}");
+            print!("| {name} | {count} | {messages} | {messages_formula} ");
+            println!("| {forced} | {forced_formula} | {round_trips:.1} |");
         }
     }
 }

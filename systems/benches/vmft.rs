@@ -1,10 +1,11 @@
-//! Measures what a backup costs: the time until a reply, and the replies per second, by the latency of the logging channel. Run by
-//! `cargo xtask vmft-delays`.
+//! Measures what a backup costs: the time until a reply, and the replies per second, by the latency of the
+//! logging channel. Run by `cargo xtask figure vmft`.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
@@ -23,13 +24,20 @@ const CLIENTS: u64 = 60;
 /// Prints for each round trip of the logging channel, in microseconds, the time until a reply without and with a backup, and the
 /// replies per second of many clients without and with a backup.
 fn main() {
+    figure::table(
+        "round trip of the log | reply alone | with a backup | added | replies/s alone | \
+         with a backup | share | in the paper",
+    );
     for round_trip in [200, 1_000, 5_000, 10_000, 20_000] {
         let measured = [1, 2].map(|hosts| {
             let run = Sim::new(Seed(1)).run(move |world| measure(world, hosts, round_trip));
             run.unwrap()
         });
         let [(alone, rate_alone), (paired, rate_paired)] = measured;
-        println!("DELAY {round_trip} {alone} {paired} {rate_alone} {rate_paired}");
+        let times = [u128::from(round_trip), alone, paired, paired.saturating_sub(alone)];
+        let times = times.map(|micros| format!("{:.1} ms", micros as f64 / 1000.0)).join(" | ");
+        let share = 100 * rate_paired / rate_alone;
+        println!("| {times} | {rate_alone} | {rate_paired} | {share} % | 94 to 99 % |");
     }
 }
 

@@ -1,7 +1,9 @@
-//! Counts the messages of ZooKeeper's busiest server for each operation. Run by `cargo xtask zookeeper-throughput`.
+//! Counts the messages of ZooKeeper's busiest server for each operation. Run by `cargo xtask figure
+//! zookeeper`.
 
 use std::time::Duration;
 
+use stormglass_base::figure;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
@@ -15,14 +17,33 @@ use stormglass_systems::zookeeper::spec::Probe;
 const CLIENTS: u64 = 4;
 const OPERATIONS: u64 = 500;
 
-/// Prints for each number of servers the messages of the busiest one for a read and for a write.
+/// A row of the paper's Table 1, in thousands of operations a second.
+struct Published {
+    servers: u64,
+    reads: f64,
+    writes: f64,
+}
+
+const PAPER: [Published; 5] = [
+    Published { servers: 3, reads: 87.0, writes: 21.0 },
+    Published { servers: 5, reads: 165.0, writes: 18.0 },
+    Published { servers: 7, reads: 257.0, writes: 14.0 },
+    Published { servers: 9, reads: 296.0, writes: 12.0 },
+    Published { servers: 13, reads: 460.0, writes: 8.0 },
+];
+
 fn main() {
-    for count in [3, 5, 7, 9, 13] {
-        let [reads, writes] = [false, true].map(|writes| {
-            let ran = Sim::new(Seed(1)).run(move |world| measure(world, count, writes));
-            ran.unwrap()
-        });
-        println!("MESSAGES {count} {reads:.3} {writes:.3}");
+    figure::table(
+        "servers | reads, paper | reads, here | messages | writes, paper | writes, here | messages",
+    );
+    let mut first = None;
+    for paper in &PAPER {
+        let [reads, writes] = [false, true]
+            .map(|writes| Sim::new(Seed(1)).run(move |world| measure(world, paper.servers, writes)).unwrap());
+        let [first_reads, first_writes] = *first.get_or_insert([reads, writes]);
+        print!("| {} ", paper.servers);
+        print!("| {:.2} | {:.2} | {reads:.2} ", paper.reads / PAPER[0].reads, first_reads / reads);
+        println!("| {:.2} | {:.2} | {writes:.1} |", paper.writes / PAPER[0].writes, first_writes / writes);
     }
 }
 

@@ -1,13 +1,13 @@
-//! `cargo xtask bugs`: how many seeds it takes to catch each planted bug, as tables in `docs/systems/bugs`.
+//! `cargo xtask bugs`: how many seeds it takes to catch each planted bug.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::{program, root};
+use crate::{median, page, program};
 
-/// Write `docs/systems/bugs/SYSTEM.md`: the planted bugs that are hard to catch, with story, check and number of seeds
+/// Write the planted bugs that are hard to catch into `docs/systems/NAME.md`, with story, check and number of seeds
 #[derive(clap::Args)]
 pub(crate) struct Bugs {
     /// Only these systems; all by default
@@ -52,11 +52,7 @@ impl Bugs {
         let systems = if self.system.is_empty() { systems(&program)? } else { self.system.clone() };
         for system in &systems {
             let rows = self.campaigns(&program, system)?;
-            program::write(
-                &root().join(format!("docs/systems/bugs/{system}.md")),
-                &self.page(system, &rows),
-            )?;
-            println!("docs/systems/bugs/{system}.md");
+            page::rewrite(&format!("systems/{system}"), "bugs", &[&self.page(system, &rows)])?;
         }
         Ok(())
     }
@@ -104,15 +100,12 @@ impl Bugs {
             bugs.partition(|row| row.worst().is_some_and(|worst| worst <= EASY));
         let (easy, all) = (easy.len(), easy.len() + hard.len());
         let mut page = format!(
-            "# Planted bugs of `{system}`\n\n\
-             Written by `cargo xtask bugs --system {system} --seeds {seeds} --campaigns {campaigns}`: campaigns with different \
-             first seeds, each of at most {seeds} seeds per bug.\n\n\
-             Every campaign caught {easy} of {all} within {EASY} seeds; `stormglass bugs {system}` lists all.\n"
+            "`cargo xtask bugs --system {system} --seeds {seeds} --campaigns {campaigns}`: every campaign caught {easy} of \
+             {all} within {EASY} seeds.\n"
         );
         if !hard.is_empty() {
             page.push_str(
-                "\nThese took longer. The check is the one that failed most often; median and worst count seeds.\n\n\
-                 | bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n",
+                "\n| bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n",
             );
         }
         for row in hard {
@@ -127,8 +120,7 @@ impl Bugs {
         }
         if rows.iter().any(|row| row.harmless) {
             page.push_str(
-                "\n## Harmless variants\n\nCorrect alternatives, which no check may report.\n\n\
-                 | variant | story | seeds passed | reported |\n| --- | --- | ---: | ---: |\n",
+                "\n| harmless variant | story | seeds passed | reported |\n| --- | --- | ---: | ---: |\n",
             );
         }
         for row in rows.iter().filter(|row| row.harmless) {
@@ -158,10 +150,8 @@ fn systems(program: &Path) -> Result<Vec<String>, String> {
 impl Row {
     /// Returns the median; `None` when at least half of the campaigns missed the bug.
     fn median(&self) -> Option<u64> {
-        let mut seeds: Vec<u64> = self.seeds.iter().map(|seeds| seeds.unwrap_or(u64::MAX)).collect();
-        seeds.sort_unstable();
-        let (low, high) = (seeds[(seeds.len() - 1) / 2], seeds[seeds.len() / 2]);
-        (high < u64::MAX).then(|| u64::midpoint(low, high))
+        let seeds = self.seeds.iter().map(|seeds| seeds.map_or(f64::INFINITY, |seeds| seeds as f64));
+        Some(median(seeds.collect())).filter(|median| median.is_finite()).map(|median| median as u64)
     }
 
     /// Returns the largest number of seeds; `None` when a campaign missed the bug.

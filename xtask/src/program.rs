@@ -28,19 +28,6 @@ fn build_with(options: &[&str]) -> Result<(), String> {
     }
 }
 
-/// Runs a benchmark of `systems` that measures something in simulated time, and returns what it prints. Unless a program is
-/// given, the benchmark is built with the profile `dev`.
-pub(crate) fn experiment(given: Option<&Path>, benchmark: &str) -> Result<String, String> {
-    let build = || crate::bench::build(&["--package", "stormglass-systems", "--bench", benchmark], root());
-    let program = given.map_or_else(build, |given| Ok(given.to_owned()))?;
-    let output = Command::new(&program).output();
-    let output = output.map_err(|error| format!("{}: {error}", program.display()))?;
-    match output.status.success() {
-        true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-        false => Err(format!("{}: {}", program.display(), output.status)),
-    }
-}
-
 /// Runs the program and returns the JSON that it prints, whatever its exit code.
 pub(crate) fn json(program: &Path, arguments: &[&str]) -> Result<Value, String> {
     let output = Command::new(program)

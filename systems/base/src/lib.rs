@@ -4,6 +4,7 @@
 pub mod bugs;
 pub mod channels;
 pub mod encoding;
+pub mod figure;
 pub mod fnv;
 pub mod history;
 pub mod lease;

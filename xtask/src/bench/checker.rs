@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::cases::{CASES, Case};
-use super::{Peer, ResultLine, benchmark, median, result_line, target_directory, write_between};
-use crate::root;
+use super::{Peer, ResultLine, benchmark, result_line, target_directory};
+use crate::{median, page};
 
 /// Measures time and memory of the checker on recorded and generated histories
 #[derive(clap::Args)]
@@ -100,7 +100,7 @@ impl Checker {
         let Some(machine) = &self.write else { return Ok(()) };
         let lines: Vec<String> = rows.iter().map(|row| self.line(row)).collect();
         let table = format!("{machine}\n\n{}{}\n", self.head(), lines.join("\n"));
-        write_between(&root().join("docs/reference/performance.md"), "bench checker", &table)
+        page::rewrite("reference/performance", "bench checker", &[&table])
     }
 
     /// Returns the files of a case; `None` if there are none.

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::{benchmark, median, result_line, whole, write_between};
-use crate::root;
+use super::{benchmark, result_line, whole};
+use crate::{median, page};
 
 /// Measures how speed and memory of the checker depend on the length of a history of ten clients
 #[derive(clap::Args)]
@@ -54,11 +54,9 @@ impl Growth {
         }
         match &self.write {
             None => Ok(()),
-            Some(machine) => write_between(
-                &root().join("docs/reference/performance.md"),
-                "bench growth",
-                &format!("{machine}\n\n{table}"),
-            ),
+            Some(machine) => {
+                page::rewrite("reference/performance", "bench growth", &[&format!("{machine}\n\n{table}")])
+            }
         }
     }
 

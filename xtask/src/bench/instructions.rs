@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use super::{Peer, example, result_line, target_directory, write_between};
-use crate::root;
+use super::{Peer, example, result_line, target_directory};
+use crate::page;
 
 /// Instructions of the simulator per call, message, timer and world; needs valgrind
 #[derive(clap::Args)]
@@ -50,10 +50,11 @@ impl Instructions {
         print!("{table}");
         match &self.write {
             None => Ok(()),
-            Some(machine) => {
-                let file = root().join("docs/reference/performance.md");
-                write_between(&file, "bench instructions", &format!("{machine}\n\n{table}"))
-            }
+            Some(machine) => page::rewrite(
+                "reference/performance",
+                "bench instructions",
+                &[&format!("{machine}\n\n{table}")],
+            ),
         }
     }
 }

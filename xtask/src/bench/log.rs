@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::{Peer, build, median, result_line, write_between};
-use crate::root;
+use super::{Peer, build, result_line};
+use crate::{median, page, root};
 
 /// Five servers of omnipaxos under constant load
 #[derive(clap::Args)]
@@ -53,8 +53,7 @@ impl Log {
         match &self.write {
             None => Ok(()),
             Some(machine) => {
-                let file = root().join("docs/reference/performance.md");
-                write_between(&file, "bench log", &format!("{machine}\n\n{table}"))
+                page::rewrite("reference/performance", "bench log", &[&format!("{machine}\n\n{table}")])
             }
         }
     }

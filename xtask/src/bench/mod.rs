@@ -134,28 +134,10 @@ fn result_line(program: &Path, words: &[&str]) -> Result<Option<ResultLine>, Str
     }
 }
 
-/// Returns the upper median; NaN for no values.
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
-}
-
 /// Refuses to replace a whole table by a part of it.
 fn whole(written: bool, only: &[String]) -> Result<(), String> {
     match written && !only.is_empty() {
         true => Err("--write needs the whole table: leave out --only".to_owned()),
         false => Ok(()),
     }
-}
-
-/// Replaces the text between the lines `<!-- name -->` and `<!-- end of name -->` of a document.
-fn write_between(file: &Path, name: &str, text: &str) -> Result<(), String> {
-    let shown = file.display();
-    let old = std::fs::read_to_string(file).map_err(|error| format!("{shown}: {error}"))?;
-    let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- end of {name} -->"));
-    let (Some(from), Some(to)) = (old.find(&begin), old.find(&end)) else {
-        return Err(format!("{shown}: expected the lines {begin:?} and {end:?}"));
-    };
-    let new = [&old[..from + begin.len()], text, &old[to..]].concat();
-    std::fs::write(file, new).map_err(|error| format!("{shown}: {error}"))
 }

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::{benchmark, median, result_line};
+use super::result_line;
+use crate::{figure, median};
 
 /// Five Raft servers with sixteen clients
 #[derive(clap::Args)]
@@ -22,7 +23,7 @@ impl Raft {
     pub(super) fn run(&self) -> Result<(), String> {
         let program = match &self.program {
             Some(program) => program.clone(),
-            None => benchmark("stormglass-systems", "raft")?,
+            None => figure::build("raft", "speed")?,
         };
         let (mut seconds, mut entries) = (Vec::new(), Vec::new());
         for _ in 0..self.runs {

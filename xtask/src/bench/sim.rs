@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::instructions::row;
-use super::{Peer, example, median, result_line, whole, write_between};
-use crate::root;
+use super::{Peer, example, result_line, whole};
+use crate::{median, page};
 
 /// The workloads W1 to W6: calls, heartbeats, timers, yields, faults, whole worlds; p1 and p2 with processes
 #[derive(clap::Args)]
@@ -74,11 +74,7 @@ impl Sim {
             }
         }
         let Some(machine) = &self.write else { return Ok(()) };
-        write_between(
-            &root().join("docs/reference/performance.md"),
-            "bench sim",
-            &format!("{machine}\n\n{table}"),
-        )
+        page::rewrite("reference/performance", "bench sim", &[&format!("{machine}\n\n{table}")])
     }
 
     /// Returns one line of the table.

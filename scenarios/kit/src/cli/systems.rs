@@ -27,7 +27,7 @@ struct Entry {
     harmless: usize,
     /// The failure for which the system is best known, and the command line that shows it.
     known_failure: Option<KnownFailure>,
-    /// Command lines that run a part of the system for real.
+    /// Command lines that run a part of the system on real machines.
     commands: Vec<String>,
 }
 
@@ -88,19 +88,14 @@ fn entry(system: &System) -> Entry {
     }
 }
 
-/// Writes the systems as a page in Markdown.
+/// Returns the systems as a table in Markdown, with links to their pages in `docs/systems`.
 fn table(entries: &[Entry]) -> String {
-    let mut page = "# The systems\n\n\
-        Each system has the stories that must hold, and planted bugs that they must find. The commands show the failure for which \
-        the system is best known, or the problem that it solves: they plant the bug, and end with the seeds that fail. `cargo run -- \
-        replay` repeats one of them. Written by `cargo run -- systems --markdown`.\n\n\
-        | system | what it is | best-known failure |\n| --- | --- | --- |\n"
-        .to_owned();
+    let mut page = "| system | what it is | best-known failure |\n| --- | --- | --- |\n".to_owned();
     for Entry { name, summary, known_failure, .. } in entries {
         let failure = known_failure.as_ref().map_or(String::new(), |KnownFailure { text, command }| {
-            format!("{text}<br>`cargo run -- {command}`")
+            format!("{text}<br>`stormglass {command}`")
         });
-        page.push_str(&format!("| [`{name}`](../../systems/{name}/src/lib.rs) | {summary} | {failure} |\n"));
+        page.push_str(&format!("| [`{name}`]({name}.md) | {summary} | {failure} |\n"));
     }
     page
 }

@@ -16,7 +16,7 @@ pub fn system() -> System {
         .role::<serve::Serve>("server", "Run one server of a group that replicates a key/value store")
         .client::<Client>("Read and write keys")
         .cluster(cluster)
-        .known_failure("two leaders interrupt each other again and again", "retries-at-once")
+        .known_failure("two leaders preempt each other indefinitely", "retries-at-once")
 }
 
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {

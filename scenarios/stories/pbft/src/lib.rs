@@ -18,7 +18,7 @@ pub fn system() -> System {
         .role::<serve::NewKeys>("new-keys", "Create the keys of a group")
         .client::<client::Client>("Read and change objects")
         .cluster(cluster)
-        .known_failure("replicas believe what a lying primary proposes", "trusts-primary")
+        .known_failure("replicas believe what a Byzantine primary proposes", "trusts-primary")
 }
 
 /// Four replicas, of which one may fail in any way.

@@ -13,7 +13,7 @@ use stormglass_snapshots::bugs::Bug;
 pub fn system() -> System {
     System::new(
         "snapshots",
-        "Bank whose branches take consistent snapshots while money is on its way, and clocks for causes",
+        "Bank whose branches take consistent snapshots while money is in flight, and clocks for causes",
         stories::stories,
     )
     .bugs::<Bug>()

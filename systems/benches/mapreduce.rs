@@ -1,19 +1,16 @@
 //! A simulation of the cluster in the MapReduce paper: 15,000 map tasks and 4,000 reduce tasks on 1,746
 //! workers (§5.3 to §5.5). Coordinator, workers and store run their real code on a simulated network and
-//! simulated disks. Only the durations of tasks are a model, with the constants below.
-//!
-//! Usage: `mapreduce_cluster STRAGGLERS BACKUPS KILLED [DIVISOR]`, with the number of slow workers per ten
-//! thousand, 1 or 0 for with or without backup tasks, the number of workers to kill during the job, and a
-//! divisor for the size of the cluster. Prints a CURVE line with the seconds at which each hundredth of the
-//! reduce tasks was complete, and a RESULT line.
+//! simulated disks. Only the durations of tasks are a model, with the constants below. Run by
+//! `cargo xtask figure mapreduce`.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::figure::{self, Axis, Chart, Line};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::rand::below;
-use stormglass_sim::time::{Instant, sleep};
+use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, Seed, Sim, World};
 use stormglass_systems::mapreduce::message::{Input, JobId, Split, Task};
 use stormglass_systems::mapreduce::protocol::{Job, Policy, Progress};
@@ -41,53 +38,89 @@ const SEED: u64 = 2004;
 
 const ID: JobId = 1;
 
+#[derive(Clone, Copy)]
 struct Plan {
+    /// Slow workers per ten thousand.
     stragglers: u64,
     backups: bool,
     killed: usize,
     divisor: u32,
 }
 
+/// The result of a run.
+struct Run {
+    /// The second at which each percent of the reduce tasks was complete.
+    curve: Vec<f64>,
+    slow_workers: usize,
+}
+
+impl Run {
+    fn seconds(&self) -> f64 {
+        self.curve[self.curve.len() - 1]
+    }
+
+    fn line(&self, name: &str) -> Line {
+        let points = (1..).zip(&self.curve).map(|(percent, second)| [*second, f64::from(percent)]);
+        Line { name: format!("{name}: {:.0} s", self.seconds()), points: points.collect() }
+    }
+}
+
+/// Slow workers per ten thousand.
+const STRAGGLERS: [u64; 4] = [0, 10, 30, 100];
+
+/// The index in `STRAGGLERS` of the paper's five in 1,746.
+const USUAL: usize = 2;
+
 fn main() {
-    let numbers: Vec<u32> = std::env::args().skip(1).filter_map(|word| word.parse().ok()).collect();
-    let [stragglers, backups, killed, rest @ ..] = numbers.as_slice() else {
-        eprintln!("usage: mapreduce_cluster STRAGGLERS BACKUPS KILLED [DIVISOR]");
-        std::process::exit(64);
+    let divisor = std::env::args().nth(1).map_or(1, |text| text.parse().expect("a divisor of the cluster"));
+    let simulate = |plan: Plan| Sim::new(Seed(SEED)).run(move |world| run(world, plan)).unwrap();
+    let usual = Plan { stragglers: STRAGGLERS[USUAL], backups: true, killed: 0, divisor };
+    let [without, with] = [false, true]
+        .map(|backups| STRAGGLERS.map(|stragglers| simulate(Plan { stragglers, backups, ..usual })));
+    let victims = 200 / divisor as usize;
+    let killed = simulate(Plan { killed: victims, ..usual });
+
+    let time = |run: &Run| format!("{:.0} s", run.seconds());
+    let compared = |run: &Run, paper: f64| {
+        format!(
+            "{}, {:.2} times as long; the paper: {paper}",
+            time(run),
+            run.seconds() / with[USUAL].seconds()
+        )
     };
-    let divisor = rest.first().copied().unwrap_or(1).clamp(1, 1000);
-    let plan = Plan {
-        stragglers: u64::from(*stragglers),
-        backups: *backups > 0,
-        killed: *killed as usize / divisor as usize,
-        divisor,
+    figure::table("<slow machines | <drawn | <without backup tasks | <with");
+    for (index, name) in ["none", "0.1 %", "0.3 %, the usual run", "1.0 %"].into_iter().enumerate() {
+        let slow = &without[index];
+        let cell = if index == USUAL { compared(slow, 1.44) } else { time(slow) };
+        println!("| {name} | {} | {cell} | {} |", slow.slow_workers, time(&with[index]));
+    }
+    println!("| 0.3 %, {victims} workers killed | {} | | {} |", killed.slow_workers, compared(&killed, 1.05));
+
+    let longest = without.iter().chain([&killed]).map(Run::seconds).fold(0.0, f64::max);
+    let top = (longest / 200.0).ceil() * 200.0;
+    let by_rate = |name: &str, runs: &[Run; 4]| {
+        let points = STRAGGLERS.iter().zip(runs).map(|(rate, run)| [*rate as f64 / 100.0, run.seconds()]);
+        Line { name: name.to_owned(), points: points.collect() }
     };
-    // Outside the simulation, this is the machine's clock.
-    let begun = Instant::now();
-    let outcome = Sim::new(Seed(SEED)).run(|world| run(world, plan));
-    let (events, wall) = (outcome.events, begun.elapsed());
-    let (curve, last, slow) = outcome.unwrap();
-    println!("CURVE {}", curve.iter().map(|second| format!("{second:.1}")).collect::<Vec<_>>().join(" "));
-    println!(
-        "RESULT seconds={:.1} slow={slow} backups={} retries={} buried={} events={events} wall={:.1} peak_mib={}",
-        curve.last().copied().unwrap_or_default(),
-        last.backups,
-        last.retries,
-        last.buried,
-        wall.as_secs_f64(),
-        peak_mebibytes()
-    );
+    figure::picture(&[
+        Chart {
+            x: Axis::linear("seconds", top),
+            y: Axis::linear("reduces complete, %", 100.0),
+            lines: vec![
+                with[USUAL].line("normal"),
+                without[USUAL].line("no backup tasks"),
+                killed.line("workers killed"),
+            ],
+        },
+        Chart {
+            x: Axis::linear("slow workers, %", 1.0),
+            y: Axis::linear("seconds until done", top),
+            lines: vec![by_rate("with backup tasks", &with), by_rate("without", &without)],
+        },
+    ]);
 }
 
-/// Returns the peak memory of this process; 0 if the system does not report it.
-fn peak_mebibytes() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok()).unwrap_or(0) / 1024
-}
-
-/// Returns the seconds at which each hundredth of the reduce tasks was complete, the final progress, and the
-/// number of slow workers.
-async fn run(world: World, plan: Plan) -> (Vec<f64>, Progress, usize) {
+async fn run(world: World, plan: Plan) -> Run {
     world.links(LinkConfig::with_latency(Latency::Constant(Duration::from_micros(100))));
     let (maps, reduces, workers) = (MAPS / plan.divisor, REDUCES / plan.divisor, WORKERS / plan.divisor);
     let output = store::Config {
@@ -97,15 +130,14 @@ async fn run(world: World, plan: Plan) -> (Vec<f64>, Progress, usize) {
         probe: Default::default(),
     };
     world.node("store", move || store::run("0.0.0.0:7001".to_owned(), ID, output.clone()));
-    let completions: Rc<RefCell<(Vec<f64>, Progress)>> = Rc::default();
+    let completions: Rc<RefCell<Vec<f64>>> = Rc::default();
     let seen = completions.clone();
     let report = move |progress: &Progress| {
         let mut seen = seen.borrow_mut();
         let now = world.now().as_secs_f64();
-        while (seen.0.len() as u32) < progress.reduces.0 {
-            seen.0.push(now);
+        while (seen.len() as u32) < progress.reduces.0 {
+            seen.push(now);
         }
-        seen.1 = progress.clone();
     };
     let mut policy = Policy {
         dead_after: Duration::from_secs(30),
@@ -135,12 +167,12 @@ async fn run(world: World, plan: Plan) -> (Vec<f64>, Progress, usize) {
         sleep(Duration::from_secs(5)).await;
         crew[..plan.killed].iter().for_each(|worker| world.restart(*worker));
     }
-    while completions.borrow().0.len() < reduces as usize {
+    while completions.borrow().len() < reduces as usize {
         sleep(Duration::from_secs(1)).await;
     }
-    let (times, last) = completions.borrow().clone();
+    let times = completions.borrow();
     let hundredths = (1..=100).map(|part| times[(part * times.len()).div_ceil(100).max(1) - 1]);
-    (hundredths.collect(), last, stragglers)
+    Run { curve: hundredths.collect(), slow_workers: stragglers }
 }
 
 /// Returns a job without data: every split is empty, and so is every part.
