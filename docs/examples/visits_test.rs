@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use stormglass::sim::{World, time};
 
-/// Visits the server without end. Each number must be higher than the last one.
+/// Visits the server in a loop. Each number must be higher than the last one.
 async fn visitor() {
     let client = reqwest::Client::builder().timeout(Duration::from_secs(1)).build().unwrap();
     let mut last = 0;

@@ -39,7 +39,7 @@ pub trait Network {
     fn sleep(time: Duration) -> impl Future<Output = ()>;
 }
 
-/// Runs a server without end.
+/// Runs a server indefinitely.
 pub async fn serve<N: Network>(me: u64, network: N) {
     let config = OmniPaxosConfig {
         cluster_config: ClusterConfig {
