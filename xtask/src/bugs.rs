@@ -85,7 +85,7 @@ impl Bugs {
         let (from, seeds) = (from.to_string(), self.seeds.to_string());
         let jobs = self.jobs.map(|jobs| jobs.to_string());
         let mut arguments =
-            vec!["bugs", system, "--json", "--timeout", "120s", "--from", &from, "--seeds", &seeds];
+            vec!["bugs", system, "--json", "--patience", "120s", "--from", &from, "--seeds", &seeds];
         arguments.extend(jobs.as_deref().into_iter().flat_map(|jobs| ["--jobs", jobs]));
         match program::json(program, &arguments)? {
             Value::Array(results) => Ok(results),

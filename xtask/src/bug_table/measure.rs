@@ -59,7 +59,7 @@ fn campaign(program: &Path, task: &Task) -> Result<Measured, String> {
     let (cpu, from) = (format!("{budget}s"), (campaign * APART).to_string());
     let options =
         ["--schedule", schedule, "--from", &from, "--cpu", &cpu, "--seeds", "1000000", "--jobs", "1"];
-    let arguments = [&["bugs", story, "--bug", name, "--json", "--timeout", "120s"][..], &options].concat();
+    let arguments = [&["bugs", story, "--bug", name, "--json", "--patience", "120s"][..], &options].concat();
     let results = program::json(program, &arguments)?;
     // The argument is a prefix, and may match other stories.
     let mut results = results.as_array().into_iter().flatten();
