@@ -28,19 +28,6 @@ fn build_with(options: &[&str]) -> Result<(), String> {
     }
 }
 
-/// Runs a benchmark of `systems` that measures something in simulated time, and returns what it prints. Unless a program is
-/// given, the benchmark is built with the profile `dev`.
-pub(crate) fn experiment(given: Option<&Path>, benchmark: &str) -> Result<String, String> {
-    let build = || crate::bench::build(&["--package", "stormglass-systems", "--bench", benchmark], root());
-    let program = given.map_or_else(build, |given| Ok(given.to_owned()))?;
-    let output = Command::new(&program).output();
-    let output = output.map_err(|error| format!("{}: {error}", program.display()))?;
-    match output.status.success() {
-        true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-        false => Err(format!("{}: {}", program.display(), output.status)),
-    }
-}
-
 /// Runs the program and returns the JSON that it prints, whatever its exit code.
 pub(crate) fn json(program: &Path, arguments: &[&str]) -> Result<Value, String> {
     let output = Command::new(program)
@@ -53,7 +40,7 @@ pub(crate) fn json(program: &Path, arguments: &[&str]) -> Result<Value, String> 
     })
 }
 
-/// Writes a file whole or not at all.
+/// Writes a file atomically.
 pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
     let part = path.with_extension("part");
     path.parent()
@@ -78,7 +65,7 @@ pub(crate) fn copy(given: Option<&Path>, folder: &Path) -> Result<(PathBuf, Stri
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     });
     let copy = std::path::absolute(folder.join("stormglass")).map_err(failed)?;
-    // A program that still runs cannot be written to, but it can be replaced.
+    // A running executable cannot be overwritten, but it can be replaced.
     _ = fs::remove_file(&copy);
     fs::create_dir_all(folder).and_then(|()| fs::copy(&built, &copy)).map_err(failed)?;
     Ok((copy, format!("{hash:016x}")))

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::{benchmark, median, result_line, whole, write_between};
-use crate::root;
+use super::{benchmark, result_line, whole};
+use crate::{median, page};
 
 /// Measures how speed and memory of the checker depend on the length of a history of ten clients
 #[derive(clap::Args)]
@@ -11,13 +11,13 @@ pub(super) struct Growth {
     /// The number of runs for each history, of which the median counts
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// The longest history has ten to the power of this operations
+    /// The longest history has 10 to the power of this many operations
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(3..=8))]
     to: u32,
     /// Only these models
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Writes the table into docs/reference/checker-speed.md, after this description of the machine
+    /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }
@@ -54,11 +54,9 @@ impl Growth {
         }
         match &self.write {
             None => Ok(()),
-            Some(machine) => write_between(
-                &root().join("docs/reference/checker-speed.md"),
-                "bench growth",
-                &format!("{machine}\n\n{table}"),
-            ),
+            Some(machine) => {
+                page::rewrite("reference/performance", "bench growth", &[&format!("{machine}\n\n{table}")])
+            }
         }
     }
 

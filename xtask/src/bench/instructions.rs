@@ -1,19 +1,19 @@
 //! `cargo xtask bench instructions`: instructions per operation of the simulator, counted by valgrind.
 //!
-//! Unlike times, they hardly depend on the machine and its load. Each workload runs in two sizes, and the difference
-//! is divided by that of the operations, so that what happens once per process does not count.
+//! Unlike times, they hardly depend on the machine and its load. Each workload runs in two sizes and only the
+//! difference counts, which cancels the cost of start-up.
 
 use std::path::Path;
 
-use super::{Peer, example, result_line, target_directory, write_between};
-use crate::root;
+use super::{Peer, example, result_line, target_directory};
+use crate::page;
 
 /// Instructions of the simulator per call, message, timer and world; needs valgrind
 #[derive(clap::Args)]
 pub(super) struct Instructions {
-    /// Another program to count beside ours, with the same workloads
-    #[arg(long, value_name = "NAME=PATH")]
-    beside: Vec<Peer>,
+    /// Another program to compare with, on the same workloads
+    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    against: Vec<Peer>,
     /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
@@ -35,13 +35,13 @@ const WORKLOADS: [Workload; 7] = [
 impl Instructions {
     pub(super) fn run(&self) -> Result<(), String> {
         let ours = example("stormglass-sim", "workloads")?;
-        let names: String = self.beside.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
+        let names: String = self.against.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
         let mut table =
-            format!("| | Stormglass |{names}\n|---|---|{}\n", "---|---|".repeat(self.beside.len()));
+            format!("| | Stormglass |{names}\n|---|---|{}\n", "---|---|".repeat(self.against.len()));
         for (title, [name, elsewhere], sizes) in WORKLOADS {
             let own = count(&ours, name, sizes)?.ok_or_else(|| format!("{name} has no result"))?;
             let others = self
-                .beside
+                .against
                 .iter()
                 .map(|peer| Ok(count(&peer.path, elsewhere, sizes)?.map(|other| (other, other / own))));
             let others: Vec<Option<(f64, f64)>> = others.collect::<Result<_, String>>()?;
@@ -50,10 +50,11 @@ impl Instructions {
         print!("{table}");
         match &self.write {
             None => Ok(()),
-            Some(machine) => {
-                let file = root().join("docs/reference/performance.md");
-                write_between(&file, "bench instructions", &format!("{machine}\n\n{table}"))
-            }
+            Some(machine) => page::rewrite(
+                "reference/performance",
+                "bench instructions",
+                &[&format!("{machine}\n\n{table}")],
+            ),
         }
     }
 }

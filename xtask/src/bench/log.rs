@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::{Peer, build, median, result_line, write_between};
-use crate::root;
+use super::{Peer, build, result_line};
+use crate::{median, page, root};
 
 /// Five servers of omnipaxos under constant load
 #[derive(clap::Args)]
@@ -15,14 +15,14 @@ pub(super) struct Log {
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
     seconds: u32,
     /// The same servers on another simulator. The program takes the virtual seconds and prints a RESULT line
-    #[arg(long, value_name = "NAME=PATH")]
-    beside: Vec<Peer>,
+    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    against: Vec<Peer>,
     /// Writes the table into docs/reference/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
 
-/// What one program has reached: virtual seconds and committed entries, each per second of processor time.
+/// The results of one program: virtual seconds and committed entries per second of processor time.
 #[derive(Default)]
 struct Measured {
     seconds: Vec<f64>,
@@ -32,7 +32,7 @@ struct Measured {
 impl Log {
     pub(super) fn run(&self) -> Result<(), String> {
         let ours = build(&["--release"], &root().join("sim/benches/log"))?;
-        let others = self.beside.iter().map(|peer| (peer.name.as_str(), peer.path.as_path()));
+        let others = self.against.iter().map(|peer| (peer.name.as_str(), peer.path.as_path()));
         let programs: Vec<(&str, &Path)> =
             [("Stormglass", ours.as_path())].into_iter().chain(others).collect();
         let mut measured: Vec<Measured> = programs.iter().map(|_| Measured::default()).collect();
@@ -53,8 +53,7 @@ impl Log {
         match &self.write {
             None => Ok(()),
             Some(machine) => {
-                let file = root().join("docs/reference/performance.md");
-                write_between(&file, "bench log", &format!("{machine}\n\n{table}"))
+                page::rewrite("reference/performance", "bench log", &[&format!("{machine}\n\n{table}")])
             }
         }
     }

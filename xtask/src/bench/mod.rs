@@ -1,12 +1,12 @@
-//! `cargo xtask bench`: speed, beside other programs with the same workloads.
+//! `cargo xtask bench`: speed, compared with other programs on the same workloads.
 //!
 //! A program gets a workload as arguments and prints a line `RESULT ns_op=12.5 …`. It exits with 3 if it does not have
 //! the workload. Programs take turns, so that a change of the machine's speed affects all of them; medians are printed.
 
 mod cases;
+mod checker;
 mod growth;
 mod instructions;
-mod judge;
 mod log;
 mod raft;
 mod sim;
@@ -27,7 +27,8 @@ pub(crate) struct Bench {
 enum What {
     Sim(sim::Sim),
     Instructions(instructions::Instructions),
-    Judge(judge::Judge),
+    #[command(alias = "judge")]
+    Checker(checker::Checker),
     Growth(growth::Growth),
     Log(log::Log),
     Raft(raft::Raft),
@@ -38,7 +39,7 @@ impl Bench {
         match &self.what {
             What::Sim(sim) => sim.run(),
             What::Instructions(instructions) => instructions.run(),
-            What::Judge(judge) => judge.run(),
+            What::Checker(checker) => checker.run(),
             What::Growth(growth) => growth.run(),
             What::Log(log) => log.run(),
             What::Raft(raft) => raft.run(),
@@ -133,28 +134,10 @@ fn result_line(program: &Path, words: &[&str]) -> Result<Option<ResultLine>, Str
     }
 }
 
-/// Returns the upper median; NaN for no values.
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
-}
-
 /// Refuses to replace a whole table by a part of it.
 fn whole(written: bool, only: &[String]) -> Result<(), String> {
     match written && !only.is_empty() {
         true => Err("--write needs the whole table: leave out --only".to_owned()),
         false => Ok(()),
     }
-}
-
-/// Replaces the text between the lines `<!-- name -->` and `<!-- end of name -->` of a document.
-fn write_between(file: &Path, name: &str, text: &str) -> Result<(), String> {
-    let shown = file.display();
-    let old = std::fs::read_to_string(file).map_err(|error| format!("{shown}: {error}"))?;
-    let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- end of {name} -->"));
-    let (Some(from), Some(to)) = (old.find(&begin), old.find(&end)) else {
-        return Err(format!("{shown}: expected the lines {begin:?} and {end:?}"));
-    };
-    let new = [&old[..from + begin.len()], text, &old[to..]].concat();
-    std::fs::write(file, new).map_err(|error| format!("{shown}: {error}"))
 }
