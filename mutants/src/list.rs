@@ -1,4 +1,4 @@
-//! The list of a crate's accepted mutants: `mutants.tsv` beside its manifest. It keeps the reasons out of the code.
+//! The list of a crate's accepted mutants: `mutants.tsv` next to its manifest. It keeps the reasons out of the code.
 //!
 //! An entry is a line with five fields, separated by tabs: the file, the function (`Store::put`), the text of the
 //! line of code, the operators (none means all), and the reason. It means what a comment on that line would mean.

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{program, root};
 
-/// Rewrite `costs.tsv` beside the stories of a system: raise the limits that runs exceed, and add new ones
+/// Rewrite `costs.tsv` next to the stories of a system: raise the limits that runs exceed, and add new ones
 ///
 /// A new limit is the highest value of all runs plus the difference between the highest and the lowest, so a cost that
 /// never varies has no margin. Other limits stay, since rare runs may need them.

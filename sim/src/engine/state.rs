@@ -72,7 +72,7 @@ pub(crate) struct WorldState {
     pub(crate) rpc_over_streams: bool,
     /// The share of reads and writes on byte streams that are short.
     pub(crate) short_io: Ratio,
-    /// The most virtual time that may pass while no scheduling strategy is in control, and the end of the run.
+    /// The limit on virtual time under the default schedule, and the time at which the run is cut off.
     time_limits: (u64, u64),
     /// The time at which one of these limits is exceeded.
     pub(crate) latest: u64,
@@ -157,7 +157,7 @@ impl WorldState {
         self.events = 0;
         self.digest = mix(seed.0);
         self.event_limit = u64::MAX;
-        // Half of the range is as good as no limit, and the sum with the number of events does not overflow.
+        // Half of the range is effectively unlimited, and cannot overflow when added to the event count.
         self.max_steps_at_once = config.max_steps_at_once.min(u64::MAX / 2);
         self.trace = config.trace.then(Box::default);
         self.is_observed = config.trace || config.coverage;
@@ -234,7 +234,7 @@ impl WorldState {
         match self.schedule {
             Schedule::Fifo => 0,
             _ if ready < 2 => 0,
-            // `Random`, or a strategy whose control has ended.
+            // `Random`, or a strategy that has handed over.
             _ => {
                 if self.schedule_stream == StreamId::NONE {
                     self.schedule_stream = self.chance.open(SCHEDULE, || StreamName::Schedule);

@@ -1,5 +1,5 @@
-//! Backtraces and forks exclude each other. std holds a lock while it makes a backtrace, and in a fork that begins
-//! meanwhile nothing would release it: the first panic there would wait without end.
+//! Mutual exclusion of backtraces and forks. std holds a lock while it captures a backtrace; a fork made
+//! meanwhile would inherit it locked, and deadlock at its first panic.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::panic::PanicHookInfo;
@@ -17,7 +17,7 @@ pub(crate) fn without_forks<R>(f: impl FnOnce() -> R) -> R {
     })
 }
 
-/// Lets threads that panic exclude forks from now on. Their panic hook makes a backtrace.
+/// From now on, blocks forks while a thread panics, since the panic hook captures a backtrace.
 pub(crate) fn exclude_forks_in_panics() {
     static PREVIOUS: OnceLock<Hook> = OnceLock::new();
     wrap_panic_hook(&PREVIOUS, |info| without_forks(|| PREVIOUS.wait()(info)));
@@ -42,7 +42,8 @@ where
     });
 }
 
-/// Waits until no thread makes a backtrace. None begins to before the result is dropped, here and in the fork.
+/// Waits until no thread is capturing a backtrace, and blocks new ones until the result is dropped, here and
+/// in the fork.
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "other platforms have no forks"))]
 pub(super) fn none() -> RwLockWriteGuard<'static, ()> {
     LOCK.write().unwrap_or_else(PoisonError::into_inner)

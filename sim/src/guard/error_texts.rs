@@ -1,7 +1,8 @@
 //! Makes musl builds use glibc's messages for the errors that the simulator injects.
 //!
-//! `io::Error` asks libc for the text of an error number, and the two libraries word some numbers differently. Code that
-//! puts such a text into a message would have other runs with each. The override applies to the whole program.
+//! `io::Error` asks libc for the text of an error number, and the two libraries word some numbers
+//! differently. Code that puts such a text into a message would run differently with each. The override
+//! applies to the whole program.
 #![expect(unsafe_code, reason = "it defines a function of libc")]
 
 use std::ffi::{CStr, c_char, c_int};
@@ -31,7 +32,7 @@ unsafe extern "C" fn write_text(number: c_int, buffer: *mut c_char, length: usiz
 mod tests {
     use super::*;
 
-    /// Returns what is written into a buffer that is said to have this length.
+    /// Returns what is written into a buffer of this declared length.
     fn written(number: c_int, length: usize) -> String {
         let mut buffer = [b'#'; 64];
         // SAFETY: the slice has this length.

@@ -12,7 +12,7 @@ pub enum ForkError {
     /// The fork ended before it returned, for example by a panic or a signal.
     #[error("the process of the world ended early ({0})")]
     Ended(String),
-    /// The code of a process in the world runs without waiting. Contains its name and the place where it was started.
+    /// The code of a process in the world runs without blocking. Contains its name and where it was started.
     #[error(
         "{0} has run for {1:?} without waiting for anything: it computes, spins, or waits for a lock in C code"
     )]

@@ -7,8 +7,8 @@ use std::thread;
 
 use super::{HASH_SEED, Restored, Standing, suspend};
 
-/// Runs `f` on a new thread with a stack of `stack_size` bytes and waits for it. A panic of `f` continues
-/// here.
+/// Runs `f` on a new thread with a stack of `stack_size` bytes and waits for it. A panic of `f` is
+/// propagated.
 ///
 /// The first `RandomState` of the thread is created before `f` runs, with keys that depend only on
 /// `hash_seed`. All later ones follow from it and from the number created before. The new thread starts

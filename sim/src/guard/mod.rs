@@ -19,7 +19,7 @@
 //! | `sched_getaffinity`, `sysconf` for processors | one processor |
 //! | `gethostname`, `uname` | the node's name, and the same system on all machines |
 //! | `clock_nanosleep`, `nanosleep`, `usleep`, `sleep`, `poll` without files | refused, and returns at once |
-//! | a futex wait with a time limit (`Condvar::wait_timeout`, `park_timeout`, …) | refused, `ETIMEDOUT` |
+//! | a futex wait with a timeout (`Condvar::wait_timeout`, `park_timeout`, …) | refused, `ETIMEDOUT` |
 //! | changing files or folders, on a node, after [`refuse_files`] | refused, `EACCES` |
 //! | `pthread_create`, `fork`, `posix_spawn`, `posix_spawnp` | refused, `EAGAIN` |
 //! | `socket`, `getaddrinfo`, `gethostbyname` | refused, `EACCES`, `EAI_FAIL`, null |
@@ -135,8 +135,8 @@ pub struct Hooks {
 
 thread_local! {
     static HASH_SEED: Cell<u64> = const { Cell::new(0) };
-    /// The nanoseconds of refused waits. The clocks of the running step seem to have advanced by them, because std and
-    /// others wait again until the time is over. The run ends after this step.
+    /// The total timeout of refused waits, in nanoseconds. The running step sees its clocks advanced by it,
+    /// because std and others retry until their deadline. The run ends after this step.
     static SKIPPED: Cell<u64> = const { Cell::new(0) };
 }
 

@@ -12,7 +12,7 @@
 //! | threads, `spawn_blocking`, locks, condition variables, channels | threads take turns: one runs until it waits. The seed decides which is next |
 //! | `exit`, `abort`, the end of `main` | ends the process: the node is down until it is restarted |
 //! | static variables | each process has its own, from its start on |
-//! | files | on the node's disk, but for the system's folders such as `/etc` and `/usr`. All have the same time |
+//! | files | on the node's disk, except for system folders such as `/etc` and `/usr`. All have the same time |
 //! | signals | [`World::terminate`] sends SIGTERM |
 //!
 //! A crash ends a process where it is: no destructor runs, and its memory is kept until the run ends. Therefore a
@@ -56,7 +56,7 @@ pub const NEEDS_FORK: &str =
 
 /// The main function of a process: an async function, or an ordinary one that creates its own runtime.
 ///
-/// `Kind` tells the two apart; the compiler finds it.
+/// `Kind` tells the two apart; the compiler infers it.
 #[diagnostic::on_unimplemented(
     message = "this cannot be the main function of a process",
     note = "it needs to be `Fn() -> T + Send + Sync + 'static`, async or not, where `T` is `()` or `Result<(), E>`"
@@ -137,8 +137,8 @@ impl World {
     /// Creates a node that runs an existing program, and starts it. The [module](self) says what is
     /// simulated.
     ///
-    /// `main` is what stands under `#[tokio::main]`, or the whole `main` function. It is called again at every restart.
-    /// The process ends when it returns.
+    /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again
+    /// at every restart. The process ends when it returns.
     ///
     /// ```standalone_crate
     /// use std::time::Duration;

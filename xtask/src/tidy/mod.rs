@@ -25,7 +25,7 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 14] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 15] = [
     layers::dependencies_point_down,
     layers::every_test_is_built,
     layers::only_specs_use_the_checker,
@@ -34,6 +34,7 @@ const RULES: [fn(&Tree) -> Vec<Violation>; 14] = [
     names::a_system_has_its_parts,
     names::a_file_is_named_after_what_it_holds,
     plain_words::words_are_plain,
+    plain_words::terms_are_standard,
     purity::protocols_do_no_io,
     sizes::files_are_small,
     descriptions::a_folder_has_a_description,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::Violation;
 use super::tree::Tree;
 
-/// The parts that every system has, as files or folders. Beside them it has one for each role, named as in its paper.
+/// The parts that every system has, as files or folders. It also has one for each role, named as in its paper.
 const PARTS: [&str; 5] = ["lib", "message", "protocol", "spec", "bugs"];
 
 /// Folders that are no systems: code that several systems share.

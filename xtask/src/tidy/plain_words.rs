@@ -28,6 +28,59 @@ const WORDS: [(&str, &str); 20] = [
     (concat!("goes on", " and on"), "write `does not end`"),
 ];
 
+/// Paraphrases of standard terms, which the framework's comments and the manual must not use.
+const PARAPHRASES: [(&str, &str); 22] = [
+    ("on its way", "write `in flight`"),
+    ("on their way", "write `in flight`"),
+    ("again and again", "write `repeatedly`"),
+    ("go on", "write `continue`, or `pass to`"),
+    ("goes on", "write `continues`, or `is passed to`"),
+    ("so many", "name the number: `n`"),
+    ("beside", "write `compared with`, or `next to`"),
+    ("for real", "write `on real machines`"),
+    ("for good", "write `permanently`"),
+    ("without end", "write `endlessly`"),
+    ("patience", "write `timeout`"),
+    ("time limit", "write `timeout`, or `deadline`"),
+    ("time limits", "write `timeouts`, or `deadlines`"),
+    ("mend", "write `fix`, or `heal`"),
+    ("mends", "write `fixes`, or `heals`"),
+    ("judge", "write `check`, or `checker`"),
+    ("judges", "write `checks`"),
+    ("judged", "write `checked`"),
+    ("excuse", "write `inconclusive`"),
+    ("excused", "write `inconclusive`"),
+    ("lying node", "write `Byzantine node`"),
+    ("lying nodes", "write `Byzantine nodes`"),
+];
+
+/// The folders of the framework's crates.
+const FRAMEWORK: [&str; 5] = ["checker/", "mutants/", "scenarios/harness/", "sim/", "xtask/"];
+
+/// Reads only prose, since released names in code keep their words.
+pub(super) fn terms_are_standard(tree: &Tree) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for file in tree.files() {
+        let is_page = file.path.ends_with(".md");
+        let is_code = file.path.ends_with(".rs") && FRAMEWORK.iter().any(|top| file.path.starts_with(top));
+        if !is_page && !is_code {
+            continue;
+        }
+        for (number, line) in (1..).zip(file.text.lines()) {
+            let Some(text) = (if is_page { Some(line) } else { line.trim_start().strip_prefix("//") }) else {
+                continue;
+            };
+            // Without code spans.
+            let text = text.split('`').step_by(2).collect::<Vec<_>>().join("`").to_ascii_lowercase();
+            let used = PARAPHRASES.iter().filter(|(words, _)| occurrences(&text, words).next().is_some());
+            found.extend(
+                used.map(|(words, remedy)| file.violation(number, format!("says `{words}`"), remedy)),
+            );
+        }
+    }
+    found
+}
+
 pub(super) fn words_are_plain(tree: &Tree) -> Vec<Violation> {
     let is_text = |file: &&File| file.path.ends_with(".rs") || file.path.ends_with(".md");
     tree.files().filter(is_text).flat_map(in_file).collect()
@@ -79,6 +132,21 @@ mod tests {
         for (word, _) in WORDS {
             let text = format!("fine\n// It says {word}.");
             assert_eq!(caught(words_are_plain, &[("a.rs", &text)]), ["a.rs:2"], "{word}");
+        }
+    }
+
+    #[test]
+    fn paraphrases_are_found_in_the_prose_of_the_framework() {
+        for (words, _) in PARAPHRASES {
+            let prose = format!("fine\n    /// It says {words}.");
+            let code = format!("let a = \"{words}\";\n// `--{words}`");
+            let files = [
+                ("docs/a.md", prose.as_str()),
+                ("sim/src/a.rs", &prose),
+                ("sim/src/b.rs", &code),
+                ("systems/raft/src/a.rs", &prose),
+            ];
+            assert_eq!(caught(terms_are_standard, &files), ["docs/a.md:2", "sim/src/a.rs:2"], "{words}");
         }
     }
 

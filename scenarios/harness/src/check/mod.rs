@@ -31,17 +31,18 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// });
 /// ```
 ///
-/// If the test creates processes ([`World::process`]), each seed gets an operating system process of its own. The
-/// test function then runs again in another program, up to this call; what `test` changes in memory outside of the
-/// world is lost after each seed. The same happens if code of the test or of a node calls tokio, blocks, or uses threads,
-/// files or sockets of std: it then does so in the world.
+/// If the test creates processes ([`World::process`]), each seed gets an operating system process of its own.
+/// The test function then runs again in another process, up to this call; what `test` changes in memory
+/// outside of the world is lost after each seed. The same happens if code of the test or of a node calls
+/// tokio, blocks, or uses threads, files or sockets of std: it then does so in the world.
 ///
 /// The test function must therefore make the same calls in the same order each time. On a thread that is neither the test's nor
 /// the main thread, the seeds run in forks of this program instead, whose addresses differ from run to run.
 ///
 /// Nodes cannot change this machine, and the test only as [`guard`](guard#this-machine) says.
 ///
-/// A failing seed is repeated in a program of its own before it is reported. The message says if the second run differs.
+/// A failing seed is repeated in a fresh process before it is reported. The message says if the second run
+/// differs.
 ///
 /// # Panics
 /// At the first seed for which a node or the test itself panics, a property or an invariant is violated, or
@@ -91,7 +92,7 @@ fn check_all(call: &Call, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
             return rerun::confirm(call, seeds, seed, failure_message(&outcome));
         }
     }
-    // The failure that this replays may have come from a program of its own.
+    // The replayed failure may have come from a fresh process.
     if std::env::var_os(VARIABLE).is_some() { rerun::confirm_pass(call, seeds) } else { Ok(()) }
 }
 

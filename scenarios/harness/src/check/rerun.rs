@@ -1,9 +1,9 @@
-//! Runs of a test in a program of its own.
+//! Reruns of a test in a fresh process.
 //!
-//! A world with processes needs a fork of this process for each seed. A test program has other threads, which may hold
-//! locks while it forks, and other addresses in each run, from which some crates derive random numbers. So the test
-//! starts its own program once more, with fixed addresses and only this test, and reports what that finds. A failure of
-//! any other world is repeated there, too.
+//! A world with processes needs a fork of this process for each seed. A test program has other threads, which
+//! may hold locks while it forks, and other addresses in each run, from which some crates derive random
+//! numbers. So the test executes its own binary again, with fixed addresses and only this test, and reports
+//! the child's result. A failure of any other world is repeated there, too.
 //!
 //! That program finds the call by the name of its thread, which must be the main thread or that of a test. A call on any other
 //! thread could be mistaken for another one, so its seeds run in forks of this program.
@@ -27,11 +27,11 @@ const CALL: &str = "STORMGLASS_CHECK_CALL";
 /// The variable with a [`Request`].
 const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
 
-/// What a program needs to know that runs a call of `check` for another one.
+/// What the child needs to run a call of `check` for its parent.
 #[derive(Serialize, Deserialize)]
 struct Request {
     call: Call,
-    /// The seeds to run: those of [`Seeds::fresh`] are different in each program.
+    /// The seeds to run, since [`Seeds::fresh`] would draw others in the child.
     seeds: Seeds,
     /// Whether the nodes need threads.
     on_threads: bool,
@@ -39,7 +39,7 @@ struct Request {
     expected: Option<String>,
 }
 
-/// Begin and end what the other program prints while it runs the call. After the end follows the result.
+/// Marks around the child's output during the call. The result follows the end mark.
 const BEGIN: &str = "\u{2}stormglass\n";
 const END: &str = "\u{3}stormglass\n";
 
@@ -71,13 +71,13 @@ pub(super) fn follow_request(call: &Call, run: Run<'_>) -> Option<Result<(), Str
     answer(&request, run)
 }
 
-/// Returns whether seeds must run in programs of their own, because an earlier run on this thread depended on more than
-/// its seed.
+/// Returns whether seeds must run in fresh processes, because an earlier run on this thread depended on more
+/// than its seed.
 pub(super) fn needs_forks() -> bool {
     NEEDS_FORKS.get()
 }
 
-/// What another program has printed and found.
+/// The output and the result of a child.
 struct Rerun {
     output: String,
     errors: String,
@@ -85,7 +85,7 @@ struct Rerun {
 }
 
 impl Rerun {
-    /// Prints what the other program has printed, and returns its result.
+    /// Prints the child's output, and returns its result.
     fn accept(self) -> Result<(), String> {
         print!("{}", self.output);
         eprint!("{}", self.errors);
@@ -142,8 +142,8 @@ pub(super) fn check_again(call: &Call, seeds: Seeds, on_threads: bool, run: Run<
     run_again(&request)?.map_or_else(|| check_in_forks(&request, run), Rerun::accept)
 }
 
-/// Repeats a seed that has failed, in a program of its own, and returns the failure there. If it holds there, all seeds
-/// run so: then a failure is one that repeats.
+/// Repeats a failed seed in a fresh process, and returns its failure there. If it holds there, all seeds run
+/// in fresh processes, so that only reproducible failures are reported.
 pub(super) fn confirm(call: &Call, seeds: Seeds, seed: Seed, message: String) -> Result<(), String> {
     // A program that is no test may do more than this call.
     if call.test().is_none() {
@@ -169,7 +169,7 @@ pub(super) fn confirm(call: &Call, seeds: Seeds, seed: Seed, message: String) ->
     }
 }
 
-/// Repeats a seed that holds, because the failure that it is to replay may need a program of its own.
+/// Repeats a passing seed in a fresh process, since the failure to replay may occur only there.
 pub(super) fn confirm_pass(call: &Call, seeds: Seeds) -> Result<(), String> {
     match call.test().map(|_| run_again(&Request::new(call, seeds, false))) {
         Some(Ok(Some(repeated))) if repeated.result.is_err() => repeated.accept(),
@@ -186,14 +186,14 @@ fn between(text: &str) -> (&str, Option<&str>) {
     text.rsplit_once(END).map_or((text, None), |(text, result)| (text, Some(result)))
 }
 
-/// Runs the call of `check` for which this program was started, reports its result, and ends the program.
+/// In the child: runs the requested call of `check`, reports its result, and exits.
 fn answer(request: &Request, run: Run<'_>) -> ! {
     print!("{BEGIN}");
     eprint!("{BEGIN}");
     let message = check_in_forks(request, run).err().unwrap_or_default();
     print!("{END}");
     eprint!("{END}{message}");
-    // The program that reads this notices if it is incomplete.
+    // The parent notices incomplete output.
     let _ = std::io::stdout().flush();
     std::process::exit(0)
 }

@@ -1,7 +1,7 @@
 //! The executor: a slab of tasks and a queue of those that are ready.
 //!
 //! A task is a boxed future. Its result stays in the box until its [`JoinHandle`] takes it. So a handle is
-//! only a number, and is `Send` if the result is.
+//! only an index, and is `Send` if the result is.
 
 mod join_error;
 mod join_set;
@@ -286,8 +286,8 @@ impl Executor {
         removed
     }
 
-    /// Removes the tasks of a node, the youngest first. A finished task stays until its result is taken or
-    /// its handle is dropped, for the handle may belong to another node.
+    /// Removes the tasks of a node, newest first. A finished task stays until its result is taken or its
+    /// handle is dropped, since the handle may belong to another node.
     pub(crate) fn remove_node(&mut self, node: NodeId) -> Vec<Removed> {
         self.nodes[node.index()].parked.clear();
         let mut removed = Vec::new();

@@ -89,8 +89,7 @@ pub(crate) fn spawn_boxed(
     CONTEXT.with(|context| {
         let is_down = || context.world.borrow().nodes[node.index()].life != NodeStatus::Up;
         if context.fenced.get() || is_down() {
-            // The node is down, so nothing can start on it, whether its own destructors or another node ask
-            // for it.
+            // The node is down, so nothing can be spawned on it, not even by its own destructors.
             drop(task);
             return TaskKey::new(u32::MAX, u32::MAX);
         }

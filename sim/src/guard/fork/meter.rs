@@ -1,4 +1,4 @@
-//! The processor time that a thread or a fork uses, by which a busy machine is told from code that does not end.
+//! Measures the processor time of a thread or fork, to tell a busy machine from code that hangs.
 #![expect(unsafe_code, reason = "reads a clock of the operating system")]
 
 use std::fs;
@@ -7,18 +7,18 @@ use std::time::Duration;
 
 use libc::clockid_t;
 
-/// Why code that does not use the simulator takes too long.
+/// How code outside of the simulator exceeded its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Excess {
     Computes,
-    /// It uses no processor time, and waits for nothing that the machine is doing.
+    /// It uses no processor time, and is not waiting for a processor or the disk.
     IsBlocked,
 }
 
 #[derive(Debug)]
 pub(super) struct Meter {
     clock: clockid_t,
-    /// The folder in which the operating system describes the process, or the thread.
+    /// The folder of the process or thread in `/proc`.
     folder: PathBuf,
     limit: Duration,
     last: Duration,
@@ -51,7 +51,8 @@ impl Meter {
         }
     }
 
-    /// Returns whether no thread waits for a processor or for this machine's disk, as they do on a busy machine.
+    /// Returns whether no thread is runnable or waiting for the host's disk, as they would be on a busy
+    /// machine.
     fn is_asleep(&self) -> bool {
         let state = |folder: PathBuf| {
             let status = fs::read_to_string(folder.join("stat")).ok()?;
@@ -64,7 +65,7 @@ impl Meter {
         is_asleep(self.folder.clone()) && others.map(|thread| thread.path()).all(is_asleep)
     }
 
-    /// Begins again, because the code has made progress.
+    /// Restarts the measurement, because the code has made progress.
     pub(super) fn reset(&mut self) {
         (self.computed, self.idle) = (Duration::ZERO, Duration::ZERO);
     }
@@ -78,7 +79,7 @@ mod tests {
     #[expect(clippy::disallowed_methods, reason = "a thread outside of worlds")]
     fn only_code_that_does_not_want_to_run_is_blocked() {
         let limit = Duration::from_secs(1);
-        // There is no such clock: as on a machine that is too busy to run the code, no time is used.
+        // The clock does not exist, so no time is used, as on a machine too busy to run the code.
         let measure = |folder: &str| Meter::new(i32::MAX, folder.into(), limit).measure(limit);
         assert_eq!(measure("/proc/self"), None, "this thread runs");
         let (ends, ended) = std::sync::mpsc::channel::<()>();

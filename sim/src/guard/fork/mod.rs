@@ -30,8 +30,9 @@ pub fn is_fork() -> bool {
 
 /// Runs `f` in a fork of this process and returns its result. What `f` changes in memory is lost.
 ///
-/// The fork has only the calling thread. Others should be idle: what they have locked, or are initialising, stays so
-/// there. `limit` is the longest real time for which a process in the world may run without waiting for anything.
+/// The fork has only the calling thread. Others should be idle: their locks and unfinished initialisations
+/// stay held in the fork. `limit` is the longest real time for which a process in the world may run without
+/// blocking.
 ///
 /// # Errors
 /// If the fork cannot be created, ends early, or exceeds `limit`.
@@ -40,8 +41,8 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
     // Before the fork, so that a missing trap is reported once.
     super::interpose::trap::is_available();
     let page = Page::new()?;
-    // Held while forking, so that the fork does not inherit them from another thread. What is in the buffer would be
-    // written by both.
+    // Held while forking, so that the fork does not inherit them locked by another thread. Buffered output
+    // would be written twice.
     let mut output = (io::stdout().lock(), io::stderr().lock());
     // Closed before another thread can fork, which would keep it open.
     let (mut reader, writer) = io::pipe()?;
@@ -76,14 +77,14 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
     }
 }
 
-/// The last byte that a fork sends: whether a result or the message of a panic comes before it.
+/// The last byte that a fork sends: says whether the rest is a result or a panic message.
 const RESULT: u8 = b'+';
 const PANIC: u8 = b'!';
 
-/// Waits for the end of a fork and returns its status. If it has not sent all, it gets a second to end by itself, and is
-/// killed then: it may have become another program.
+/// Waits for a fork to exit and returns its status. If its output is incomplete, it is killed after a second,
+/// since it may have called `exec`.
 fn end(child: libc::pid_t, is_complete: bool) -> i32 {
-    // Returns the status of the child if it has ended. Its number may then belong to another process.
+    // Returns the status of the child if it has exited. Its pid may then be reused.
     let ended = |options| {
         let mut status = 0;
         // SAFETY: the status is a valid pointer.
@@ -142,7 +143,7 @@ fn collect(
     const INTERVAL: Duration = Duration::from_millis(100);
     let (mut result, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
     let (mut last, mut events, mut repeats) = (0, None, 0);
-    // The kernel's number for the clock of a process.
+    // The clock id of the child's processor time.
     let mut meter = Meter::new((!child << 3) | 2, format!("/proc/{child}").into(), limit);
     loop {
         let mut ready = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
@@ -164,7 +165,7 @@ fn collect(
         if state.is_in_turn() {
             return Err(ForkError::Hangs(state.description(), limit));
         }
-        // Code of a node that is no process, or of the test, is running.
+        // An ordinary node or the test is running.
         meter.reset();
         let signal = |signal: i32| {
             // SAFETY: asks a thread of the child, which has a handler for the signal.
@@ -179,8 +180,8 @@ fn collect(
     }
 }
 
-/// Keeps this process on the processor on which it runs. Its threads take turns, and handing over to a thread on
-/// another processor takes several times as long.
+/// Pins this process to its current processor. Its threads take turns, and a hand-over to another processor
+/// is several times slower.
 fn stay_on_one_processor() {
     // SAFETY: a zeroed set is empty, and the number of the processor is checked by the functions of libc.
     unsafe {

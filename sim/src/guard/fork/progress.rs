@@ -1,5 +1,5 @@
-//! What the thread of a world is doing, in memory that others can read even if it does not answer: the parent of a fork,
-//! or another thread.
+//! The progress of a world's thread, in memory that a parent process or another thread can read even if the
+//! thread hangs.
 #![expect(unsafe_code, reason = "memory is shared between processes, and a signal has a handler")]
 
 use std::cell::OnceCell;
@@ -20,17 +20,17 @@ static REPORT: OnceLock<Report> = OnceLock::new();
 
 const TEXT: usize = 1024;
 
-/// The signal that asks the thread of a world for its step. Programs ignore it by default.
+/// The signal that asks the thread of a world to report its step. It is ignored by default.
 const ASK: c_int = libc::SIGURG;
 
 /// The shared memory.
 #[derive(Debug)]
 pub(super) struct State {
-    /// Increases when a process gets its turn and when it gives it back, so it is odd in between.
+    /// Incremented at the start and the end of a process's turn, so it is odd during one.
     turn: AtomicU32,
     length: AtomicU32,
     text: [AtomicU8; TEXT],
-    /// The number that the operating system gave the thread of the world.
+    /// The kernel's thread id of the world's thread.
     thread: AtomicI32,
     /// How often the thread has answered.
     answers: AtomicU32,
@@ -104,7 +104,8 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// Returns how often a step must be the same to be reported. The test itself may check a large history.
+    /// Returns how often the same step must be seen before it is reported. The test itself gets longer, since
+    /// it may be checking a large history.
     pub(super) fn patience(&self, excess: Excess) -> u32 {
         if self.is_test && excess == Excess::Computes { 20 } else { 1 }
     }
@@ -141,8 +142,8 @@ impl State {
         self.length.store((begin + text.len()).min(TEXT) as u32, Ordering::Relaxed);
     }
 
-    /// Asks the thread of a world for its step, with `signal`. If it does not answer at once, or is using the state of its
-    /// world, the step is taken for the test's own.
+    /// Asks the thread of a world for its step, with `signal`. If it does not answer at once, or is using the
+    /// state of its world, the step is assumed to be the test's own.
     pub(super) fn ask(&self, signal: impl FnOnce(c_int)) -> Step {
         self.answer_to(signal).unwrap_or_else(|| Step {
             events: u64::MAX,
@@ -190,12 +191,13 @@ fn with_current(f: impl FnOnce(&State)) {
     }
 }
 
-/// Makes this thread record its progress in `state`, until it ends.
+/// Tells the watching thread that a node has called `exit`, and parks this thread permanently. Returns if
+/// there is no watcher.
 pub(super) fn use_on_this_thread(state: Arc<State>) {
     OWN.with(|own| _ = own.set(state));
 }
 
-/// Returns the number that the operating system gave this thread.
+/// Returns the kernel's id of this thread.
 pub(super) fn thread_id() -> c_int {
     // SAFETY: only returns a number.
     unsafe { libc::syscall(libc::SYS_gettid) as c_int }
@@ -257,7 +259,7 @@ extern "C" fn answer(_: c_int) {
 /// The report of [`exit`].
 pub(super) const EXIT: &str = "std::process::exit: a node ends the program";
 
-/// Informs the thread or the parent that watches this thread that a node ends the program, and stops here for good. Returns if
+/// Informs the thread or the parent that watches this thread that a node ends the program, and stops here permanently. Returns if
 /// there is neither.
 pub(crate) fn exit() {
     with_current(|state| {

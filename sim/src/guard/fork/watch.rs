@@ -1,5 +1,5 @@
-//! Watching the thread of a world from another one. If a step does not end, the caller learns which one it is, and the
-//! rest of the program goes on.
+//! A watchdog for the thread of a world. If a step hangs, the caller learns which one, and the rest of the
+//! program continues.
 #![expect(unsafe_code, reason = "asks the operating system for the time that a thread has used")]
 
 use std::os::unix::thread::JoinHandleExt;
@@ -14,12 +14,12 @@ use super::meter::{Excess, Meter};
 use super::progress::{self, State, Step};
 use crate::guard::{fresh_thread, on_fresh_thread, suspend};
 
-/// How often a thread is looked at.
+/// The watchdog's polling interval.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs `f` on a new thread, as [`on_fresh_thread`] does, and watches the world that it runs there. Returns the
-/// description of a step that takes `limit` of processor time without using the simulator, or that is blocked for as
-/// long. Such a thread is left behind.
+/// Runs `f` on a new thread, as [`on_fresh_thread`] does, and watches the world that it runs there. Returns
+/// the description of a step that takes `limit` of processor time without using the simulator, or that is
+/// blocked for as long. Such a thread is leaked.
 ///
 /// # Errors
 /// If a step does not end.
@@ -33,7 +33,7 @@ pub fn on_watched_thread<R: Send + 'static>(
     f: impl FnOnce() -> R + Send + 'static,
 ) -> Result<R, String> {
     if is_fork() {
-        // The parent watches, because statics are exchanged here.
+        // The parent is the watchdog, because statics are swapped in this process.
         return Ok(on_fresh_thread(hash_seed, stack_size, || {
             progress::answer_on_this_thread();
             f()
@@ -74,7 +74,7 @@ struct Watch {
     thread: pthread_t,
     state: Arc<State>,
     meter: Meter,
-    /// The number of events when the thread was last asked, and how often it was the same.
+    /// The event count at the last poll, and for how many polls it has been unchanged.
     events: Option<u64>,
     repeats: u32,
 }
@@ -88,7 +88,7 @@ impl Watch {
         Watch { thread, state, meter, events: None, repeats: 0 }
     }
 
-    /// Looks at the thread after an interval. Returns a description if its step does not end.
+    /// Polls the thread. Returns a description of its step if that hangs.
     fn look(&mut self, interval: Duration) -> Option<String> {
         let excess = self.meter.measure(interval)?;
         self.meter.reset();

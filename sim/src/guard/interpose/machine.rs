@@ -7,12 +7,11 @@ use libc::{cpu_set_t, pid_t, size_t, utsname};
 
 use super::{fail, interpose, suspend, world};
 
-/// The number of processors, which equals the number of threads in a world. A larger number would also be
-/// reduced by the limits that std reads from the control group of the process, and so differ between
-/// machines.
+/// The number of processors that nodes see. A larger one would be capped by the host's cgroup limits, which
+/// std reads, and so differ between machines.
 const PROCESSORS: c_long = 1;
 
-/// The version of Linux of all nodes. That of this machine would make runs differ between machines.
+/// The kernel version that nodes see. The host's would make runs differ between machines.
 const RELEASE: &[u8] = b"6.1.0";
 
 interpose! {
@@ -66,7 +65,7 @@ interpose! {
         set(&mut names.version, b"#1 SMP");
         set(&mut names.machine, std::env::consts::ARCH.as_bytes());
         set(&mut names.domainname, b"(none)");
-        // A zero byte stays at the end.
+        // Keep the terminating NUL.
         let mut name = [0; size_of::<utsname>()];
         let room = &mut name[..names.nodename.len() - 1];
         suspend(|| (hooks.host_name)(room));
@@ -75,7 +74,7 @@ interpose! {
     };
 }
 
-/// Copies a short text into a part that is zero.
+/// Copies a short string into a zeroed field.
 fn set(part: &mut [c_char], text: &[u8]) {
     part.iter_mut().zip(text).for_each(|(to, from)| *to = *from as c_char);
 }

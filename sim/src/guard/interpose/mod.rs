@@ -58,7 +58,7 @@ pub(crate) fn refuse(hooks: &Hooks, what: &'static str) {
     suspend(|| (hooks.refused)(what));
 }
 
-/// Reports a refused wait, and lets the clocks of the running step seem to have advanced by its limit.
+/// Reports a refused wait, and advances the clocks that the running step sees by its timeout.
 pub(super) fn refuse_wait(hooks: &Hooks, what: &'static str, nanos: u64) {
     refuse(hooks, what);
     // std waits once more when exactly the limit has passed, and then without a limit that could pass.
@@ -72,7 +72,7 @@ pub(crate) fn fail(errno: c_int) -> c_int {
     -1
 }
 
-/// The definition that is hidden by this crate's definition of the same name.
+/// The original libc function that this crate's definition shadows.
 pub(crate) struct Next<F> {
     name: &'static CStr,
     /// Null until the function was found. Relaxed ordering suffices, because all threads find the same

@@ -18,7 +18,7 @@ interpose! {
         fail(libc::EACCES)
     };
 
-    // It would ask the real network. No program in Rust calls it.
+    // It would query the real network. Rust programs do not call it.
     fn gethostbyname(name: *const c_char) -> *mut c_void, absent std::ptr::null_mut();
     if let Some(_code) = confined() => {
         refuse_confined("gethostbyname: asks the real network; use getaddrinfo");

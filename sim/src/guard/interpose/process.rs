@@ -1,5 +1,5 @@
-//! Calls that only the code of a process may make: those that wait, and those for sockets, names and threads. The
-//! code of other nodes must not wait, so for them these calls are refused.
+//! Calls that only a process may make: blocking calls, sockets, name look-ups and threads. They are refused
+//! for ordinary nodes, which must not block.
 
 use std::ffi::{c_char, c_int, c_long, c_void};
 use std::sync::OnceLock;
@@ -21,7 +21,7 @@ pub(crate) type CreateThread =
 pub(crate) struct ProcessCalls {
     /// Waits for a number of nanoseconds.
     pub(crate) sleep: fn(u64),
-    /// Is called before a clock is read. May let time pass.
+    /// Called before a clock is read. May advance virtual time.
     pub(crate) before_clock: fn(),
     /// `socket`
     pub(crate) socket: fn(c_int, c_int, c_int) -> c_int,
@@ -32,9 +32,9 @@ pub(crate) struct ProcessCalls {
     /// `pthread_create`, which is the first argument.
     pub(crate) create_thread:
         unsafe fn(CreateThread, *mut pthread_t, *const pthread_attr_t, ThreadMain, *mut c_void) -> c_int,
-    /// The system call `futex`, but for waking.
+    /// The system call `futex`, except for waking.
     pub(crate) futex: unsafe fn([c_long; 6]) -> c_long,
-    /// Another system call by its number. Returns `None` if it goes on to the kernel.
+    /// Any other system call, by number. Returns `None` to pass it to the real kernel.
     pub(crate) system_call: unsafe fn(c_long, [c_long; 6]) -> Option<c_long>,
     /// Wakes up to this many threads of processes that wait at an address. Returns their number. Code outside of
     /// processes calls this, too.
@@ -53,7 +53,7 @@ pub(crate) fn enter() {
     standing::replace(Standing::Process);
 }
 
-/// Runs code of the process while the simulator answers one of its calls: a handler of a signal.
+/// Runs code of the process, a signal handler, while the simulator answers one of its calls.
 pub(crate) fn run_code<R>(f: impl FnOnce() -> R) -> R {
     let before = standing::replace(Standing::Process);
     let result = f();

@@ -45,7 +45,7 @@ interpose! {
     if let Some(number) = unsafe { answer_open(libc::AT_FDCWD, path, flags) } => number;
 }
 
-/// Returns a random number by `getrandom`, which in a world is the node's. libc would draw it by itself.
+/// Returns a random number from `getrandom`, which a world answers. libc's own version would bypass it.
 #[unsafe(no_mangle)]
 pub(super) extern "C" fn arc4random() -> u32 {
     let mut bytes = [0; 4];
@@ -72,7 +72,7 @@ unsafe extern "C" fn arc4random_buf(buffer: *mut c_void, length: size_t) {
 #[unsafe(no_mangle)]
 extern "C" fn arc4random_uniform(limit: u32) -> u32 {
     let draw = || (u64::from(arc4random()) << 32) | u64::from(arc4random());
-    // 64 bits, so that no number is noticeably more likely.
+    // Draw 64 bits, so that the modulo bias is negligible.
     if limit == 0 { 0 } else { (draw() % u64::from(limit)) as u32 }
 }
 
@@ -124,8 +124,8 @@ pub(super) fn split_mix(seed: u64, bytes: &mut [u8]) {
     }
 }
 
-/// Opens a file for a process. Refuses random devices, and changes of this machine's files, to other nodes. Returns
-/// `None` if the call is to go on to libc.
+/// Opens a file for a process. For ordinary nodes, refuses random devices and writes to the host's files.
+/// Returns `None` to pass the call to libc.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.

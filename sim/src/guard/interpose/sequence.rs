@@ -1,5 +1,4 @@
-//! The random sequences of libc, which a program can begin again with `srand` and `srand48`. libc has one of each for the
-//! whole program.
+//! The seedable generators of libc (`srand`, `srand48`), which libc shares across the whole program.
 
 use std::ffi::{c_int, c_long, c_uint, c_ushort};
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
@@ -11,7 +10,7 @@ use super::{interpose, world};
 /// The state of the sequence. Each process has its own, as it has its own static variables.
 static STATE: AtomicU64 = AtomicU64::new(1);
 
-/// Returns a number of 31 bits. Nodes that are no processes have no sequence: it would go on from run to run.
+/// Returns 31 random bits. Ordinary nodes have no generator state, since it would leak from run to run.
 fn next() -> u32 {
     if process().is_none() {
         return arc4random() >> 1;
@@ -32,7 +31,7 @@ const MULTIPLIER: u64 = 0x5_deec_e66d;
 const INCREMENT: u64 = 0xb;
 const BITS: u32 = 48;
 
-/// Returns the next number of 48 bits; to nodes that are no processes, a random one.
+/// Returns the next 48 bits of the sequence; for ordinary nodes, random ones.
 fn next_48() -> u64 {
     if process().is_none() {
         return (u64::from(arc4random()) << 16) | u64::from(arc4random() >> 16);
@@ -43,7 +42,7 @@ fn next_48() -> u64 {
     x
 }
 
-/// Begins the sequence of `drand48` again. Returns the state before, which nodes that are no processes do not have.
+/// Reseeds `drand48`. Returns the previous state, which ordinary nodes do not have.
 fn begin_48(x: u64, a: u64, c: u64) -> u64 {
     if process().is_none() {
         return 0;

@@ -26,8 +26,8 @@ interpose! {
         libc::EAGAIN
     };
 
-    // std keeps the stacks of all threads in a static variable, which owns memory. In a fork each process has static
-    // variables of its own, so the list must stay empty. It serves only the message for a stack overflow.
+    // std keeps the stacks of all threads in a static that owns memory. Each process gets a copy of the
+    // statics, so that list must stay empty. It only serves the message for a stack overflow.
     fn pthread_getattr_np(thread: pthread_t, attributes: *mut pthread_attr_t) -> c_int, absent libc::ENOSYS;
     if let Some(_fork) = is_fork().then_some(()) => libc::ENOSYS;
 

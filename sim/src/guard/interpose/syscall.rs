@@ -27,7 +27,7 @@ interpose! {
         .or_else(|| process().and_then(|calls| unsafe { (calls.system_call)(number, [a, b, c, d, e, f]) })) => result;
 }
 
-/// Returns the result of a futex operation that concerns the threads of processes; `None` if it is none.
+/// Returns the result of a futex operation on the threads of processes; `None` for any other.
 ///
 /// # Safety
 /// `arguments` must be valid for the system call `number`.
@@ -38,7 +38,7 @@ unsafe fn answer_futex(number: c_long, arguments: [c_long; 6]) -> Option<c_long>
     let [address, operation, count, ..] = arguments;
     let command = operation as c_int & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME);
     if matches!(command, libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET) {
-        // Other threads do not wait where threads of processes do, and the other way round.
+        // Threads of processes and other threads never wait at the same address.
         return any_process().map(|calls| (calls.wake)(address as usize, count)).filter(|woken| *woken > 0);
     }
     // SAFETY: the caller's own arguments.
@@ -62,8 +62,8 @@ unsafe fn answer(hooks: &'static Hooks, number: c_long, arguments: [c_long; 4]) 
             Ok(nanos) => unsafe { time::put(second as *mut timespec, time::as_timespec(nanos)) }.into(),
             Err(errno) => fail(errno).into(),
         }),
-        // A wait without a time limit ends when another thread releases the lock, which another world may
-        // hold briefly.
+        // A wait without a timeout ends when another thread releases the lock, which another world may hold
+        // briefly.
         libc::SYS_futex if is_wait(second as c_int) && fourth != 0 => {
             // SAFETY: the fourth argument is a time.
             let limit = unsafe { time::as_nanos(fourth as *const timespec) };
@@ -73,7 +73,7 @@ unsafe fn answer(hooks: &'static Hooks, number: c_long, arguments: [c_long; 4]) 
             } else {
                 libc::CLOCK_REALTIME
             };
-            // Only this command has a duration; the others have a point in time.
+            // Only this operation has a relative timeout; the others have a deadline.
             let now = if command == libc::FUTEX_WAIT { 0 } else { time::read(hooks, clock).unwrap_or(0) };
             refuse_wait(hooks, TIMED_WAIT, limit.saturating_sub(now));
             Some(fail(libc::ETIMEDOUT).into())

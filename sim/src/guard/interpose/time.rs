@@ -52,7 +52,7 @@ interpose! {
     };
 
     // This function returns its error instead of setting `errno`. An error would make std's `sleep` panic or
-    // retry without end, so it returns at once as if the time had passed. The finding is recorded.
+    // retry endlessly, so it returns at once as if the time had passed. The finding is recorded.
     fn clock_nanosleep(clock: clockid_t, flags: c_int, time: *const timespec, rest: *mut timespec) -> c_int, absent libc::ENOSYS;
     if let Some(hooks) = world() => {
         // SAFETY: the caller's pointer is valid for a read.
@@ -82,7 +82,7 @@ interpose! {
         read(hooks, libc::CLOCK_PROCESS_CPUTIME_ID).map_or(-1, |nanos| (nanos / 1000) as libc::clock_t)
     };
 
-    // What a program has really used differs between runs.
+    // Real resource usage differs between runs.
     fn getrusage(who: c_int, usage: *mut libc::rusage) -> c_int, absent fail(libc::ENOSYS);
     if let Some(hooks) = world() => {
         // SAFETY: zero is valid for all parts.
@@ -96,7 +96,7 @@ interpose! {
     };
 }
 
-/// Lets the code of a process wait. For other code this is refused.
+/// Blocks the code of a process. Refused for other code.
 pub(crate) fn pause(hooks: &'static Hooks, nanos: u64) {
     match process() {
         Some(calls) => (calls.sleep)(nanos),

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use libc::{sockaddr, sockaddr_in, sockaddr_in6, socklen_t};
 
-/// Reads an address. An IPv4 address in the form of IPv6 becomes one of IPv4, which is what nodes have. Returns `None`
-/// if it belongs to another family.
+/// Reads a socket address. An IPv4-mapped IPv6 address becomes IPv4, which is what nodes have. Returns `None`
+/// for other families.
 ///
 /// # Safety
 /// `address` must be null or valid for reads of `length` bytes.
@@ -30,7 +30,7 @@ pub(super) unsafe fn read(address: *const sockaddr, length: socklen_t) -> Option
     Some(SocketAddr::new(ip, u16::from_be(v6.sin6_port)))
 }
 
-/// An address in the form of libc, with its length.
+/// A `sockaddr` with its length.
 pub(super) enum RawAddress {
     V4(sockaddr_in),
     V6(sockaddr_in6),
@@ -51,7 +51,7 @@ impl RawAddress {
             }
             ip => {
                 let octets = match ip {
-                    // The addresses that stand for all and for this machine have forms of their own.
+                    // The wildcard and loopback addresses have their own IPv6 forms.
                     IpAddr::V4(ip) if ip.is_unspecified() => [0; 16],
                     IpAddr::V4(ip) => ip.to_ipv6_mapped().octets(),
                     IpAddr::V6(ip) => ip.octets(),

@@ -14,7 +14,7 @@ use crate::engine::node_disk::with_disk;
 use crate::fs::{self, OpenOptions};
 use crate::time;
 
-/// Folders of the machine that processes see, too: the system's own files. All others are on the node's disk.
+/// The host's system folders, which processes also see. All others are on the node's disk.
 const OF_MACHINE: [&str; 11] = [
     "/proc",
     "/sys",
@@ -39,11 +39,11 @@ const RETRY: time::Duration = time::Duration::from_millis(1);
 pub(super) struct DiskFile {
     file: fs::File,
     pub(super) path: PathBuf,
-    /// What identifies the file on its disk, whatever its name is.
+    /// The inode number.
     number: u64,
     appends: bool,
     position: Cell<u64>,
-    /// Whether a thread is using the position. Others wait for it, as on Linux.
+    /// Whether a thread is using the file offset. Others wait for it, as on Linux.
     is_moving: Cell<bool>,
     /// `LOCK_SH` or `LOCK_EX` while the file is locked, otherwise `LOCK_UN`.
     lock: Cell<c_int>,
@@ -57,7 +57,7 @@ pub(super) struct Status {
     pub(super) length: u64,
 }
 
-/// Returns whether a path leads to the machine's own files.
+/// Returns whether a path belongs to the host's file system.
 pub(super) fn is_of_machine(path: &Path) -> bool {
     OF_MACHINE.iter().any(|folder| path.starts_with(folder))
 }
@@ -83,8 +83,8 @@ fn create_folder(folder: &Path) {
     });
 }
 
-/// Creates the folder of a new file if this machine has it, as programs expect: it is empty on the node. Returns whether
-/// it did.
+/// Creates the parent folder of a new file, empty, if the host has it, since programs expect it to exist.
+/// Returns whether it did.
 pub(super) fn create_known_folder(file: &Path) -> bool {
     let folder = file
         .parent()
@@ -97,7 +97,7 @@ pub(super) fn create_known_folder(file: &Path) -> bool {
 pub(super) fn open(path: &Path, flags: c_int) -> io::Result<DiskFile> {
     let has = |flag| flags & flag != 0;
     if flags & libc::O_TMPFILE == libc::O_TMPFILE {
-        // Programs then create a file and remove its name.
+        // Programs then fall back to creating and unlinking a file.
         return Err(io::Error::from_raw_os_error(libc::EOPNOTSUPP));
     }
     let appends = has(libc::O_APPEND);
@@ -154,7 +154,7 @@ impl DiskFile {
         wait(self.file.write_at(bytes, offset))
     }
 
-    /// Calls `transfer` at the position, which it moves to the end of what was transferred.
+    /// Calls `transfer` at the file offset, and advances the offset by the result.
     fn at_position(&self, transfer: impl FnOnce(u64) -> io::Result<(u64, usize)>) -> io::Result<usize> {
         while self.is_moving.get() {
             wait(time::sleep(ROUND));
@@ -199,7 +199,7 @@ impl DiskFile {
         wait(self.file.sync_all())
     }
 
-    /// Locks or unlocks the file for this opening of it, as `flock` does.
+    /// Locks or unlocks the open file description, as `flock` does.
     pub(super) fn lock(&self, node: crate::NodeId, operation: c_int) -> io::Result<()> {
         let wanted = operation & !libc::LOCK_NB;
         self.lock.set(libc::LOCK_UN);

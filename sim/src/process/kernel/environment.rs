@@ -1,7 +1,8 @@
 //! Environment variables: each process has its own, as it has its own static variables.
 //!
-//! libc keeps them in one array, which its functions change and reallocate. The functions here copy it instead, so that each
-//! process can have another one. Nothing frees an old array: pointers that `getenv` has returned lead into it.
+//! libc keeps them in one array, which its functions change and reallocate. The functions here copy it
+//! instead, so that each process can have another one. Old arrays are leaked, since pointers from `getenv`
+//! may still refer to them.
 
 use std::cell::Cell;
 use std::ffi::{CStr, CString, c_char, c_int};
@@ -10,11 +11,11 @@ use std::ptr::null;
 use crate::guard::interpose::{fail, interpose};
 use crate::guard::is_fork;
 
-/// An array of texts `NAME=value`, which ends in a null pointer.
+/// A null-terminated array of `NAME=value` strings.
 type Variables = *const *const c_char;
 
 unsafe extern "C" {
-    /// The variables in place, where `getenv` and std look for them.
+    /// The active environment, which `getenv` and std read.
     static mut environ: Variables;
 }
 
@@ -23,25 +24,25 @@ unsafe extern "C" {
 pub(super) struct Environment(Cell<Variables>);
 
 impl Environment {
-    /// Returns the variables in place.
+    /// Returns the active environment.
     pub(super) fn in_place() -> Environment {
         // SAFETY: no other thread runs.
         Environment(Cell::new(unsafe { environ }))
     }
 
-    /// Returns where libc keeps the address of the variables.
+    /// Returns the address of `environ`.
     pub(super) fn address() -> usize {
         (&raw const environ) as usize
     }
 
-    /// Exchanges these variables with those in place.
+    /// Swaps this environment with the active one.
     pub(super) fn exchange(&self) {
         // SAFETY: no other thread runs, and arrays stay as they are.
         unsafe { environ = self.0.replace(environ) };
     }
 }
 
-/// Returns the texts of the variables in place.
+/// Returns the entries of the active environment.
 fn entries() -> Vec<*const c_char> {
     let mut entries = Vec::new();
     // SAFETY: null, or an array that ends in a null pointer. Threads of a fork take turns.
@@ -62,7 +63,7 @@ fn is_named(entry: *const c_char, name: &[u8]) -> bool {
     entry.strip_prefix(name).is_some_and(|rest| rest.starts_with(b"="))
 }
 
-/// Puts a text in place of the variables with this name, or removes them.
+/// Replaces the variables of this name by an entry, or removes them.
 fn replace(name: &[u8], new: Option<*const c_char>) -> c_int {
     let mut entries = entries();
     let index = entries.iter().position(|entry| is_named(*entry, name)).unwrap_or(entries.len());
@@ -108,7 +109,7 @@ interpose! {
         unsafe { valid(name) }.map_or_else(|| fail(libc::EINVAL), |name| replace(name, None))
     };
 
-    // The caller's own text becomes a variable, or is a name to remove.
+    // The caller's own string becomes the entry, or names one to remove.
     fn putenv(text: *mut c_char) -> c_int, absent fail(libc::ENOSYS);
     if let Some(_fork) = is_fork().then_some(()) => {
         // SAFETY: the caller's own text, which ends in a zero byte.

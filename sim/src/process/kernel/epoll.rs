@@ -18,13 +18,13 @@ use crate::engine::CONTEXT;
 use crate::engine::executor::Wait;
 use crate::time;
 
-/// The time that a round of an event loop takes which does not wait. Programs that only look again and again would
-/// otherwise stop the time for which they are waiting.
+/// The virtual time that a non-blocking round of an event loop takes. Otherwise a program that only polls
+/// would stop the clock that it waits for.
 pub(super) const ROUND: Duration = Duration::from_micros(10);
 
 #[derive(Default)]
 pub(super) struct Epoll {
-    /// The watched files, by their numbers.
+    /// The watched files, by descriptor.
     interests: RefCell<BTreeMap<c_int, Interest>>,
     /// The files that may have events, in the order in which they reported them.
     ready: RefCell<VecDeque<c_int>>,
@@ -33,7 +33,7 @@ pub(super) struct Epoll {
 struct Interest {
     file: Weak<File>,
     events: u32,
-    /// What the program has stored with the file.
+    /// The user data of the registration.
     data: u64,
     /// Whether the file is in the list of ready ones.
     queued: bool,
@@ -85,7 +85,7 @@ impl Epoll {
                 }
             }
             if wanted & (libc::EPOLLET | libc::EPOLLONESHOT) as u32 == 0 {
-                // Reported again until the program has reacted.
+                // Level-triggered: reported until the condition is cleared.
                 self.queue(number);
             }
         }

@@ -28,23 +28,23 @@ pub(super) const ERROR: u32 = libc::EPOLLERR as u32;
 pub(super) const HANG_UP: u32 = libc::EPOLLHUP as u32;
 pub(super) const PEER_CLOSED: u32 = libc::EPOLLRDHUP as u32;
 
-/// Whether an operation reads or writes, in the wider sense: accepting reads, connecting writes.
+/// Whether an operation reads or writes. Accepting counts as reading, connecting as writing.
 #[derive(Clone, Copy)]
 pub(super) enum Direction {
     Read,
     Write,
 }
 
-/// An open file. Several numbers may refer to it.
+/// An open file description. Several descriptors may refer to it.
 pub(super) struct File {
     /// The node whose process opened it.
     pub(super) node: NodeId,
     kind: Kind,
     /// Whether operations fail instead of waiting.
     pub(super) nonblocking: Cell<bool>,
-    /// The longest time for which reading and writing wait.
+    /// The read and write timeouts.
     limits: Cell<[Option<Duration>; 2]>,
-    /// The `epoll` files that watch this one, each with the number under which it does.
+    /// The `epoll` instances that watch this file, each with the descriptor that it uses.
     watchers: RefCell<Vec<(Weak<File>, c_int)>>,
     /// The threads that wait for an event of this file.
     waiters: RefCell<Waiters>,
@@ -120,7 +120,7 @@ impl File {
         }
     }
 
-    /// Adds an `epoll` file that watches this one under a number.
+    /// Adds an `epoll` instance that watches this file under a descriptor.
     pub(super) fn watch(&self, epoll: &Arc<File>, number: c_int) {
         self.watchers.borrow_mut().push((Arc::downgrade(epoll), number));
     }
@@ -152,7 +152,7 @@ impl File {
         self.waiters.borrow_mut().add(waker);
     }
 
-    /// Returns the present events. After a change `waker` is woken, or by default the file is notified.
+    /// Returns the current readiness. A change wakes `waker`, or by default notifies the file.
     pub(super) fn events(&self, waker: Option<&Waker>) -> u32 {
         if let Kind::Socket(socket) = &self.kind {
             return socket.events(waker.unwrap_or(&self.notifier));
@@ -170,7 +170,7 @@ impl File {
         }
     }
 
-    /// Sets the longest time for which reading or writing waits. Zero means that there is no limit.
+    /// Sets the read or write timeout. Zero means none.
     pub(super) fn set_limit(&self, direction: Direction, limit: Duration) {
         let mut limits = self.limits.get();
         limits[direction as usize] = (limit > Duration::ZERO).then_some(limit);
@@ -194,7 +194,7 @@ impl File {
         }
     }
 
-    /// Carries out an operation that may have to wait: until it is complete, or once if the file does not block.
+    /// Performs an operation: until it completes, or once if the file is non-blocking.
     pub(super) fn operate<T>(
         &self,
         direction: Direction,

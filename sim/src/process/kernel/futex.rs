@@ -1,4 +1,4 @@
-//! Threads that wait at an address until another one wakes them: what locks, channels and `park` of std are made of.
+//! Futexes, on which std builds locks, channels and `park`.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -70,7 +70,7 @@ impl Sleepers {
         });
     }
 
-    /// Waits at an address until the thread is woken. Returns `false` if `limit` passes before.
+    /// Waits at an address until the thread is woken. Returns `false` on timeout.
     fn sleep(&self, address: usize, limit: Option<Duration>) -> bool {
         let woken = Rc::new(Cell::new(false));
         let mut timer = pin!(limit.map(time::sleep));
@@ -97,7 +97,7 @@ impl Sleepers {
     }
 }
 
-/// Answers the system call `futex` for a thread of a process, but for waking.
+/// Answers the system call `futex` for a thread of a process, except for waking.
 ///
 /// # Safety
 /// The arguments must be valid for the system call.

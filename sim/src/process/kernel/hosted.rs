@@ -116,13 +116,13 @@ fn run(node: NodeId, state: &State) {
     }
 }
 
-/// Returns the tokio runtime of a node. It runs on a thread of its own, from the first task after the node's start on.
+/// Returns the tokio runtime of a node. It runs on its own thread, started with the node's first task.
 fn runtime_of(node: NodeId) -> Handle {
     let start = CONTEXT.with(|context| (node, context.world.borrow().nodes[node.index()].starts));
     if let Some(runtime) = KERNEL.runtimes.borrow().get(&start) {
         return runtime.clone();
     }
-    // What the process before a crash has left.
+    // Left over from before a crash.
     guard::suspend(|| KERNEL.close_all(node));
     let runtime = Builder::new_current_thread().enable_all().build().expect("simulated files have no limit");
     let handle = runtime.handle().clone();
@@ -167,7 +167,7 @@ impl Drop for Hosted {
                 let rest = Box::pin(Hosted { node: self.node, shared, turns });
                 executor::detach(executor::spawn_boxed(self.node, rest, site));
             }
-            // The threads of a crashed node stay where they are.
+            // The threads of a crashed node stay suspended.
             _ => guard::as_owner(Owner::of(self.node), || drop(task)),
         }
     }

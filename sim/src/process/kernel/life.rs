@@ -56,11 +56,11 @@ fn start(node: NodeId, main: AnyMain) -> Pin<Box<dyn Runnable>> {
 struct Process {
     node: NodeId,
     main: Turns,
-    /// How often the process was asked to end, as far as it knows.
+    /// The number of termination signals that the process has seen.
     handled: u64,
 }
 
-/// Returns how often the test has asked a process to end.
+/// Returns the number of termination signals sent to a process.
 fn asked_to_end(node: NodeId) -> u64 {
     with_world(|world| world.nodes[node.index()].terminations)
 }

@@ -49,24 +49,24 @@ use socket::Socket;
 use statics::{Initial, Statics};
 use thread::Thread;
 
-/// The first number of a simulated file. Real files have smaller ones.
+/// The first simulated file descriptor. Real ones are smaller.
 const FIRST: c_int = 1 << 20;
 
-/// Greater than the numbers of all processes.
+/// The first tid, above all pids.
 const FIRST_THREAD: libc::pid_t = 1 << 21;
 
 /// The state of all processes of a world. A process of the operating system has at most one such world.
 struct Kernel {
-    /// The open files of all processes. Numbers are not used again.
+    /// The open files of all processes. Descriptors are never reused.
     files: RefCell<BTreeMap<c_int, Arc<File>>>,
     next_file: Cell<c_int>,
-    /// The threads that a process has started, by the number that libc gave them.
+    /// The threads that processes have started, by their `pthread_t`.
     threads: RefCell<BTreeMap<libc::pthread_t, &'static Thread>>,
-    /// The number that `gettid` returns in the thread that was started last.
+    /// The tid of the most recently started thread.
     last_thread: Cell<libc::pid_t>,
     sleepers: Sleepers,
     signals: Signals,
-    /// When a thread was last made to wait because it looks again and again, and how often in a row.
+    /// When a busy-waiting thread was last delayed, and how many times in a row.
     looks: Cell<(Instant, u32)>,
     /// Why the last look-up of a name failed.
     unknown_name: RefCell<Option<String>>,
@@ -77,7 +77,7 @@ struct Kernel {
     listings: calls::Listings,
     /// The key whose destructor ends the turns of a thread.
     last_key: libc::pthread_key_t,
-    /// The tokio runtimes of nodes that are no processes, by the number of their start.
+    /// The tokio runtimes of ordinary nodes, by node and start.
     runtimes: RefCell<BTreeMap<(NodeId, u64), Handle>>,
 }
 
@@ -113,7 +113,7 @@ fn install() {
 }
 
 impl Kernel {
-    /// Gives a file a number.
+    /// Assigns a descriptor to a file.
     fn open(&self, file: Arc<File>) -> c_int {
         let number = self.next_file.get();
         self.next_file.set(number + 1);
@@ -121,7 +121,7 @@ impl Kernel {
         number
     }
 
-    /// Closes a number. The file is closed with its last number.
+    /// Closes a descriptor. The file is closed with its last one.
     fn close(&self, number: c_int) -> io::Result<()> {
         let file = self.files.borrow_mut().remove(&number);
         file.map(drop).ok_or_else(|| io::Error::from_raw_os_error(libc::EBADF))
@@ -147,7 +147,7 @@ impl Kernel {
     }
 }
 
-/// Returns the simulated file with this number.
+/// Returns the simulated file with this descriptor.
 #[inline]
 fn file(number: c_int) -> Option<Arc<File>> {
     if number < FIRST || !guard::is_fork() {

@@ -1,4 +1,4 @@
-//! Look-up of names: those of the nodes.
+//! Name resolution, by the names of the nodes.
 
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -80,7 +80,7 @@ pub(super) unsafe fn free(found: *mut addrinfo) {
     }
 }
 
-/// Returns the text for the last failed look-up, which names the nodes that there are.
+/// Returns the message for the last failed look-up, which lists the existing nodes.
 pub(super) fn last_error() -> Option<*const c_char> {
     let why = KERNEL.unknown_name.borrow().clone()?;
     // The caller never frees the text.

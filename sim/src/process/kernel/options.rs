@@ -10,7 +10,7 @@ use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 #[derive(Default)]
 pub(super) struct Options(RefCell<BTreeMap<(c_int, c_int), c_int>>);
 
-/// Options that only tune what the simulated network does in its own way. Programs may set and read them.
+/// Tuning options, which the simulated network ignores. Programs may set and read them.
 const TUNING: [(c_int, c_int); 21] = [
     (SOL_SOCKET, libc::SO_REUSEADDR),
     (SOL_SOCKET, libc::SO_REUSEPORT),
@@ -36,7 +36,7 @@ const TUNING: [(c_int, c_int); 21] = [
 ];
 
 impl Options {
-    /// Sets an option. Returns `false` if it is not known, or would have to change what the network does.
+    /// Sets an option. Returns `false` if it is unknown, or would have to change the network's behaviour.
     pub(super) fn set(&self, level: c_int, name: c_int, value: c_int) -> bool {
         let is_known = TUNING.contains(&(level, name));
         if is_known {

@@ -10,7 +10,7 @@ use std::task::Poll;
 use super::file::{ERROR, File, HANG_UP, IN, Kind, OUT, PEER_CLOSED};
 use super::shared::Shared;
 
-/// The most bytes that wait to be read, as on Linux.
+/// The capacity of a pipe in bytes, as on Linux.
 const ROOM: usize = 65_536;
 
 /// The bytes of one direction.

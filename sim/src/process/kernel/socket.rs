@@ -27,7 +27,7 @@ pub(super) struct Socket {
     pub(super) peer: Cell<Option<SocketAddr>>,
     /// Whether the program has ended the reading direction.
     read_ended: Cell<bool>,
-    /// A datagram that was looked at and not yet received.
+    /// A datagram that was peeked at and not yet received.
     peeked: RefCell<Option<(Vec<u8>, SocketAddr)>>,
     pub(super) options: Options,
 }
@@ -44,7 +44,7 @@ pub(super) fn error(errno: c_int) -> io::Error {
     io::Error::from_raw_os_error(errno)
 }
 
-/// Returns the address for any local one, with any port.
+/// Returns the wildcard address with port 0.
 fn anywhere() -> SocketAddr {
     ([0, 0, 0, 0], 0).into()
 }

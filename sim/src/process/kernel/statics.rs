@@ -1,8 +1,7 @@
-//! Static variables, and those of the environment. Each process has its own, as if it ran alone: what one sets up once, such
-//! as a logger, the others and its own next start do not find.
+//! Static and environment variables. Each process has its own copy, so what it initialises once, such as a
+//! logger, is invisible to other processes and to its own next start.
 //!
-//! While a process has its turn, its variables are where the program expects them, and those of the test are put aside.
-//! Memory on the heap is common to all.
+//! During a process's turn its copy is swapped in, and the test's is swapped out. The heap is shared.
 
 use std::cell::RefCell;
 use std::ffi::{c_int, c_void};
@@ -12,14 +11,14 @@ use libc::{dl_phdr_info, size_t};
 
 use super::environment::Environment;
 
-/// Parts of memory: start and length.
+/// Memory ranges: start and length.
 type Parts = Vec<(usize, usize)>;
 
 /// The memory of this program's static variables, and its content when the first process was created.
 pub(super) struct Initial {
     parts: Parts,
     content: Vec<Vec<u8>>,
-    /// `None` if a static variable of the program has the address of the environment variables.
+    /// `None` if `environ` is itself among the program's statics.
     environment: Option<Environment>,
 }
 
@@ -62,7 +61,8 @@ impl Initial {
 }
 
 impl Statics {
-    /// Exchanges these variables with those in place. Most are equal, and comparing them takes less time.
+    /// Swaps these variables with the active ones. Most blocks are equal, and comparing is cheaper than
+    /// swapping.
     pub(super) fn exchange(&self) {
         const BLOCK: usize = 1024;
         if let Some(environment) = &self.environment {
@@ -129,7 +129,7 @@ unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, search: *mut 
     let headers = unsafe { std::slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()) };
     let start = |header: &libc::Elf64_Phdr| (info.dlpi_addr + header.p_vaddr) as usize;
     let end = |header: &libc::Elf64_Phdr| start(header) + header.p_memsz as usize;
-    // This part is read-only after the start of the program, in whole pages.
+    // The RELRO pages are read-only after relocation.
     let protected = headers.iter().find(|header| header.p_type == libc::PT_GNU_RELRO);
     let protected = protected.map_or(0..0, |header| start(header) / PAGE * PAGE..end(header) / PAGE * PAGE);
     for header in headers.iter().filter(|it| it.p_type == libc::PT_LOAD && it.p_flags & libc::PF_W != 0) {

@@ -1,11 +1,10 @@
-//! Switching between the code of a thread and that of its world on one kernel thread.
+//! Context switches between a thread of a process and its world, on one kernel thread.
 //!
-//! The kernel needs microseconds to hand over from one of its threads to another. A switch within one takes nanoseconds: it
-//! saves the registers of one side on its stack and loads those of the other, with the register by which code finds its
-//! thread-local variables.
+//! A hand-over between kernel threads takes microseconds. A switch within one takes nanoseconds: it saves the
+//! registers of one side on its stack and loads those of the other, including the thread-local base register.
 //!
-//! The kernel thread of the code sleeps meanwhile. It begins the thread, and goes on with its last step, in which libc frees
-//! it, so that libc, the kernel and debuggers find a thread as they expect it.
+//! The thread's own kernel thread sleeps meanwhile. It only runs the thread's start and its exit, in which
+//! libc frees it, so that libc, the kernel and debuggers see a normal thread.
 
 use std::arch::naked_asm;
 use std::cell::Cell;
@@ -24,8 +23,8 @@ pub(super) struct Switch {
     stopped: Cell<Stopped>,
     /// The stack of the sleeping kernel thread. Only handlers of signals use more than a few bytes.
     stack: Cell<Box<[MaybeUninit<u8>]>>,
-    /// Whether to switch. Otherwise kernel threads hand over to each other, for example because the kernel does not let
-    /// programs set the register for thread-local variables.
+    /// Whether to switch. Otherwise kernel threads hand over to each other, for example because the kernel
+    /// does not let programs set the thread-local base register.
     pub(super) is_allowed: bool,
 }
 
@@ -36,7 +35,8 @@ const KERNEL_THREADS: &str = "STORMGLASS_KERNEL_THREADS";
 
 impl Switch {
     pub(super) fn new() -> Switch {
-        // Memory is the same with and without switches, because some crates derive random numbers from addresses.
+        // Allocate the same with and without switches, because some crates derive random numbers from
+        // addresses.
         let stack = Cell::new(Box::new_uninit_slice(STACK));
         let is_allowed = is_allowed() && std::env::var_os(KERNEL_THREADS).is_none();
         Switch { stopped: Cell::new(null_mut()), stack, is_allowed }
@@ -86,7 +86,7 @@ fn is_allowed() -> bool {
     true
 }
 
-/// The registers that a function must preserve, and that for thread-local variables.
+/// Saves the callee-saved registers and the thread-local base register.
 #[cfg(target_arch = "x86_64")]
 macro_rules! save {
     () => {

@@ -1,7 +1,7 @@
 //! Threads of processes. They take turns with the thread of their world.
 //!
-//! Each is a task of the world's executor. Polling the task gives the thread its turn and waits until it waits for
-//! something itself. So at any time only one thread runs, and the executor decides which is next.
+//! Each is a task of the world's executor. Polling the task gives the thread its turn until it blocks. So at
+//! any time only one thread runs, and the executor decides which is next.
 
 use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_void};
@@ -27,10 +27,10 @@ use crate::guard::interpose::trap;
 use crate::guard::{self, Carrier, progress};
 use crate::network::Waiters;
 
-/// A thread of a process. It is never freed, because a crash leaves the thread where it is.
+/// A thread of a process. It is never freed, because a crash leaves the thread suspended.
 pub(super) struct Thread {
     turn: Turn,
-    /// The number that the operating system gave the thread.
+    /// The real tid.
     id: AtomicI32,
     context: ContextOfWorld,
     /// The kernel thread of the world.
@@ -58,12 +58,12 @@ impl Thread {
         })))
     }
 
-    /// Gives the thread its turn, and waits until it waits or ends. Returns whether it has ended.
+    /// Runs the thread until it blocks or ends. Returns whether it has ended.
     fn run(&self) -> bool {
         if !self.turn.give() {
             return false;
         }
-        // The thread still frees memory, in a way that affects later addresses.
+        // Wait for the kernel thread to exit: it still frees memory, which affects later addresses.
         // SAFETY: asks only whether the thread exists.
         while unsafe {
             libc::syscall(libc::SYS_tgkill, std::process::id(), self.id.load(Ordering::Relaxed), 0)
@@ -75,7 +75,7 @@ impl Thread {
         true
     }
 
-    /// Waits until the thread has begun. Until then it may use memory at the same time as this one.
+    /// Waits until the new thread has parked. Until then it runs concurrently with this one.
     pub(super) fn await_begin(&self) {
         self.turn.await_begin();
     }
@@ -107,7 +107,7 @@ impl Shared<Thread> {
 /// Lets others run until the running thread is woken.
 ///
 /// # Panics
-/// If the caller is no thread of a process.
+/// If the caller is not a thread of a process.
 pub(super) fn pause() {
     let thread = CURRENT.get().expect("only threads of a process can wait in a call of libc");
     PAUSES.set(PAUSES.get() + 1);
@@ -115,12 +115,12 @@ pub(super) fn pause() {
     signals::handle();
 }
 
-/// Returns the number of the running thread; 0 for the main thread of a process.
+/// Returns the tid of the running thread; 0 for the main thread of a process.
 pub(super) fn number() -> libc::pid_t {
     NUMBER.get()
 }
 
-/// Returns the number for another thread.
+/// Allocates a tid.
 pub(super) fn next_number() -> libc::pid_t {
     let number = KERNEL.last_thread.get() + 1;
     KERNEL.last_thread.set(number);
@@ -145,7 +145,7 @@ pub(super) fn stop() -> ! {
 pub(super) struct Turns {
     thread: &'static Shared<Thread>,
     statics: Arc<Shared<Statics>>,
-    /// What a report about a thread that does not wait says.
+    /// How a report describes this thread if it hangs.
     description: String,
 }
 
@@ -155,7 +155,7 @@ impl Turns {
             _ if node == NodeId::WORLD => "the test itself".to_owned(),
             node => format!("process '{}' (started at {})", node.name, node.site),
         });
-        // Nodes that are no processes have those of the test.
+        // Ordinary nodes share the statics of the test.
         let statics = KERNEL.statics.borrow().get(&node).cloned().unwrap_or_default();
         Turns { thread, statics, description }
     }

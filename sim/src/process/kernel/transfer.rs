@@ -72,8 +72,8 @@ impl File {
         let received = self.operate(Direction::Read, flags & libc::MSG_DONTWAIT != 0, |cx| {
             socket.poll_read(buffer, flags, cx)
         })?;
-        // A program that got less than it asked for waits for the next event, which may have come already: the end of
-        // the stream.
+        // After a short read a program waits for the next event, but the end of the stream may have arrived
+        // already.
         if !socket.is_datagram && received.0 > 0 && received.0 < buffer.len() && self.events(None) & IN != 0 {
             self.notify();
         }
@@ -91,7 +91,7 @@ impl File {
         loop {
             sent +=
                 self.operate(Direction::Write, nonblocking, |cx| socket.poll_write(&bytes[sent..], to, cx))?;
-            // A socket that blocks takes everything.
+            // A blocking socket writes everything.
             if nonblocking || sent >= bytes.len() {
                 return Ok(sent);
             }
@@ -148,7 +148,7 @@ impl File {
         match connected {
             Err(pending) if pending.kind() == io::ErrorKind::WouldBlock => Err(error(libc::EINPROGRESS)),
             connected => {
-                // The caller learns of a failure here, and not again.
+                // The error is reported here, and only once.
                 drop(socket.take_error());
                 connected
             }

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::switch::Switch;
 
-/// Whose turn it is. If the two switch on one thread of the kernel, the thread's own one sleeps during `World`.
+/// Whose turn it is. With context switches, the thread's own kernel thread sleeps during `World`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 enum Side {
     World,
     Thread,
-    /// The thread has ended, and the world goes on.
+    /// The thread has ended, and the world continues.
     Ended,
 }
 
@@ -29,7 +29,7 @@ impl Turn {
         Turn { side: AtomicU32::new(Side::Thread as u32), switch: Switch::new(), is_ending: Cell::new(false) }
     }
 
-    /// Waits until the thread has begun. Until then it may use memory at the same time as this one.
+    /// Waits until the new thread has parked. Until then it runs concurrently with this one.
     pub(super) fn await_begin(&self) {
         self.wait_while(Side::Thread);
     }
@@ -44,7 +44,7 @@ impl Turn {
         }
     }
 
-    /// Gives the thread its turn, and waits until it pauses or ends. Returns whether it ends. It then still frees memory.
+    /// Runs the thread until it pauses or ends. Returns whether it is ending; it then still frees memory.
     ///
     /// The other side exchanges static variables and uses the state of the world, so this thread sees both changed.
     pub(super) fn give(&self) -> bool {
@@ -57,13 +57,13 @@ impl Turn {
         }
         let is_ending = self.is_ending.get();
         if is_ending {
-            // The thread of the kernel with which it began goes on.
+            // Wake the thread's own kernel thread, which completes the exit.
             self.pass(Side::Ended);
         }
         is_ending
     }
 
-    /// Lets the world go on, until it gives the calling thread its next turn.
+    /// Yields to the world until the calling thread's next turn.
     pub(super) fn pause(&self) {
         if self.switch.is_allowed {
             // SAFETY: the world is stopped in `give`.
@@ -74,7 +74,7 @@ impl Turn {
         }
     }
 
-    /// Lets the world go on for good. Returns on the thread of the kernel with which the calling thread began.
+    /// Yields to the world for the last time. Returns on the calling thread's own kernel thread.
     pub(super) fn end(&self) {
         self.is_ending.set(true);
         self.pause();
@@ -89,7 +89,7 @@ impl Turn {
         self.is(Side::Ended)
     }
 
-    /// Frees what only a thread needs that has not ended.
+    /// Frees the resources that only a live thread needs.
     pub(super) fn free(&self) {
         self.switch.free();
     }
@@ -110,7 +110,7 @@ impl Turn {
     }
 }
 
-/// Keeps the kernel's thread asleep until its thread ends, which runs elsewhere.
+/// Keeps a kernel thread asleep while its code runs on another one.
 extern "C" fn sleep(turn: &Turn) {
     turn.pass(Side::World);
     turn.wait_while(Side::World);
@@ -119,7 +119,7 @@ extern "C" fn sleep(turn: &Turn) {
 /// Calls the kernel directly: the functions of libc are this crate's and use static variables.
 fn futex(word: &AtomicU32, operation: i32, value: u32) {
     let operation = operation | libc::FUTEX_PRIVATE_FLAG;
-    // SAFETY: waits at a valid address without a time limit, or wakes a thread there. The kernel changes no memory, and
+    // SAFETY: waits at a valid address without a timeout, or wakes a thread there. The kernel changes no memory, and
     // of the registers only those that are named.
     #[cfg(target_arch = "x86_64")]
     unsafe {

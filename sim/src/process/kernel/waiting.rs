@@ -26,7 +26,7 @@ pub(super) fn wait<F: Future>(future: F) -> F::Output {
     }
 }
 
-/// Lets time pass for code that looks again and again instead of waiting: more each time, up to a millisecond.
+/// Advances time for busy-waiting code: by more each time, up to a millisecond.
 pub(super) fn let_time_pass() {
     let (last, times) = KERNEL.looks.get();
     let times = if last == Instant::now() { (times + 1).min(7) } else { 0 };
@@ -34,7 +34,7 @@ pub(super) fn let_time_pass() {
     KERNEL.looks.set((Instant::now(), times));
 }
 
-/// Answers a call of libc by the code of a process. Calls that the answer makes itself go to the machine.
+/// Answers a libc call of a process. Calls that the answer itself makes go to the host.
 ///
 /// Nothing may unwind through the frames of the caller. The simulator unwinds when it ends a step, for example because
 /// the node crashes at a crash point; the process ends then.

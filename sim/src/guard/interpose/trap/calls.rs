@@ -120,7 +120,7 @@ unsafe fn decide(effect: Effect) -> Permission {
     }
 }
 
-/// Returns the error number with which a call by code of a world fails, and reports a refusal. `None` if it goes on to Linux.
+/// Returns the error number with which a call by code of a world fails, and reports a refusal. `None` if it is passed to Linux.
 ///
 /// # Safety
 /// The arguments must be valid for the call.

@@ -16,7 +16,7 @@ use crate::process::kernel::waiting::answer;
 
 const MAP: &str = "mmap of a file: simulated disks cannot be mapped into memory; use read and write";
 
-/// Calls `f` with a file on a disk. Other files do not have such operations.
+/// Calls `f` with a file on a disk. Other kinds of files do not support these operations.
 fn on_disk<T: TryInto<isize>>(file: &File, f: impl FnOnce(&DiskFile) -> io::Result<T>) -> isize {
     answer(|| match file.on_disk() {
         Some(file) => result(f(file)),
@@ -81,7 +81,7 @@ interpose! {
     fn futimens(number: c_int, times: *const c_void) -> c_int, absent fail(libc::ENOSYS);
     if let Some(_file) = file(number) => 0;
 
-    // Programs then copy with `read` and `write`.
+    // Programs then fall back to `read` and `write`.
     fn copy_file_range(from: c_int, from_offset: *mut off_t, to: c_int, to_offset: *mut off_t, length: size_t, flags: u32) -> ssize_t, absent fail(libc::ENOSYS) as ssize_t;
     if let Some(_file) = file(from).or_else(|| file(to)) => fail(libc::EXDEV) as ssize_t;
 

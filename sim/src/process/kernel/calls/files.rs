@@ -73,7 +73,7 @@ interpose! {
     fn fcntl(number: c_int, command: c_int, argument: c_ulong) -> c_int, absent fail(libc::ENOSYS);
     if let Some(file) = file(number) => match command {
         libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => answer(|| KERNEL.open(file)),
-        // A node has one process, and locks on ranges of bytes are between processes.
+        // A node has a single process, so byte-range locks never conflict.
         libc::F_SETLK | libc::F_SETLKW | libc::F_OFD_SETLK | libc::F_OFD_SETLKW => 0,
         libc::F_GETLK | libc::F_OFD_GETLK => {
             // SAFETY: this command has a pointer to a lock.
@@ -90,7 +90,7 @@ interpose! {
         _ => fail(libc::EINVAL),
     };
 
-    // glibc has a second name for programs with large files.
+    // glibc's alias for large-file support.
     fn fcntl64(number: c_int, command: c_int, argument: c_ulong) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own arguments.
     if let Some(result) = file(number).map(|_| unsafe { fcntl(number, command, argument) }) => result;
@@ -107,7 +107,7 @@ interpose! {
     };
 }
 
-/// Answers a system call that a program makes by its number, if it is for a simulated file or asks who is calling.
+/// Answers a raw system call if it is on a simulated file or asks for the caller's identity.
 ///
 /// # Safety
 /// The arguments must be valid for the system call.

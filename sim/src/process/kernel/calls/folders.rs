@@ -14,8 +14,8 @@ use crate::guard::interpose::{fail, interpose};
 use crate::process::kernel::waiting::{answer, wait};
 use crate::process::kernel::{KERNEL, file};
 
-/// The listings that programs have opened, by the addresses that stand for them. Those of the machine's folders are
-/// elsewhere.
+/// The open `DIR` streams of simulated directories, by address. Those of the host's directories belong to
+/// libc.
 pub(in crate::process::kernel) type Listings = RefCell<BTreeMap<usize, Listing>>;
 
 /// An open directory, and what is left of its entries.
@@ -45,7 +45,7 @@ fn list(number: c_int) -> *mut c_void {
     address as *mut c_void
 }
 
-/// Calls `f` with a listing. Returns `None` if it is one of the machine's.
+/// Calls `f` with a listing. Returns `None` if it belongs to the host.
 fn with_listing<R>(listing: *mut c_void, f: impl FnOnce(&mut Listing) -> R) -> Option<R> {
     process()?;
     answer(|| KERNEL.listings.borrow_mut().get_mut(&(listing as usize)).map(f))
@@ -84,7 +84,7 @@ impl Listing {
         self.current.d_ino = 1;
         self.current.d_type = if entry.is_dir { libc::DT_DIR } else { libc::DT_REG };
         self.current.d_reclen = size_of::<dirent>() as u16;
-        // The last byte stays zero.
+        // Keep the terminating NUL.
         let room = self.current.d_name.len() - 1;
         self.current.d_name.fill(0);
         for (to, from) in self.current.d_name[..room].iter_mut().zip(entry.name.bytes()) {

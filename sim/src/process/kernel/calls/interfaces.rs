@@ -1,4 +1,4 @@
-//! The network interfaces of a node: one with its address, and the one that leads to itself.
+//! The network interfaces of a node: one with its address, and loopback.
 
 use std::ffi::{CStr, c_int};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -12,7 +12,7 @@ use crate::guard::interpose::{fail, interpose};
 use crate::process::kernel::address::RawAddress;
 use crate::process::kernel::waiting::answer;
 
-/// Returns a list entry. Nothing frees it: a process lists its interfaces a few times.
+/// Returns a list entry. It is leaked, since a process lists its interfaces only a few times.
 fn entry(name: &'static CStr, ip: IpAddr, kind: c_int, next: *mut ifaddrs) -> *mut ifaddrs {
     let mask: IpAddr = match ip {
         IpAddr::V4(_) => Ipv4Addr::new(255, 0, 0, 0).into(),

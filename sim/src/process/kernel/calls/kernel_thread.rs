@@ -1,4 +1,5 @@
-//! Calls that change the kernel's thread. The threads of a world share one, so what each of them sets is kept here.
+//! Calls that change the state of a kernel thread. The threads of a world share one, so that state is
+//! emulated for each.
 
 use std::cell::Cell;
 use std::ffi::{c_char, c_int};
@@ -10,11 +11,11 @@ use libc::{pthread_t, sigset_t, size_t, stack_t};
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
 
-/// The length of a thread's name with its last zero byte.
+/// The size of a thread's name, including the NUL.
 const NAME_LENGTH: usize = 16;
 
 thread_local! {
-    /// The signals that the thread blocks; `None` as long as it has changed nothing.
+    /// The thread's signal mask; `None` until it is first changed.
     static BLOCKED: Cell<Option<sigset_t>> = const { Cell::new(None) };
     static SIGNAL_STACK: Cell<stack_t> =
         const { Cell::new(stack_t { ss_sp: null_mut(), ss_flags: libc::SS_DISABLE, ss_size: 0 }) };
@@ -33,7 +34,8 @@ interpose! {
         error => fail(error),
     };
 
-    // std gives each of its threads a stack for signals. Those of the machine arrive on the one that the world has.
+    // std gives each thread an alternate signal stack. Real signals must arrive on that of the world's
+    // thread.
     fn sigaltstack(new: *const stack_t, old: *mut stack_t) -> c_int, absent fail(libc::ENOSYS);
     if let Some(_calls) = process() => {
         // SAFETY: each pointer is null or the caller's own.
@@ -72,13 +74,13 @@ interpose! {
     };
 }
 
-/// Returns a value if the code of a process names the thread on which it runs.
+/// Returns `Some` if called from a simulated process and `thread` is the calling thread.
 fn own(thread: pthread_t) -> Option<()> {
     // SAFETY: only returns a number.
     process().filter(|_| thread == unsafe { libc::pthread_self() }).map(drop)
 }
 
-/// Changes the signals that the thread blocks, and returns an error number. Simulated signals arrive all the same.
+/// Changes the thread's signal mask, and returns an `errno`. Simulated signals ignore the mask.
 ///
 /// # Safety
 /// Each pointer must be null or valid.

@@ -38,7 +38,7 @@ interpose! {
     fn getpid() -> pid_t, absent fail(libc::ENOSYS);
     if let Some(_calls) = process() => answer(own_number);
 
-    // That of the program that has started all processes.
+    // The pid of the parent of all processes.
     fn getppid() -> pid_t, absent fail(libc::ENOSYS);
     if let Some(_calls) = process() => 1;
 
@@ -59,7 +59,7 @@ interpose! {
     };
 }
 
-/// Returns the number of the running process: another one for each process, in the usual range.
+/// Returns the pid of the running process: distinct for each, and in the usual range.
 pub(super) fn own_number() -> pid_t {
     CONTEXT.with(|context| {
         let node = context.node.get();
@@ -68,7 +68,7 @@ pub(super) fn own_number() -> pid_t {
     })
 }
 
-/// Returns the number of the running thread: for the main thread that of its process, as on Linux.
+/// Returns the tid of the running thread. For the main thread it is the pid, as on Linux.
 pub(super) fn own_thread_number() -> pid_t {
     match thread::number() {
         0 => own_number(),
@@ -76,18 +76,18 @@ pub(super) fn own_thread_number() -> pid_t {
     }
 }
 
-/// Returns the number that the operating system gave this thread.
+/// Returns the real tid of this thread.
 fn real_thread_number() -> pid_t {
     // SAFETY: only returns a number.
     unsafe { libc::syscall(libc::SYS_gettid) as pid_t }
 }
 
-/// Lets other threads run. Time passes at times, because threads that yield again and again wait for something.
+/// Lets other threads run. Occasionally advances time, since a thread that keeps yielding is busy-waiting.
 fn give_way() {
     if rand::chance(Ratio::percent(50)) { wait(yield_now()) } else { let_time_pass() }
 }
 
-/// Ends a run in which a node that is no process exits. The program must not end as if its tests had passed.
+/// Ends a run in which an ordinary node calls `exit`. The program must not exit as if its tests had passed.
 fn leave() -> ! {
     let is_running = world().is_some();
     suspend(|| {

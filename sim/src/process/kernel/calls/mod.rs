@@ -1,6 +1,7 @@
 //! The functions of libc that processes call, defined in its place.
 //!
-//! Calls for real files go on to libc. The answers are in the modules above; this one converts arguments and results.
+//! Calls on real files are passed to libc. The logic is in the parent module; this one converts arguments
+//! and results.
 
 mod contents;
 mod files;
@@ -28,11 +29,10 @@ use crate::time;
 use super::waiting::{answer, let_time_pass, wait};
 use super::{KERNEL, futex, names, thread};
 
-/// The number of clock readings in one step after which time passes. Code that reads a clock so often waits for time to
-/// pass.
+/// The number of clock readings in one step after which time advances, since such code is busy-waiting.
 const READINGS: u64 = 1000;
 
-/// Makes the answers known to the functions of libc that other nodes may call, too.
+/// Registers the answers with the libc functions that ordinary nodes may also call.
 pub(super) fn install() {
     process::install(ProcessCalls {
         sleep: |nanos| answer(|| wait(time::sleep(time::Duration::from_nanos(nanos)))),
@@ -62,7 +62,7 @@ pub(super) fn install() {
     });
 }
 
-/// Returns a result as libc does: a number, or -1 and an error number.
+/// Converts a result to libc's convention: a number, or -1 with `errno` set.
 fn result<T: TryInto<isize>>(result: io::Result<T>) -> isize {
     match result {
         Ok(value) => value.try_into().unwrap_or(isize::MAX),
@@ -70,7 +70,7 @@ fn result<T: TryInto<isize>>(result: io::Result<T>) -> isize {
     }
 }
 
-/// Returns the error number of an error. Those of the simulated network have only a kind.
+/// Returns the `errno` of an error. Errors of the simulated network have only a kind.
 fn number(error: &io::Error) -> i32 {
     use io::ErrorKind as Kind;
     error.raw_os_error().unwrap_or(match error.kind() {

@@ -1,4 +1,4 @@
-//! Calls that name files by their paths. Those of the machine's own files go on to libc.
+//! Calls that take paths. Those for the host's files are passed to libc.
 
 use std::ffi::{CStr, OsStr, c_char, c_int, c_uint, c_void};
 use std::future::Future;
@@ -30,7 +30,7 @@ const MACHINE: &str = "a change of this machine's own files, such as those in /e
 /// Random devices, which programs read instead of calling `getrandom`.
 const RANDOM: [&str; 2] = ["/dev/urandom", "/dev/random"];
 
-/// Opens a file for a process. Returns `None` if it is one of the machine's.
+/// Opens a file for a process. Returns `None` if it belongs to the host.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.
@@ -53,8 +53,8 @@ pub(super) unsafe fn open(folder: c_int, path: *const c_char, flags: c_int) -> O
     }))
 }
 
-/// Opens a file for a process, and refuses to other nodes what differs between runs. Returns `None` if it is one of the
-/// machine's.
+/// Opens a file for a process. For ordinary nodes, refuses files that differ between runs. Returns `None` if
+/// it belongs to the host.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.
@@ -63,8 +63,8 @@ pub(super) unsafe fn open_any(folder: c_int, path: *const c_char, flags: c_int) 
     unsafe { if process().is_some() { open(folder, path, flags) } else { answer_open(folder, path, flags) } }
 }
 
-/// Returns a path on the disk of the running node. `None` if the caller is no process, or the path is one of the
-/// machine's.
+/// Returns a path on the disk of the running node; `None` if the caller is not a process, or the path belongs
+/// to the host.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.
@@ -74,7 +74,7 @@ pub(super) unsafe fn on_disk(folder: c_int, path: *const c_char) -> Option<PathB
     resolve(folder, unsafe { text(path) }?)
 }
 
-/// Returns whether the test itself makes the call, on a thread of its own. Its files are those of this machine.
+/// Returns whether the caller is the test itself, on its own thread. It uses the host's files.
 fn is_test() -> bool {
     CONTEXT.with(|context| context.node.get()) == NodeId::WORLD
 }
@@ -85,14 +85,14 @@ fn resolve(folder: c_int, path: &Path) -> Option<PathBuf> {
         return (!disk::is_of_machine(&path)).then_some(path);
     }
     if folder == AT_FDCWD {
-        // An empty path leads nowhere.
+        // An empty path names no file.
         return Some(if path.as_os_str().is_empty() { PathBuf::new() } else { Path::new("/").join(path) });
     }
     file(folder)?.on_disk().map(|folder| folder.path.join(path))
 }
 
 /// Returns a path that code of a world wants to change: one on the disk of the running node, or an error number for the
-/// machine's own files. `None` if the call is to go on to libc.
+/// machine's own files. `None` if the call is passed to libc.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.
@@ -109,7 +109,7 @@ unsafe fn to_change(folder: c_int, path: *const c_char, change: Change) -> Optio
     }))
 }
 
-/// A path on the disk of a node, or the error number of a call that must not go on.
+/// A path on the disk of a node, or the error number of a call that must fail.
 type Target = Result<PathBuf, c_int>;
 
 /// Does the same as [`to_change`] for the old and the new name of a file, each with its folder.
@@ -139,7 +139,7 @@ fn change<F: Future<Output = io::Result<()>>>(path: Target, change: impl FnOnce(
     }
 }
 
-/// Does nothing to a file but check that it is there: files have no permissions, owners or times.
+/// Only checks that a file exists: files have no permissions, owners or times.
 async fn touch(path: PathBuf) -> io::Result<()> {
     fs::metadata(path).await.map(drop)
 }
@@ -210,7 +210,7 @@ interpose! {
     // SAFETY: the caller's own paths.
     if let Some(paths) = unsafe { to_rename((from_folder, from), (to_folder, to)) } => rename_on_disk(paths);
 
-    // Programs do without the flags if they are not known.
+    // Programs fall back if the flags are unsupported.
     fn renameat2(from_folder: c_int, from: *const c_char, to_folder: c_int, to: *const c_char, flags: c_uint) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own paths.
     if let Some(paths) = unsafe { to_rename((from_folder, from), (to_folder, to)) } => match flags {
@@ -243,7 +243,7 @@ interpose! {
     fn readlink(path: *const c_char, buffer: *mut c_char, size: size_t) -> ssize_t, absent fail(libc::ENOSYS) as ssize_t;
     // SAFETY: the caller's own path.
     if let Some(path) = unsafe { on_disk(AT_FDCWD, path) } => {
-        // What Linux says of a file that is no link.
+        // Linux's error for a file that is not a link.
         answer(|| result(disk::status(&path).and_then(|_| Err::<isize, _>(io::ErrorKind::InvalidInput.into()))))
     };
 
@@ -298,7 +298,7 @@ interpose! {
     fn statx(folder: c_int, path: *const c_char, flags: c_int, mask: c_uint, status: *mut c_void) -> c_int, absent fail(libc::ENOSYS);
     // SAFETY: the caller's own path and status.
     if let Some(path) = unsafe { on_disk(folder, path) } => answer(|| {
-        // An empty path means the open file itself, which may have lost its name.
+        // An empty path means the open file itself, which may have been unlinked.
         let open = file(folder).filter(|_| flags & libc::AT_EMPTY_PATH != 0);
         let found = match open.as_ref().and_then(|file| file.on_disk()) {
             Some(file) => file.status(),

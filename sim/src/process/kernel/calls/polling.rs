@@ -67,7 +67,7 @@ interpose! {
     } => ready;
 }
 
-/// Waits as `poll` does. Returns `None` if the call is to go on to libc.
+/// Waits as `poll` does. Returns `None` to pass the call to libc.
 ///
 /// # Safety
 /// `files` must be valid for `count` elements.
@@ -80,13 +80,13 @@ unsafe fn poll_any(files: *mut pollfd, count: nfds_t, limit: Option<Duration>) -
         };
         return Some(answer(|| wait_for_any(files, limit)));
     }
-    // Without files it is a way to sleep.
+    // Without files, `poll` is a sleep.
     let nanos = limit.map_or(u64::MAX, |limit| limit.as_nanos() as u64);
     pause(world().filter(|_| count == 0 && nanos > 0)?, nanos);
     Some(0)
 }
 
-/// Converts a time limit of `poll` and `epoll_wait`. A negative one means that there is none.
+/// Converts a timeout of `poll` or `epoll_wait`. A negative one means none.
 fn milliseconds(limit: c_int) -> Option<Duration> {
     u64::try_from(limit).ok().map(Duration::from_millis)
 }

@@ -51,7 +51,8 @@ interpose! {
     if let Some(_calls) = process() => answer(|| send(signal));
 }
 
-/// Returns whether a signal is the machine's answer to what code does, such as a stack overflow. Its handler is a real one.
+/// Returns whether a signal is a synchronous fault, such as a stack overflow. Its handler is installed on the
+/// host.
 fn is_fault(signal: c_int) -> bool {
     matches!(signal, libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE)
 }
@@ -59,7 +60,7 @@ fn is_fault(signal: c_int) -> bool {
 /// Sends a signal to the running process, which handles it at once.
 fn send(signal: c_int) -> c_int {
     if signal == 0 {
-        // Asks only whether the process exists.
+        // Signal 0 only checks that the process exists.
         return 0;
     }
     KERNEL.signals.send(CONTEXT.with(|context| context.node.get()), signal);

@@ -1,4 +1,4 @@
-//! The space on a simulated disk: always the same, and never reserved.
+//! Free space on a simulated disk: constant, and never reserved.
 
 use std::ffi::{c_char, c_int};
 use std::io;
@@ -28,7 +28,7 @@ unsafe fn fill(target: *mut Space) -> c_int {
     0
 }
 
-/// Lengthens a file that is shorter than what is to be reserved. Returns an error number.
+/// Extends a file to the length to be reserved. Returns an `errno`.
 fn reserve(file: &File, offset: off_t, length: off_t) -> c_int {
     answer(|| {
         let lengthen = || {
@@ -43,7 +43,7 @@ fn reserve(file: &File, offset: off_t, length: off_t) -> c_int {
     })
 }
 
-/// Answers `fallocate`. Of its modes there is one that reserves space and leaves the length.
+/// Answers `fallocate`, including the mode that reserves space without changing the length.
 fn allocate(file: &File, mode: c_int, offset: off_t, length: off_t) -> c_int {
     match mode {
         0 => match reserve(file, offset, length) {

@@ -10,10 +10,10 @@ use crate::process::kernel::disk::Status;
 /// The unit of `st_blocks`.
 const SECTOR: u64 = 512;
 
-/// The size in which programs should read. Its type in libc depends on the processor, and all of them hold a `u16`.
+/// The preferred block size for I/O. Its type in libc depends on the processor, but a `u16` fits all.
 const BLOCK: u16 = 4096;
 
-/// The time of all files: that at which the world began. Simulated disks have no times.
+/// The timestamp of all files: the start of the world. Simulated disks store no times.
 fn time() -> u64 {
     with_world(|world| world.epoch.as_secs())
 }
@@ -50,7 +50,7 @@ pub(super) unsafe fn fill(status: io::Result<Status>, target: *mut libc::stat) -
 /// `target` must be null or valid for writes of a `statx`.
 pub(super) unsafe fn fill_extended(status: io::Result<Status>, target: *mut c_void) -> c_int {
     if target.is_null() {
-        // Programs find out in this way whether the call exists.
+        // Programs probe for the call in this way.
         return crate::guard::interpose::fail(libc::EFAULT);
     }
     result(status.map(|status| {

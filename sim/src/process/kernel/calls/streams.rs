@@ -1,5 +1,5 @@
-//! Streams of C, such as `fopen` returns. libc opens their files itself, and holds a lock while it reads and writes, during
-//! which no thread may wait. So there are none for files on the disk of a node.
+//! C's `FILE` streams. libc opens their files internally and holds a lock during I/O, when no thread may
+//! block. So they are not supported for files on a node's disk.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::{null_mut, without_provenance_mut};
@@ -15,7 +15,7 @@ use crate::process::kernel::file::Kind;
 const STREAM: &str = "fopen or fdopen of a file on a simulated disk: use open, read and write, or std::fs";
 const WATCH: &str = "inotify: simulated disks report no changes; look at the file again from time to time";
 
-/// What a stream calls with its file's number, in the place of a pointer.
+/// The callbacks of a stream, whose cookie is a file descriptor.
 #[repr(C)]
 struct Functions {
     read: unsafe extern "C" fn(*mut c_void, *mut c_void, size_t) -> ssize_t,
@@ -38,7 +38,8 @@ unsafe extern "C" fn close(number: *mut c_void) -> c_int {
     unsafe { libc::close(number.addr() as c_int) }
 }
 
-/// Opens a stream that reads a random device. Returns `None` for a file of this machine, and refuses those on disks.
+/// Opens a stream on a random device. Returns `None` for a file of the host, and refuses files on a node's
+/// disk.
 ///
 /// # Safety
 /// `path` and `mode` must end in a zero byte.
@@ -59,7 +60,7 @@ unsafe fn open(path: *const c_char, mode: *const c_char) -> Option<*mut c_void> 
         // SAFETY: opened above.
         unsafe { libc::close(number) };
     }
-    // Programs may look for a file that is not there.
+    // Programs may probe for a file that does not exist.
     if process().is_some() && (number >= 0 || changes) {
         paths::refuse_call(STREAM, libc::EACCES);
     }
