@@ -12,6 +12,9 @@ pub trait Lines: Model {
     /// Whether a history is about one object, so that its operations have no key.
     const ONE_OBJECT: bool = false;
 
+    /// Whether values are amounts to calculate with. In events, `4.0` is then as good as `4`.
+    const AMOUNTS: bool = false;
+
     /// Returns the operation of a line, and its answer if the line has a `return`.
     fn decode(fields: &Fields) -> Result<(Self::Input, Option<Self::Output>), Expected>;
 

@@ -1,13 +1,11 @@
 //! Reads a history of operations from a file of any format.
 
-use super::edn::{Dialect, Reader};
-use super::events::{self, Event, Log, Pairs};
+use super::events::{self, Context, Events, Pairs};
 use super::fields::{Expected, Lines};
 use super::jsonl::{self, OperationOf};
 use super::stream::Announced;
-use super::{Error, Format, begin, edn};
+use super::{Error, Format, begin};
 use crate::client_names::ClientNames;
-use std::cell::Cell;
 use std::io::BufRead;
 
 /// A history and the file that it came from.
@@ -55,6 +53,8 @@ pub struct Options {
     pub failed_cas: FailedCas,
     /// Takes the pair `[1 2]` in an event for one value. If not set, it is the value 2 of the key 1.
     pub pairs_are_values: bool,
+    /// Takes values of events that are spelled alike for the same, such as `4`, `"4"` and `4.0`.
+    pub loose_types: bool,
 }
 
 /// A history, and what its file says besides.
@@ -99,14 +99,7 @@ impl Options {
         let (format, input) = begin(file, self.format, input)?;
         match format {
             Format::Jsonl => self.lines(file, input),
-            Format::Log => self.paired(file, format, Log::new(file, input)),
-            Format::Edn | Format::Json => {
-                let dialect = if format == Format::Edn { Dialect::Edn } else { Dialect::Json };
-                let has_events = Cell::new(false);
-                let events = Reader::new(file, input, dialect).inspect(|_| has_events.set(true));
-                let imported = self.paired(file, format, values(file, events))?;
-                Ok(Imported { has_events: has_events.get(), ..imported })
-            }
+            _ => self.paired(file, format, Events::new(file, format, input)),
         }
     }
 
@@ -133,16 +126,19 @@ impl Options {
         &self,
         file: &str,
         format: Format,
-        events: impl Iterator<Item = Result<Event, Error>>,
+        mut events: Events<impl BufRead>,
     ) -> Result<Imported<Recorded<M>>, Error> {
-        let mut pairs = Pairs::new(file, events);
+        let mut pairs = Pairs::new(file, &mut events);
         let mut read: Vec<Read<M>> = Vec::new();
-        let mut keys = events::KeyUse::default();
-        for ended in pairs.by_ref() {
+        let mut context = Context::of::<M>(format, self);
+        while let Some(ended) = pairs.next() {
             let ended = ended?;
             let line = ended.invoke.line;
-            let operations = events::operations::<M>(&ended, self, &mut keys);
-            let operations = operations.map_err(|Expected(what)| Error::expected(file, line, what))?;
+            let operations = events::operations::<M>(&ended, self, &mut context);
+            let mut operations = operations.map_err(|Expected(what)| Error::expected(file, line, what))?;
+            if pairs.is_ordered_drain() {
+                one_after_another::<M>(&mut operations);
+            }
             let failed = matches!(ended.end, Some((events::Kind::Fail, _)));
             read.extend(operations.into_iter().map(|operation| Read {
                 line,
@@ -151,7 +147,8 @@ impl Options {
                 operation,
             }));
         }
-        let remarks = pairs.remarks()?;
+        let mut remarks = pairs.remarks()?;
+        remarks.extend(pairs.drain_remark().into_iter().chain(context.into_remarks()));
         if pairs.needs_sorting()?.is_some() {
             read.iter_mut().for_each(Read::take_recorded_times);
         }
@@ -160,14 +157,20 @@ impl Options {
         let failed_cas = read.iter().enumerate().filter(|(_, read)| read.failed).map(|(at, _)| at).collect();
         let (lines, operations) = read.into_iter().map(|read| (read.line, read.operation)).unzip();
         let recorded = Recorded { operations, lines, format, timed };
-        let has_events = pairs.has_events();
-        Ok(Imported {
-            clients: pairs.into_clients(),
-            remarks,
-            failed_cas,
-            has_events,
-            ..Imported::new(recorded)
-        })
+        let (has_operations, clients) = (pairs.has_events(), pairs.into_clients());
+        let has_events = has_operations || events.has_maps();
+        Ok(Imported { clients, remarks, failed_cas, has_events, ..Imported::new(recorded) })
+    }
+}
+
+/// Divides the time of a drain among its dequeues.
+pub(super) fn one_after_another<M: Lines>(dequeues: &mut [OperationOf<M>]) {
+    let last = dequeues.len() as u64;
+    for (place, dequeue) in (1..).zip(dequeues) {
+        dequeue.call += 2 * (place - 1);
+        if let Some(returned) = dequeue.returned.as_mut().filter(|_| place < last) {
+            returned.at = dequeue.call + 1;
+        }
     }
 }
 
@@ -188,36 +191,4 @@ impl<M: Lines> Read<M> {
             returned.at = end;
         }
     }
-}
-
-/// Returns the events of clients among the values.
-pub(crate) fn values<'a>(
-    file: &'a str,
-    values: impl Iterator<Item = Result<(u64, edn::Value), Error>> + 'a,
-) -> impl Iterator<Item = Result<Event, Error>> + 'a {
-    let mut last = None;
-    values.filter_map(move |value| match value {
-        Ok((line, value)) => {
-            let event = Event::of(line, &value).and_then(|event| in_order(&mut last, event, &value));
-            event.map_err(|Expected(what)| Error::expected(file, line, what)).transpose()
-        }
-        Err(error) => Some(Err(error)),
-    })
-}
-
-/// Checks the order of an event that has an `:index` and no `:time`. `last` is the index before.
-fn in_order(
-    last: &mut Option<i128>,
-    event: Option<Event>,
-    value: &edn::Value,
-) -> Result<Option<Event>, Expected> {
-    if event.as_ref().is_some_and(|event| event.time.is_none())
-        && let Some(index) = value.get("index").and_then(edn::Value::whole)
-        && let Some(before) = last.replace(index).filter(|before| *before > index)
-    {
-        return Err(Expected(format!(
-            "events in the order of their :index, since they have no :time; {index} comes after {before}"
-        )));
-    }
-    Ok(event)
 }

@@ -32,11 +32,13 @@
 //! - `"ok":false` is for operations that can be refused, as named above. Any other operation that certainly
 //!   had no effect is left out.
 //! - A client is a number or a name. A number is as good as a string of its digits, and `15.0` is 15.
-//! - The file may also be one JSON array of such objects.
+//! - The file may also be one JSON array of such objects. A line that begins with `#`, `//` or `;` is a comment.
+//! - An object may also be one of Porcupine's operations on a map, as Go writes it: `ClientId`, `Input`, `Call`,
+//!   `Output` and `Return`.
 
 pub use super::Error;
 use super::fields::{Expected, Fields, Lines, ONLY_KEY};
-use super::{Object, Objects, fast_line, object};
+use super::{Object, Objects, fast_line, object, porcupine};
 use crate::client_names::{ClientNames, Numbering};
 use crate::history::{History, Operation, Returned};
 use std::io::{BufRead, Write};
@@ -104,7 +106,10 @@ impl<M: Lines, R: BufRead> Reader<M, R> {
         if object.get("txn").is_some() && object.get("op").is_none() {
             return Err(self.objects.expected(A_TRANSACTION));
         }
-        let fields = object::fields(&object, &self.ignored_fields);
+        let fields = match porcupine::is_operation(&object) {
+            true => porcupine::fields(&object, &self.ignored_fields),
+            false => object::fields(&object, &self.ignored_fields),
+        };
         let (fields, name) = fields.map_err(|Expected(what)| self.objects.expected(what))?;
         self.fields = fields;
         self.operation(name).map(Some)

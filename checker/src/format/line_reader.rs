@@ -1,10 +1,16 @@
 //! Reads a file line by line, holding one line in memory.
 
 use super::Error;
+use std::borrow::Cow;
 use std::io::{BufRead, Read};
 
 /// The most bytes of a line. A longer one is a sign of a broken file.
 const LONGEST: u64 = 64 << 20;
+
+/// Whether a text begins with a comment.
+pub(super) fn is_comment(text: &[u8]) -> bool {
+    matches!(text, [b'#' | b';', ..] | [b'/', b'/', ..])
+}
 
 /// Lines of UTF-8, counted from 1.
 pub(crate) struct LineReader<R> {
@@ -35,11 +41,6 @@ impl<R: BufRead> LineReader<R> {
         Error::expected(&self.file, self.number, what)
     }
 
-    /// Returns the next line with its end; `None` at the end of the file.
-    pub(crate) fn read(&mut self) -> Result<Option<&str>, Error> {
-        if self.advance()? { self.text().map(Some) } else { Ok(None) }
-    }
-
     /// Reads the next line; `false` at the end of the file.
     pub(crate) fn advance(&mut self) -> Result<bool, Error> {
         self.buffer.clear();
@@ -52,9 +53,19 @@ impl<R: BufRead> LineReader<R> {
         }
     }
 
-    /// Whether the last line has white space only.
+    /// Whether the last line has white space or a comment only.
     pub(crate) fn is_blank(&self) -> bool {
-        self.buffer.trim_ascii().is_empty()
+        match self.buffer.trim_ascii_start() {
+            [b'{', ..] => false,
+            // After a carriage return, another line may begin.
+            line => line.is_empty() || is_comment(line) && !line.trim_ascii_end().contains(&b'\r'),
+        }
+    }
+
+    /// Returns the last line with its end, and U+FFFD for bytes that are not UTF-8.
+    pub(crate) fn lossy_text(&self) -> Cow<'_, str> {
+        std::str::from_utf8(&self.buffer)
+            .map_or_else(|_| String::from_utf8_lossy(&self.buffer), Cow::Borrowed)
     }
 
     /// Returns the last line with its end.

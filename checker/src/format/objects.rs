@@ -2,7 +2,7 @@
 
 use super::Error;
 use super::edn::{Dialect, Reader, Value};
-use super::line_reader::LineReader;
+use super::line_reader::{LineReader, is_comment};
 use std::io::{BufRead, ErrorKind};
 
 /// Reads JSON objects one by one.
@@ -45,7 +45,7 @@ impl<R: BufRead> Objects<R> {
         Error::expected(&self.file, self.line, what)
     }
 
-    /// Returns the next object; `None` at the end. Empty lines are skipped.
+    /// Returns the next object; `None` at the end. Empty lines and comments are skipped.
     pub(crate) fn next(&mut self) -> Result<Option<Object<'_>>, Error> {
         if matches!(self.source, Source::Unread(_)) {
             self.open()?;
@@ -104,6 +104,13 @@ impl<R: BufRead> Objects<R> {
             };
             let blank = available.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
             let rest = &available[blank..];
+            if is_comment(rest)
+                && let Some(length) = rest.iter().position(|byte| b"\r\n".contains(byte))
+            {
+                skipped += available[..blank].iter().filter(|byte| **byte == b'\n').count() as u64;
+                input.consume(blank + length);
+                continue;
+            }
             if !rest.is_empty() || available.is_empty() {
                 let after_brace = rest.strip_prefix(b"{").map(|rest| rest.trim_ascii_start());
                 let breaks = after_brace.is_some_and(|after| {

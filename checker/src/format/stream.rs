@@ -1,10 +1,10 @@
 //! Reads a history while it grows, step by step.
 
-use super::edn::{Dialect, Reader};
-use super::events::{self, Event, KeyUse, Kind, Log, Pairs};
+use super::events::{self, Context, Events, Kind, Pairs};
 use super::fields::{Expected, Lines};
+use super::import::one_after_another;
 use super::jsonl::{self, OperationOf};
-use super::{Error, Format, Options, begin, values};
+use super::{Error, Format, Options, begin};
 use crate::client_names::ClientNames;
 use std::collections::BTreeMap;
 use std::io::BufRead;
@@ -35,6 +35,8 @@ pub struct Followed {
     pub timed: bool,
     /// The names of the clients, if they have any.
     pub clients: ClientNames,
+    /// Decisions that were taken while reading, for the user to check.
+    pub remarks: Vec<String>,
 }
 
 impl Options {
@@ -50,17 +52,11 @@ impl Options {
         step: impl FnMut(u64, Step<OperationOf<M>>) -> ControlFlow<()>,
     ) -> Result<Followed, Error> {
         let (format, input) = begin(file, self.format, input)?;
-        let (timed, clients) = match format {
-            Format::Jsonl => (true, self.follow_lines::<M>(file, input, step)?),
-            Format::Edn => {
-                self.follow_events::<M>(file, values(file, Reader::new(file, input, Dialect::Edn)), step)?
-            }
-            Format::Json => {
-                self.follow_events::<M>(file, values(file, Reader::new(file, input, Dialect::Json)), step)?
-            }
-            Format::Log => self.follow_events::<M>(file, Log::new(file, input), step)?,
-        };
-        Ok(Followed { format, timed, clients })
+        if format != Format::Jsonl {
+            return self.follow_events::<M>(file, format, input, step);
+        }
+        let clients = self.follow_lines::<M>(file, input, step)?;
+        Ok(Followed { format, timed: true, clients, remarks: Vec::new() })
     }
 
     fn follow_lines<M: Lines>(
@@ -94,12 +90,13 @@ impl Options {
     fn follow_events<M: Lines>(
         &self,
         file: &str,
-        events: impl Iterator<Item = Result<Event, Error>>,
+        format: Format,
+        input: impl BufRead,
         mut step: impl FnMut(u64, Step<OperationOf<M>>) -> ControlFlow<()>,
-    ) -> Result<(bool, ClientNames), Error> {
+    ) -> Result<Followed, Error> {
         let mut pairs = Pairs::new(file, std::iter::empty());
-        let (mut keys, mut open, mut called) = (KeyUse::default(), BTreeMap::new(), 0);
-        for event in events {
+        let (mut context, mut open, mut called) = (Context::of::<M>(format, self), BTreeMap::new(), 0);
+        for event in Events::new(file, format, input) {
             let event = event?;
             let (line, process, kind) = (event.line, event.process.clone(), event.kind);
             let ended = pairs.accept(event)?;
@@ -108,9 +105,12 @@ impl Options {
             if is_drain && kind == Kind::Invoke {
                 continue;
             }
-            let operations = events::operations::<M>(&ended, self, &mut keys);
+            let operations = events::operations::<M>(&ended, self, &mut context);
             let mut operations = operations.map_err(|Expected(what)| Error::expected(file, line, what))?;
             if is_drain {
+                if pairs.is_ordered_drain() {
+                    one_after_another::<M>(&mut operations);
+                }
                 // Its dequeues are known only now.
                 let mut steps = operations.into_iter().map(Step::Unannounced);
                 if steps.any(|next| step(line, next).is_break()) {
@@ -138,7 +138,8 @@ impl Options {
                 break;
             }
         }
-        Ok((pairs.timed(), pairs.into_clients()))
+        let remarks = pairs.drain_remark().into_iter().chain(context.into_remarks()).collect();
+        Ok(Followed { format, timed: pairs.timed(), clients: pairs.into_clients(), remarks })
     }
 }
 

@@ -3,10 +3,9 @@
 use super::events;
 use super::history::{Op, Saw, Transaction};
 use super::jsonl;
-use crate::format::edn::{Dialect, Reader};
-use crate::format::events::{Event, Log, Pairs};
+use crate::format::events::{Context, Event, Events, Pairs};
 use crate::format::fields::Expected;
-use crate::format::{Error, Format, Imported, Options, begin, values};
+use crate::format::{Error, Format, Imported, Options, begin};
 use std::io::BufRead;
 
 /// The kind of the keys of a history.
@@ -78,9 +77,7 @@ impl Options {
                 let recorded = Recorded { transactions, lines, format, timed: true };
                 Ok(Imported { clients: reader.into_clients(), ..Imported::new(recorded) })
             }
-            Format::Edn => paired(file, format, keys, values(file, Reader::new(file, input, Dialect::Edn))),
-            Format::Json => paired(file, format, keys, values(file, Reader::new(file, input, Dialect::Json))),
-            Format::Log => paired(file, format, keys, Log::new(file, input)),
+            _ => paired(file, format, keys, Events::new(file, format, input), Context::new(format, self)),
         }
     }
 }
@@ -90,17 +87,18 @@ fn paired(
     format: Format,
     keys: Keys,
     events: impl Iterator<Item = Result<Event, Error>>,
+    mut context: Context,
 ) -> Result<Imported<Recorded>, Error> {
     let mut pairs = Pairs::new(file, events).without_calls();
     let (mut read, mut times) = (Vec::new(), Vec::new());
     for ended in pairs.by_ref() {
-        let ended = ended?;
+        let mut ended = ended?;
         let line = ended.invoke.line;
-        let transaction = events::transaction(&ended, keys);
+        let transaction = context.transaction(&mut ended).and_then(|()| events::transaction(&ended, keys));
         read.push((line, transaction.map_err(|Expected(what)| Error::expected(file, line, what))?));
         times.push(ended.times);
     }
-    let remarks = pairs.remarks()?;
+    let remarks = pairs.remarks()?.into_iter().chain(context.into_remarks()).collect();
     if pairs.needs_sorting()?.is_some() {
         for ((_, transaction), (call, end)) in read.iter_mut().zip(times) {
             transaction.call = call.unwrap_or(transaction.call);

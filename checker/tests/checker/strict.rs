@@ -99,7 +99,7 @@ fn an_answer_is_to_what_was_asked() {
         &events(":cas", "[x [1 2]]", "[x [1 3]]"),
         "the end of the cas (line 2) to have its value, [1 2]",
     );
-    for (asked, answer) in [("1", "1"), ("1", "\"1\""), ("1", "nil"), ("[x 1]", "[x 1]"), ("[x 1]", "nil")] {
+    for (asked, answer) in [("1", "1"), ("1", "nil"), ("[x 1]", "[x 1]"), ("[x 1]", "nil")] {
         assert_eq!(recorded::<Register>(&events(":write", asked, answer)).unwrap().operations.len(), 1);
     }
     // The value of an unknown outcome has no meaning.

@@ -1,6 +1,7 @@
 //! Extensible data notation (EDN), as Clojure's tools write it, and JSON, which is so similar that one reader
 //! takes both.
 
+mod convert;
 mod reader;
 mod token;
 

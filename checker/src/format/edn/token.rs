@@ -56,6 +56,10 @@ pub(super) fn whole(text: &str) -> Option<i128> {
     if let Ok(whole) = text.parse() {
         return Some(whole);
     }
+    // Floating point would round a long fraction away.
+    if !text.contains(['e', 'E']) && !text.trim_end_matches('0').ends_with('.') {
+        return None;
+    }
     let number: f64 = text.parse().ok()?;
     (number.fract() == 0.0 && number.abs() < EXACT).then_some(number as i128)
 }

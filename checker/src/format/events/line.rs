@@ -118,6 +118,13 @@ impl Event {
             time: time(value.get("time"))?,
         }))
     }
+
+    /// Whether the part that is checked has a character that stands for bytes that are not UTF-8.
+    pub(super) fn is_damaged(&self) -> bool {
+        let value = if self.kind == Kind::Info { &Value::Nil } else { &self.value };
+        let key = self.key.as_ref().unwrap_or(&Value::Nil);
+        format!("{} {} {key} {value}", self.process, self.f).contains(char::REPLACEMENT_CHARACTER)
+    }
 }
 
 /// Returns the time of an event. Jepsen writes -1 for an event that was given none.

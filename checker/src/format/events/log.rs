@@ -6,6 +6,7 @@ use crate::format::Error;
 use crate::format::edn::{Dialect, Reader, Value};
 use crate::format::fields::Expected;
 use crate::format::line_reader::LineReader;
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::io::BufRead;
@@ -18,7 +19,11 @@ pub struct Log<R> {
     latest: Option<(String, u32)>,
     /// The words of all values so far.
     words: BTreeSet<String>,
+    is_after_recovery: bool,
 }
+
+/// What Maelstrom logs before the final operations of a run.
+const RECOVERY: &str = "Waiting for recovery...";
 
 /// Jepsen's logger of operations. Some log patterns put nothing between its name and the message.
 const LOGGER: &str = "jepsen.util";
@@ -83,6 +88,19 @@ pub(crate) fn is_event(line: &str) -> bool {
                 .map_or(numbered, |it_does| it_does && (numbered || process.starts_with(char::is_alphabetic)))
 }
 
+/// Returns a line without the escape sequences that colour it on a terminal.
+pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
+    if memchr::memchr(0x1b, line.as_bytes()).is_none() {
+        return Cow::Borrowed(line);
+    }
+    let mut parts = line.split("\x1b[");
+    let first = parts.next().into_iter();
+    let texts = parts.map(|part| {
+        part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').get(1..).unwrap_or(part)
+    });
+    Cow::Owned(first.chain(texts).collect())
+}
+
 /// Returns the words of the operation and its value, which follow the kind.
 fn words(line: &str) -> impl Iterator<Item = &str> {
     let is_between = |c: char| c.is_whitespace() || "[](){}\",:".contains(c);
@@ -136,14 +154,29 @@ fn columns(line: &str) -> Vec<&str> {
 impl<R: BufRead> Log<R> {
     /// `file` is the name that errors show.
     pub fn new(file: impl Into<String>, input: R) -> Self {
-        Self { lines: LineReader::new(file, input), latest: None, words: BTreeSet::new() }
+        Self {
+            lines: LineReader::new(file, input),
+            latest: None,
+            words: BTreeSet::new(),
+            is_after_recovery: false,
+        }
+    }
+
+    /// Whether the log has said that the final operations follow.
+    pub(super) fn is_after_recovery(&self) -> bool {
+        self.is_after_recovery
     }
 
     fn read(&mut self) -> Result<Option<Event>, Error> {
         loop {
             let number = self.lines.number() + 1;
-            let Some(line) = self.lines.read()? else { return Ok(None) };
-            if !is_event(line) {
+            if !self.lines.advance()? {
+                return Ok(None);
+            }
+            let text = self.lines.lossy_text();
+            let line = &*without_colours(&text);
+            if !is_event(line) || line.starts_with("# ") {
+                self.is_after_recovery |= line.trim_end().ends_with(RECOVERY);
                 continue;
             }
             if let Some((date, second)) = date_and_second(line) {
@@ -160,6 +193,9 @@ impl<R: BufRead> Log<R> {
                 Ok(None) => continue,
                 Err(Expected(what)) => return Err(self.lines.expected(what)),
             };
+            if matches!(text, Cow::Owned(_)) && event.is_damaged() {
+                self.lines.text()?;
+            }
             // The value stands last.
             if line.ends_with(['\n', ']', ')', '}', '"']) || line.ends_with("nil") {
                 for word in words(line).filter(|word| !self.words.contains(*word)).collect::<Vec<_>>() {

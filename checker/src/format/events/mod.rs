@@ -20,18 +20,27 @@
 //! - An answer must belong to the call: it has the same key and, for a write, the same value or none. An
 //!   acquire, a release, a transfer or a compare-and-set may answer `true` or `false` instead, whether it was
 //!   done.
-//! - A `:drain` is one `:dequeue` for each element that it returned, and one that found the queue empty.
+//! - A `:drain` is one `:dequeue` for each element that it returned, and one that found the queue empty. Their
+//!   order is checked unless other events came between the call of the drain and its end.
 //! - A map has no key twice; `:a` and `"a"` are one key, and so are `1` and `"1"`.
-//! - The number 1 and the string "1" are the same value, and so are 15 and 15.0.
+//! - Values and keys of different types are different: `4` and `"4"`, and in EDN `4.0`. Where a file has two
+//!   types with the same spellings, values of the later one are marked, as in `4(string)`.
+//!   [`Options::loose_types`](super::Options::loose_types) treats them alike.
+//! - Bytes that are not UTF-8 are an error only in the process, the name, the key or the value of an operation.
 
+mod context;
 mod line;
 mod log;
 mod operation;
 mod pairs;
+mod source;
+mod types;
 
+pub(crate) use context::Context;
 pub(crate) use line::is_transaction;
 pub use line::{Event, Kind, Process};
 pub use log::Log;
-pub(crate) use log::is_event;
-pub(crate) use operation::{KeyUse, operations};
+pub(crate) use log::{is_event, without_colours};
+pub(crate) use operation::operations;
 pub use pairs::{Ended, Pairs};
+pub(crate) use source::Events;

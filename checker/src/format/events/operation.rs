@@ -1,50 +1,19 @@
 //! A call and its end, as the operation of a model.
 
+use super::context::Context;
 use super::line::Kind;
 use super::pairs::Ended;
+use super::types::Types;
 use crate::format::edn::Value;
 use crate::format::fields::{Expected, Fields, Lines, ONLY_KEY};
 use crate::format::jsonl::{self, OperationOf};
 use crate::format::{FailedCas, Options, whole};
 
-/// Whether the operations of a history have keys.
-#[derive(Default)]
-pub(crate) struct KeyUse {
-    /// The first line with a key, and the key.
-    with: Option<(u64, String)>,
-    /// The first line without one.
-    without: Option<u64>,
-}
-
-impl KeyUse {
-    /// Some keys with others missing: either a pair was taken for a key and a value, or a key was not
-    /// recorded.
-    fn check<M: Lines>(&mut self, line: u64, key: Option<&Value>) -> Result<(), Expected> {
-        match key {
-            Some(key) => _ = self.with.get_or_insert_with(|| (line, key.shown())),
-            None => _ = self.without.get_or_insert(line),
-        }
-        if M::ONE_OBJECT
-            && let (Some((_, one)), Some(other)) = (&self.with, key.map(Value::shown))
-            && *one != other
-        {
-            return Err(Expected(jsonl::two_keys(one, &other)));
-        }
-        match (&self.with, self.without) {
-            (Some((with, key)), Some(without)) => Err(Expected(format!(
-                "a key in every operation, or in none; line {with} has the key {key}, and line {without} has none. If \
-                 pairs [1 2] are values and not [key value], say so (--pairs-are-values)"
-            ))),
-            _ => Ok(()),
-        }
-    }
-}
-
 /// Returns the operations of a call and its end: none if it did not take place, several for a drain.
 pub(crate) fn operations<M: Lines>(
     ended: &Ended,
     options: &Options,
-    keys: &mut KeyUse,
+    context: &mut Context,
 ) -> Result<Vec<OperationOf<M>>, Expected> {
     let f = ended.invoke.f.as_str();
     if f == "txn" {
@@ -59,38 +28,56 @@ pub(crate) fn operations<M: Lines>(
     if failed && !compared {
         return Ok(Vec::new());
     }
-    keys.check::<M>(ended.invoke.line, key)?;
-    let (answer, done) = answered(ended, key, asked, options)?;
+    let line = ended.invoke.line;
+    context.check_key::<M>(line, key)?;
+    let (answer, done) = answered(ended, key, asked, options, context)?;
     let mut fields = Fields {
         client: Some(ended.client),
         op: f.to_owned(),
-        key: Some(key.and_then(Value::text).unwrap_or_else(|| ONLY_KEY.to_owned())),
+        key: Some(key.and_then(|key| context.keys.text(key, line)).unwrap_or_else(|| ONLY_KEY.to_owned())),
         call: Some(ended.call),
         ret: ended.end.map(|(_, at)| at),
         ..Fields::default()
     };
     if f == "drain" {
-        return drained::<M>(fields, answer);
+        return drained::<M>(fields, answer, ended.ended_on, &mut context.values);
     }
-    arguments(&mut fields, asked)?;
+    only_known_arguments(f, asked, options)?;
+    arguments(&mut fields, asked, line, &mut context.values)?;
     if ended.end.is_some() {
-        reply(&mut fields, ended, answer, done)?;
+        reply(&mut fields, ended, answer, done, &mut context.values)?;
     }
     jsonl::operation::<M>(&fields).map(|operation| vec![operation])
 }
 
+/// Refuses an argument in a map that would not be checked, such as a `:key`. Transfers often carry more.
+fn only_known_arguments(f: &str, asked: &Value, options: &Options) -> Result<(), Expected> {
+    const KNOWN: [&str; 7] = ["value", "from", "to", "old", "new", "amount", "priority"];
+    let Value::Map(entries) = asked.untagged() else { return Ok(()) };
+    let is_unknown =
+        |name: &str| !KNOWN.contains(&name) && !options.ignored_fields.iter().any(|one| one == name);
+    match entries.iter().find(|(name, value)| *value != Value::Nil && is_unknown(&name.spelled())) {
+        Some((name, _)) if !matches!(f, "transfer" | "deposit") => Err(Expected(format!(
+            "no {} in the :value of the {f}, for it would not be checked (--ignore-fields {:.40} skips it)",
+            name.shown(),
+            name.spelled()
+        ))),
+        _ => Ok(()),
+    }
+}
+
 /// Fills in what was asked.
-fn arguments(fields: &mut Fields, asked: &Value) -> Result<(), Expected> {
+fn arguments(fields: &mut Fields, asked: &Value, line: u64, types: &mut Types) -> Result<(), Expected> {
     match asked.untagged() {
         Value::Nil => {}
         _ if fields.op == "cas" => {
             let [from, to] = swap(asked).ok_or_else(|| {
                 Expected(format!(":value of the cas to be [from to]; it is {}", asked.shown()))
             })?;
-            (fields.from, fields.value) = (Some(from.into()), Some(to.into()));
+            (fields.from, fields.value) = (Some(types.element(from, line)), Some(types.element(to, line)));
         }
         Value::Map(_) => {
-            let text = |name| asked.get(name).map(Into::into);
+            let mut text = |name| asked.get(name).map(|value| types.element(value, line));
             (fields.from, fields.value) = (text("from"), text("value"));
             fields.to = asked.get("to").and_then(Value::text);
             let kind = "a whole number";
@@ -100,15 +87,21 @@ fn arguments(fields: &mut Fields, asked: &Value) -> Result<(), Expected> {
         }
         // The argument of a read has no meaning.
         _ if matches!(fields.op.as_str(), "read" | "get" | "dequeue" | "pop") => {}
-        asked => fields.value = Some(asked.into()),
+        _ => fields.value = Some(types.element(asked, line)),
     }
     Ok(())
 }
 
 /// Fills in what was answered.
-fn reply(fields: &mut Fields, ended: &Ended, answer: &Value, done: bool) -> Result<(), Expected> {
+fn reply(
+    fields: &mut Fields,
+    ended: &Ended,
+    answer: &Value,
+    done: bool,
+    types: &mut Types,
+) -> Result<(), Expected> {
     match fields.op.as_str() {
-        "read" | "get" | "dequeue" | "pop" => fields.output = Some(answer.into()),
+        "read" | "get" | "dequeue" | "pop" => fields.output = Some(types.answer(answer, ended.ended_on)),
         "cas" | "transfer" => fields.ok = Some(done),
         "acquire" | "release" if !done => fields.ok = Some(false),
         "contains" => {
@@ -124,9 +117,14 @@ fn reply(fields: &mut Fields, ended: &Ended, answer: &Value, done: bool) -> Resu
     Ok(())
 }
 
-/// Returns a dequeue for each element that a drain returned, and one that found the queue empty. Their order is
-/// not used: they share the times of the drain.
-fn drained<M: Lines>(fields: Fields, answer: &Value) -> Result<Vec<OperationOf<M>>, Expected> {
+/// Returns a dequeue for each element that a drain returned, and one that found the queue empty. They share the
+/// times of the drain.
+fn drained<M: Lines>(
+    fields: Fields,
+    answer: &Value,
+    line: u64,
+    types: &mut Types,
+) -> Result<Vec<OperationOf<M>>, Expected> {
     let elements = answer.items().filter(|_| fields.ret.is_some()).ok_or_else(|| {
         Expected(format!(
             "the end of the drain to be :ok with a list of elements, for it is unknown what it took; it is {}",
@@ -134,7 +132,8 @@ fn drained<M: Lines>(fields: Fields, answer: &Value) -> Result<Vec<OperationOf<M
         ))
     })?;
     let dequeue = |element: &Value| {
-        let fields = Fields { op: "dequeue".to_owned(), output: Some(element.into()), ..fields.clone() };
+        let fields =
+            Fields { op: "dequeue".to_owned(), output: Some(types.element(element, line)), ..fields.clone() };
         jsonl::operation::<M>(&fields)
     };
     elements.iter().chain([&Value::Nil]).map(dequeue).collect()
@@ -153,6 +152,7 @@ fn answered<'a>(
     key: Option<&Value>,
     asked: &Value,
     options: &Options,
+    context: &Context,
 ) -> Result<(&'a Value, bool), Expected> {
     let (f, line) = (ended.invoke.f.as_str(), ended.ended_on);
     // The value of an unknown outcome has no meaning.
@@ -166,7 +166,8 @@ fn answered<'a>(
         _ => (ended.answer_key.as_ref(), &ended.answer),
     };
     if let (Some(key), Some(other)) = (key, answer_key)
-        && key.text() != other.text()
+        && key != other
+        && (key.text() != other.text() || !context.keys.agree(key, other))
     {
         let (key, other) = (key.shown(), other.shown());
         return Err(Expected(format!(
@@ -174,7 +175,10 @@ fn answered<'a>(
         )));
     }
     let whether = ANSWER_WHETHER.contains(&f);
-    if !whether && !ANSWER_THEIR_VALUE.contains(&f) || *answer == Value::Nil || alike(answer, asked) {
+    if !whether && !ANSWER_THEIR_VALUE.contains(&f)
+        || *answer == Value::Nil
+        || alike(answer, asked, &context.values)
+    {
         return Ok((answer, done));
     }
     match answer.untagged() {
@@ -182,28 +186,34 @@ fn answered<'a>(
         _ => {
             let its_own = if *asked == Value::Nil { "none" } else { &asked.shown() };
             let or_else = if whether { ", or true or false" } else { "" };
+            let hint = match answer.text() == asked.text() {
+                true => " (--loose-types treats them alike)",
+                false => "",
+            };
             Err(Expected(format!(
-                "the end of the {f} (line {line}) to have its value, {its_own}{or_else}; it is {}",
+                "the end of the {f} (line {line}) to have its value, {its_own}{or_else}; it is {}{hint}",
                 answer.shown()
             )))
         }
     }
 }
 
-/// Whether two values are the same to a model: the number 1 and the string "1" are.
-fn alike(one: &Value, other: &Value) -> bool {
+/// Whether two values are the same to a model.
+fn alike(one: &Value, other: &Value, types: &Types) -> bool {
     match (one.untagged(), other.untagged()) {
         (Value::Map(one), Value::Map(other)) => {
             let has = |(key, value): &(Value, Value)| {
-                other.iter().any(|(name, other)| name.spelled() == key.spelled() && alike(value, other))
+                other
+                    .iter()
+                    .any(|(name, other)| name.spelled() == key.spelled() && alike(value, other, types))
             };
             one.len() == other.len() && one.iter().all(has)
         }
         _ => match (one.items(), other.items()) {
             (Some(one), Some(other)) => {
-                one.len() == other.len() && one.iter().zip(other).all(|(one, other)| alike(one, other))
+                one.len() == other.len() && one.iter().zip(other).all(|(one, other)| alike(one, other, types))
             }
-            _ => one.text() == other.text(),
+            _ => one == other || one.text() == other.text() && types.agree(one, other),
         },
     }
 }

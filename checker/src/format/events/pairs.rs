@@ -32,7 +32,7 @@ pub struct Ended {
 
 impl Ended {
     /// Returns an operation of unknown outcome.
-    fn pending(client: u64, invoke: Event, call: u64) -> Self {
+    pub(crate) fn pending(client: u64, invoke: Event, call: u64) -> Self {
         Self {
             ended_on: invoke.line,
             times: (invoke.time, None),
@@ -63,6 +63,11 @@ pub struct Pairs<E> {
     /// If ends may stand alone: the end of each client's last operation, by the order of the file and by its
     /// own time.
     last_ends: Option<BTreeMap<u64, (u64, u64)>>,
+    /// The line of the first drain of several elements, and of the first whose dequeues share its times.
+    first_drain: Option<u64>,
+    unordered_drain: Option<u64>,
+    /// Whether the last operation is a drain whose times leave room for its dequeues, one after another.
+    is_ordered_drain: bool,
 }
 
 /// The times of the events as they stand in the file.
@@ -110,6 +115,9 @@ impl<E: Iterator<Item = Result<Event, Error>>> Pairs<E> {
             clock: Clock::default(),
             done: false,
             last_ends: None,
+            first_drain: None,
+            unordered_drain: None,
+            is_ordered_drain: false,
         }
     }
 
@@ -132,6 +140,21 @@ impl<E: Iterator<Item = Result<Event, Error>>> Pairs<E> {
     /// Whether there was any event of a client.
     pub(crate) fn has_events(&self) -> bool {
         self.now > 0
+    }
+
+    /// Whether the last operation is a drain during which nothing else was called and nothing returned. Its
+    /// dequeues can then have times of their own, without an order that the file does not have.
+    pub(crate) fn is_ordered_drain(&self) -> bool {
+        self.is_ordered_drain
+    }
+
+    /// After the last operation: says where the order of a drain was not checked.
+    pub(crate) fn drain_remark(&self) -> Option<String> {
+        // Sorting restores the times of the file, which leave no room.
+        let first = if self.clock.is_out_of_order() { self.first_drain } else { self.unordered_drain };
+        first.map(|line| {
+            format!("the order within the drain of line {line} was not checked, since other events may have come during it")
+        })
     }
 
     /// After the last operation: returns what the user should know about how the events were understood.
@@ -174,10 +197,15 @@ impl<E: Iterator<Item = Result<Event, Error>>> Pairs<E> {
     /// Takes one event, and returns the operation that it ends.
     pub(crate) fn accept(&mut self, event: Event) -> Result<Option<Ended>, Error> {
         self.clock.read(&event);
+        let before = self.now;
         self.now = (self.now + 1).max(event.time.unwrap_or(0));
+        self.is_ordered_drain = false;
         let line = event.line;
         let client = self.client(&event.process).map_err(|what| Error::expected(&self.file, line, what))?;
         if event.kind != Kind::Invoke {
+            if event.f == "drain" {
+                self.make_room(client, before, &event);
+            }
             return self.end(client, event).map(Some);
         }
         self.last_ends = None;
@@ -187,6 +215,24 @@ impl<E: Iterator<Item = Result<Event, Error>>> Pairs<E> {
             return Err(Error::expected(&self.file, line, format!("{what}, before its next :invoke")));
         }
         Ok(None)
+    }
+
+    /// Delays the end of a drain until each of its dequeues can have two instants. `before` is the time of the
+    /// event before.
+    fn make_room(&mut self, client: u64, before: u64, end: &Event) {
+        let Some((invoke, call)) = self.open.get(&client) else { return };
+        let count = match end.value.items() {
+            Some([_, elements]) if elements.items().is_some() => elements.items(),
+            elements => elements,
+        };
+        let count = count.unwrap_or_default().len() as u64;
+        self.first_drain = self.first_drain.or((count > 1).then_some(invoke.line));
+        self.is_ordered_drain = *call == before;
+        if self.is_ordered_drain {
+            self.now = self.now.max(call + 2 * count + 2);
+        } else if count > 1 {
+            self.unordered_drain.get_or_insert(invoke.line);
+        }
     }
 
     /// Returns the number of a process; an error says what was expected.

@@ -9,9 +9,22 @@ use crate::models::priority_queue::{self, PriorityQueue};
 use crate::models::queue::{self, Queue};
 use crate::models::set::{self, Set};
 use crate::models::stack::{self, Stack};
+use std::collections::BTreeSet;
 
 fn list<'a>(elements: impl IntoIterator<Item = &'a Text>) -> Option<Value> {
     Some(Value::List(elements.into_iter().map(|element| Value::from(&**element)).collect()))
+}
+
+/// Returns what a read of a set returned. The model could not show that it had an element twice.
+fn members(fields: &Fields) -> Result<BTreeSet<Text>, Expected> {
+    let members: BTreeSet<Text> = fields.output_list()?;
+    match &fields.output {
+        Some(Value::List(items)) if items.len() > members.len() => Err(Expected(
+            "each element once in the read of a set; --workload set-full names those that are duplicated"
+                .to_owned(),
+        )),
+        _ => Ok(members),
+    }
 }
 
 /// `append` with `"value"`, `read` (or `get`) with a list for `"output"`.
@@ -57,10 +70,9 @@ impl Lines for Set {
                 Input::Contains { key, value: fields.value()? },
                 fields.answer(&["ok"], || fields.ok().map(Output::Contains))?,
             ),
-            "read" => (
-                Input::Read { key },
-                fields.answer(&["output"], || fields.output_list().map(Output::Elements))?,
-            ),
+            "read" => {
+                (Input::Read { key }, fields.answer(&["output"], || members(fields).map(Output::Elements))?)
+            }
             _ => return Err(unknown_op(fields, "add, remove, contains, read")),
         })
     }

@@ -9,6 +9,8 @@ use crate::models::lock::{self, Lock};
 
 /// `inc` (or `add`) with a number for `"value"`, `read` with a number for `"output"`.
 impl Lines for Counter {
+    const AMOUNTS: bool = true;
+
     fn decode(fields: &Fields) -> Result<(counter::Input, Option<counter::Output>), Expected> {
         use counter::{Input, Output};
         check_arguments(fields)?;
@@ -73,6 +75,7 @@ impl Lines for Lock {
 /// an object of balances for `"output"`. There is no `"key"`, or only one: the accounts are one object.
 impl Lines for Bank {
     const ONE_OBJECT: bool = true;
+    const AMOUNTS: bool = true;
 
     fn decode(fields: &Fields) -> Result<(bank::Input, Option<bank::Output>), Expected> {
         use bank::{Input, Output};

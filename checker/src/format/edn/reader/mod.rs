@@ -23,8 +23,8 @@ const BUFFER: (usize, usize) = (1 << 10, 64 << 10);
 const LARGEST: u64 = 64 << 20;
 
 /// Reads the items of one list, or of a stream without a list around it, with the line on which each begins.
-/// Holds one item in memory. Commas, and the colons of JSON, count as white space. Ends after the first
-/// error.
+/// Holds one item in memory. Commas, and the colons of JSON, count as white space. A comment begins with `;`,
+/// and in JSON and between items also with `#` or `//`. Ends after the first error.
 pub struct Reader<R> {
     file: String,
     input: R,
@@ -40,6 +40,8 @@ pub struct Reader<R> {
     /// Whether nothing was parsed yet.
     fresh: bool,
     done: bool,
+    /// If bytes that are not UTF-8 are replaced and not refused: whether there were any.
+    damage: Option<bool>,
 }
 
 impl Reader<Empty> {
@@ -70,7 +72,18 @@ impl<R: Read> Reader<R> {
             around: None,
             fresh: true,
             done: false,
+            damage: None,
         }
+    }
+
+    /// Replaces bytes that are not UTF-8 with U+FFFD.
+    pub(crate) fn lossy(self) -> Self {
+        Self { damage: Some(false), ..self }
+    }
+
+    /// Whether bytes were replaced since the last call.
+    pub(crate) fn take_damage(&mut self) -> bool {
+        self.damage.as_mut().is_some_and(std::mem::take)
     }
 
     /// Counts lines that were read from the input before.
@@ -135,31 +148,63 @@ impl<R: Read> Reader<R> {
 
     fn skip_blank(&mut self) -> Result<Option<u8>, Error> {
         let json = self.dialect == Dialect::Json;
-        let mut comment = false;
         while let Some(byte) = self.peek()? {
             match byte {
-                b'\n' => comment = false,
-                _ if comment => {}
-                b' ' | b'\t' | b'\r' | b',' | b'\x0c' => {}
-                b':' if json => {}
-                b';' if !json => comment = true,
+                b' ' | b'\n' | b'\t' | b'\r' | b',' | b'\x0c' => self.bump(byte)?,
+                b':' if json => self.bump(byte)?,
+                b';' => self.skip_line()?,
+                b'#' | b'/' if json && self.is_comment()? => self.skip_line()?,
                 _ => return Ok(Some(byte)),
             }
-            self.bump(byte)?;
         }
         Ok(None)
     }
 
+    /// Skips what may stand between items.
+    fn skip_comments(&mut self) -> Result<Option<u8>, Error> {
+        loop {
+            match self.skip_blank()? {
+                Some(b'#' | b'/') if self.is_comment()? => self.skip_line()?,
+                next => return Ok(next),
+            }
+        }
+    }
+
+    /// Whether the next byte, which is `#` or `/`, begins a comment. In EDN, `#` also begins a tag.
+    #[cold]
+    fn is_comment(&mut self) -> Result<bool, Error> {
+        if let [last] = self.buffer[self.at..] {
+            self.fill()?;
+            self.buffer.insert(0, last);
+        }
+        Ok(match self.buffer[self.at..] {
+            [b'/', next, ..] => next == b'/',
+            [b'#', next, ..] if self.dialect == Dialect::Edn => {
+                next.is_ascii_whitespace() || b"!-=".contains(&next)
+            }
+            [first, ..] => first == b'#',
+            [] => false,
+        })
+    }
+
+    #[cold]
+    fn skip_line(&mut self) -> Result<(), Error> {
+        while let Some(byte) = self.peek()?.filter(|byte| !b"\r\n".contains(byte)) {
+            self.bump(byte)?;
+        }
+        Ok(())
+    }
+
     fn item(&mut self) -> Result<Option<(u64, Value)>, Error> {
         if std::mem::take(&mut self.fresh)
-            && let Some(open @ (b'[' | b'(')) = self.skip_blank()?
+            && let Some(open @ (b'[' | b'(')) = self.skip_comments()?
         {
             self.around = Some((if open == b'[' { b']' } else { b')' }, self.line));
             self.bump(open)?;
         }
         loop {
             self.taken = 0;
-            self.skip_blank()?;
+            self.skip_comments()?;
             let line = self.line;
             match (self.form(0)?, self.around) {
                 (Form::Value(value), _) => return Ok(Some((line, value))),

@@ -4,6 +4,7 @@ use super::{Dialect, Reader};
 use crate::format::Error;
 use crate::format::edn::{Value, token};
 use std::io::Read;
+use std::string::FromUtf8Error;
 
 impl<R: Read> Reader<R> {
     pub(super) fn character(&mut self) -> Result<Value, Error> {
@@ -24,7 +25,7 @@ impl<R: Read> Reader<R> {
             bytes.push(byte);
             open += i32::from(byte == b'<') - i32::from(byte == b'>');
             if open == 0 {
-                let text = String::from_utf8(bytes).map_err(|_| self.expected("UTF-8"))?;
+                let text = String::from_utf8(bytes).or_else(|error| self.replaced(&error, "UTF-8"))?;
                 return Ok(Value::Tagged("object".to_owned(), Box::new(Value::Text(text))));
             }
         }
@@ -49,7 +50,7 @@ impl<R: Read> Reader<R> {
                 Some(byte) => Err(self.stray(byte)),
                 None => Err(self.expected("a value; the file ends here")),
             },
-            Err(_) => Err(self.expected("UTF-8")),
+            Err(error) => self.replaced(&error, "UTF-8"),
         }
     }
 
@@ -73,7 +74,17 @@ impl<R: Read> Reader<R> {
                 byte => bytes.push(byte),
             }
         }
-        String::from_utf8(bytes).map(Value::Text).map_err(|_| self.expected("UTF-8 in the string"))
+        String::from_utf8(bytes)
+            .or_else(|error| self.replaced(&error, "UTF-8 in the string"))
+            .map(Value::Text)
+    }
+
+    /// Returns bytes that are not UTF-8 as text, if the reader is lossy.
+    #[cold]
+    fn replaced(&mut self, error: &FromUtf8Error, expected: &str) -> Result<String, Error> {
+        let Some(damage) = &mut self.damage else { return Err(self.expected(expected)) };
+        *damage = true;
+        Ok(String::from_utf8_lossy(error.as_bytes()).into_owned())
     }
 
     /// Parses an escape after its backslash. Half of a surrogate pair becomes U+FFFD.

@@ -1,0 +1,94 @@
+//! The events of a file, whichever its format.
+
+use super::line::Event;
+use super::log::Log;
+use crate::format::edn::{Dialect, Reader, Value};
+use crate::format::fields::Expected;
+use crate::format::{Error, Format};
+use std::io::BufRead;
+
+/// Reads the events of clients.
+pub(crate) enum Events<R> {
+    Log(Log<R>),
+    Maps(Maps<R>),
+}
+
+/// Events that are maps, in EDN or JSON.
+pub(crate) struct Maps<R> {
+    file: String,
+    reader: Reader<R>,
+    /// The last map, also if it is of the nemesis.
+    last: Option<Value>,
+    /// The last `:index` of an event without a time.
+    index: Option<i128>,
+}
+
+impl<R: BufRead> Events<R> {
+    /// `file` is the name that errors show.
+    pub(crate) fn new(file: &str, format: Format, input: R) -> Self {
+        let dialect = match format {
+            Format::Log => return Events::Log(Log::new(file, input)),
+            Format::Edn => Dialect::Edn,
+            Format::Json | Format::Jsonl => Dialect::Json,
+        };
+        let reader = Reader::new(file, input, dialect).lossy();
+        Events::Maps(Maps { file: file.to_owned(), reader, last: None, index: None })
+    }
+
+    /// Whether the file had a map, also of the nemesis.
+    pub(crate) fn has_maps(&self) -> bool {
+        matches!(self, Events::Maps(maps) if maps.last.is_some())
+    }
+
+    /// Whether the last event is of an operation after the system had time to recover.
+    pub(crate) fn is_final(&self) -> bool {
+        match self {
+            Events::Log(log) => log.is_after_recovery(),
+            Events::Maps(maps) => {
+                let mark = maps.last.as_ref().and_then(|map| map.get("final?").or_else(|| map.get("final")));
+                mark == Some(&Value::Bool(true))
+            }
+        }
+    }
+}
+
+impl<R: BufRead> Iterator for Events<R> {
+    type Item = Result<Event, Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        match self {
+            Events::Log(log) => log.next(),
+            Events::Maps(maps) => maps.read().transpose(),
+        }
+    }
+}
+
+impl<R: BufRead> Maps<R> {
+    fn read(&mut self) -> Result<Option<Event>, Error> {
+        while let Some((line, map)) = self.reader.next().transpose()? {
+            let event = self.event(line, &map);
+            self.last = Some(map);
+            if let Some(event) = event.map_err(|Expected(what)| Error::expected(&self.file, line, what))? {
+                return Ok(Some(event));
+            }
+        }
+        Ok(None)
+    }
+
+    fn event(&mut self, line: u64, map: &Value) -> Result<Option<Event>, Expected> {
+        let is_damaged = self.reader.take_damage();
+        let Some(event) = Event::of(line, map)? else { return Ok(None) };
+        if is_damaged && event.is_damaged() {
+            return Err(Expected("UTF-8 in the strings of an operation".to_owned()));
+        }
+        if event.time.is_none()
+            && let Some(index) = map.get("index").and_then(Value::whole)
+            && let Some(before) = self.index.replace(index).filter(|before| *before > index)
+        {
+            return Err(Expected(format!(
+                "events in the order of their :index, since they have no :time; {index} comes after {before}"
+            )));
+        }
+        Ok(Some(event))
+    }
+}
