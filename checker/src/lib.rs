@@ -34,7 +34,7 @@
 //! Where to read on: [`Operation`] for time and unknown outcomes, [`Model`] for writing one, [`models`] for
 //! the existing ones, [`mod@format`] for files, [`mod@page`] for a verdict in a browser, the source of
 //! `wing_gong` for the search, [`online`] for a history that still grows, [`transactions`] for isolation
-//! levels.
+//! levels, [`workloads`] for the checks of Maelstrom and Jepsen.
 
 mod bars;
 mod check;
@@ -63,6 +63,7 @@ mod shrink;
 pub mod transactions;
 mod verdict;
 mod wing_gong;
+pub mod workloads;
 
 pub use check::{Checker, check, check_detailed, check_parallel, holds};
 #[doc(hidden)]

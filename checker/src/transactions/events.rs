@@ -7,7 +7,7 @@ use crate::format::events::{Ended, Kind, is_transaction};
 use crate::format::fields::Expected;
 
 /// Returns the transaction of a call and its end.
-pub(super) fn transaction(ended: &Ended, keys: Keys) -> Result<Transaction, Expected> {
+pub(crate) fn transaction(ended: &Ended, keys: Keys) -> Result<Transaction, Expected> {
     let invoke = &ended.invoke;
     // Some workloads name transactions after what they do, such as :read.
     if invoke.f != "txn" && !is_transaction(&invoke.value) {

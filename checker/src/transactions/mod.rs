@@ -69,6 +69,7 @@ mod writers;
 mod writes;
 
 pub use anomaly::{Anomaly, Beyond, Dependency, Phenomenon, Step, Verdict, Why};
+pub(crate) use events::transaction;
 #[doc(hidden)]
 pub use faults::Fault;
 pub use history::{Op, Saw, Scalar, Status, Transaction};

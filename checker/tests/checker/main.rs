@@ -1,5 +1,6 @@
 //! Tests of the checker: comparison with brute force, counterexamples, limits and files.
 
+mod as_written;
 mod brute_force;
 mod cases;
 mod counterexamples;
@@ -28,3 +29,5 @@ mod refined;
 mod serialized;
 mod spelling;
 mod strict;
+mod types;
+mod workloads;

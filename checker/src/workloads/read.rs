@@ -1,0 +1,231 @@
+//! Reads operations of any names and values from a file of any format.
+
+use super::operation::{Operation, Outcome};
+use crate::client_names::Numbering;
+use crate::format::edn::Value;
+use crate::format::events::{Ended, Events, Kind, Pairs, Process};
+use crate::format::fields::Expected;
+use crate::format::{Error, Format, Imported, Object, Objects, Options};
+use crate::format::{begin, nanoseconds, porcupine, process_of, unknown_field};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::BufRead;
+
+/// Operations, and the file that they came from.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Recorded {
+    /// The operations. JSON lines: in the order of the file; events: in the order of the calls.
+    pub operations: Vec<Operation>,
+    /// The format of the file.
+    pub format: Format,
+    /// Whether times are nanoseconds. If not, they count events, and only their order has a meaning.
+    pub timed: bool,
+}
+
+/// The fields of a JSON line that hold arguments, those that hold the reply, and the others.
+const ARGUMENTS: [&str; 6] = ["value", "from", "to", "amount", "priority", "version"];
+const REPLY: [&str; 3] = ["output", "ok", "result"];
+const OTHERS: [&str; 6] = ["client", "op", "key", "call", "return", "final"];
+
+impl Options {
+    /// Reads a whole history without a model. `file` is the name that errors show.
+    ///
+    /// Events have keys if all of their values are pairs `[key value]` and one is `[key nil]`, as Jepsen's
+    /// independent tests write them. In a JSON line, the value is `"value"` and the answer `"output"`; where a
+    /// line has other arguments or answers, they are a map of these fields.
+    pub fn read_operations(&self, file: &str, input: impl BufRead) -> Result<Imported<Recorded>, Error> {
+        let (format, input) = begin(file, self.format, input)?;
+        let mut imported = match format {
+            Format::Jsonl => self.operation_lines(file, input)?,
+            _ => paired(file, format, Events::new(file, format, input))?,
+        };
+        let operations = &mut imported.history.operations;
+        for operation in operations.iter_mut() {
+            let answer =
+                if let Outcome::Ok { answer, .. } = &mut operation.outcome { Some(answer) } else { None };
+            for value in operation.key.iter_mut().chain([&mut operation.value]).chain(answer) {
+                if self.loose_types {
+                    value.loosen();
+                } else if matches!(format, Format::Jsonl | Format::Json) {
+                    value.unify_numbers();
+                }
+            }
+        }
+        if format != Format::Jsonl && !self.pairs_are_values && has_pairs(operations) {
+            operations.iter_mut().for_each(take_key);
+        }
+        Ok(imported)
+    }
+
+    fn operation_lines(&self, file: &str, input: impl BufRead) -> Result<Imported<Recorded>, Error> {
+        let mut objects = Objects::new(file, "operation", input);
+        let (mut operations, mut clients) = (Vec::<Operation>::new(), Numbering::default());
+        // Lines without a return, by client and call. A later line may complete one.
+        let mut announced = BTreeMap::new();
+        while let Some(object) = objects.next()? {
+            let object = match object {
+                Object::Value(value) => value,
+                Object::Line(text) => {
+                    let text = text.to_owned();
+                    objects.parse(&text)?
+                }
+            };
+            let read = if porcupine::is_operation(&object) { of_porcupine } else { of_line };
+            let (client, operation) =
+                read(&object, &self.ignored_fields).map_err(|Expected(what)| objects.expected(what))?;
+            if operation.returned_at().is_some_and(|at| at < operation.call) {
+                return Err(objects.expected("\"return\" not before \"call\""));
+            }
+            let client = match client {
+                Process::Number(number) => clients.of_number(number),
+                Process::Name(name) => clients.of_name(&name),
+            };
+            let client = client.map_err(|what| objects.expected(what))?;
+            let operation = Operation { client, line: objects.line(), ..operation };
+            let is_same = |index: &usize| {
+                let Operation { f, key, value, .. } = &operations[*index];
+                (f, key, value) == (&operation.f, &operation.key, &operation.value)
+            };
+            if operation.outcome == Outcome::Unknown {
+                announced.insert((client, operation.call), operations.len());
+            } else if let Some(index) = announced.remove(&(client, operation.call)).filter(is_same) {
+                operations[index].outcome = operation.outcome;
+                continue;
+            }
+            operations.push(operation);
+        }
+        let recorded = Recorded { operations, format: Format::Jsonl, timed: true };
+        Ok(Imported { clients: clients.into_names(), ..Imported::new(recorded) })
+    }
+}
+
+/// Returns the client and the operation of a JSON line.
+fn of_line(object: &Value, ignored: &[String]) -> Result<(Process, Operation), Expected> {
+    let Value::Map(entries) = object else {
+        return Err(Expected(format!("a JSON object with one operation; it is {}", object.shown())));
+    };
+    let known = [&OTHERS[..], &ARGUMENTS, &REPLY].concat();
+    let given = entries.iter().filter(|(_, value)| *value != Value::Nil);
+    let is_unknown = |name: &str| !known.contains(&name) && !ignored.iter().any(|one| one == name);
+    if let Some((name, _)) = given.clone().find(|(name, _)| is_unknown(&name.spelled())) {
+        return Err(unknown_field(&name.spelled(), &known));
+    }
+    let gathered = |names: &[&str]| {
+        let fields: Vec<_> =
+            given.clone().filter(|(name, _)| names.contains(&&*name.spelled())).cloned().collect();
+        match &fields[..] {
+            [] => Value::Nil,
+            [(name, value)] if matches!(name.name(), Some("value" | "output" | "ok")) => value.clone(),
+            _ => Value::Map(fields),
+        }
+    };
+    let optional = |name| object.get(name).filter(|value| **value != Value::Nil);
+    let field = |name, kind| optional(name).ok_or_else(|| Expected::field(name, kind));
+    let f = field("op", "a string")?.spelled().to_ascii_lowercase();
+    let mut operation =
+        Operation::new(0, f, gathered(&ARGUMENTS), nanoseconds("call", field("call", "nanoseconds")?)?);
+    operation.key = optional("key").cloned();
+    operation.is_final = optional("final") == Some(&Value::Bool(true));
+    match (optional("return"), gathered(&REPLY)) {
+        (Some(at), answer) => operation = operation.ok(nanoseconds("return", at)?, answer),
+        (None, Value::Nil) => {}
+        (None, _) => return Err(Expected::field("return", "nanoseconds, since the operation has an answer")),
+    }
+    Ok((process_of("client", field("client", "a number or a name")?)?, operation))
+}
+
+/// Returns one of Porcupine's operations, whose value is its whole input.
+fn of_porcupine(object: &Value, ignored: &[String]) -> Result<(Process, Operation), Expected> {
+    let porcupine::Operation { client, input, output, call, returned } =
+        porcupine::Operation::of(object, ignored)?;
+    let f = porcupine::field(input, "op").map_or_else(String::new, |op| op.spelled().to_ascii_lowercase());
+    let mut operation = Operation::new(0, f, input.clone(), call);
+    operation.key = porcupine::field(input, "key").cloned();
+    operation.outcome = returned.map_or(Outcome::Unknown, |at| Outcome::Ok { at, answer: output.clone() });
+    Ok((client, operation))
+}
+
+fn paired(file: &str, format: Format, mut events: Events<impl BufRead>) -> Result<Imported<Recorded>, Error> {
+    let mut pairs = Pairs::new(file, std::iter::empty());
+    // The processes whose open operation is final.
+    let (mut all, mut finals) = (Vec::new(), BTreeSet::new());
+    while let Some(event) = events.next().transpose()? {
+        if events.is_final() {
+            finals.insert(event.process.to_string());
+        }
+        if let Some(ended) = pairs.accept(event)? {
+            let is_final = !finals.is_empty() && finals.remove(&ended.invoke.process.to_string());
+            all.push((ended.times, of_events(ended, is_final)));
+        }
+    }
+    for ended in pairs.by_ref() {
+        let ended = ended?;
+        let is_final = finals.contains(&ended.invoke.process.to_string());
+        all.push((ended.times, of_events(ended, is_final)));
+    }
+    let is_sorted_by_time = pairs.needs_sorting()?.is_some();
+    let timed = |((call, end), mut operation): ((Option<u64>, Option<u64>), Operation)| {
+        if is_sorted_by_time {
+            operation.call = call.unwrap_or(operation.call);
+            if let Outcome::Ok { at, .. } | Outcome::Failed { at } = &mut operation.outcome {
+                *at = end.unwrap_or(*at);
+            }
+        }
+        operation
+    };
+    let mut operations: Vec<Operation> = all.into_iter().map(timed).collect();
+    operations.sort_by_key(|operation| operation.call);
+    let (remarks, has_events) = (pairs.remarks()?, pairs.has_events());
+    let recorded = Recorded { operations, format, timed: pairs.timed() };
+    Ok(Imported { clients: pairs.into_clients(), remarks, has_events, ..Imported::new(recorded) })
+}
+
+fn of_events(ended: Ended, is_final: bool) -> Operation {
+    let Ended { invoke, client, call, end, answer, .. } = ended;
+    let outcome = match end {
+        Some((Kind::Ok, at)) => Outcome::Ok { at, answer },
+        Some((_, at)) => Outcome::Failed { at },
+        None => Outcome::Unknown,
+    };
+    Operation {
+        client,
+        f: invoke.f,
+        key: invoke.key,
+        value: invoke.value,
+        call,
+        outcome,
+        is_final,
+        line: invoke.line,
+    }
+}
+
+fn pair(value: &Value) -> Option<&[Value; 2]> {
+    let Value::List(items) = value.untagged() else { return None };
+    items.as_slice().try_into().ok()
+}
+
+/// Whether the values are pairs of a key and a value.
+fn has_pairs(operations: &[Operation]) -> bool {
+    let is_keyed = |operation: &Operation| {
+        let Some([key, _]) = pair(&operation.value).filter(|_| operation.key.is_none()) else { return false };
+        operation
+            .answer()
+            .is_none_or(|answer| *answer == Value::Nil || pair(answer).is_some_and(|[of, _]| of == key))
+    };
+    let has_only_a_key = |operation: &Operation| {
+        matches!(operation.value, Value::Tagged(..))
+            || matches!(pair(&operation.value), Some([_, Value::Nil]))
+    };
+    operations.iter().all(is_keyed) && operations.iter().any(has_only_a_key)
+}
+
+fn take_key(operation: &mut Operation) {
+    if let Some([key, value]) = pair(&operation.value).cloned() {
+        (operation.key, operation.value) = (Some(key), value);
+    }
+    if let Outcome::Ok { answer, .. } = &mut operation.outcome
+        && let Some([_, value]) = pair(answer)
+    {
+        *answer = value.clone();
+    }
+}
