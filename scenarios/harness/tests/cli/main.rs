@@ -12,7 +12,9 @@ mod check_damaged;
 mod check_initial;
 mod check_levels;
 mod check_pages;
+mod check_programs;
 mod check_verdicts;
+mod check_workloads;
 mod checks;
 mod commands;
 mod dying;
@@ -58,7 +60,9 @@ fn main() -> ExitCode {
         check_initial::TESTS,
         check_levels::TESTS,
         check_pages::TESTS,
+        check_programs::TESTS,
         check_verdicts::TESTS,
+        check_workloads::TESTS,
         checks::TESTS,
         commands::TESTS,
         dying::TESTS,

@@ -143,6 +143,7 @@ impl<M: Lines<Input: Clone, Output: Clone>> Stream<M> {
         let recorded = Recorded { operations, lines, format: followed.format, timed: followed.timed };
         let mut imported = Imported::new(recorded);
         (imported.clients, imported.has_events) = (followed.clients, has_events);
+        imported.remarks = followed.remarks;
         imported
     }
 }

@@ -30,6 +30,28 @@ Events, as Jepsen, Maelstrom and Porcupine write them, in EDN, JSON or text logs
   {:process 0, :type :invoke, :f :write, :value 1}
   {:process 0, :type :ok, :f :write, :value 1}
 
+Porcupine's operations on a map, as Go writes them to JSON:
+  {"ClientId":0,"Input":{"Op":1,"Key":"x","Value":"a"},"Call":10,"Output":{"Value":""},"Return":20}
+
+Workloads, with the verdicts of Maelstrom's and Jepsen's checkers. A store folder needs no --workload.
+  echo                    every request is answered with its payload
+  unique-ids              no id is given twice
+  broadcast, g-set        no acknowledged element is lost; stale reads are reported
+  g-counter, pn-counter   final reads return the sum of the adds
+  lin-kv                  as --model cas-register
+  kafka                   one offset per message; polls lose, skip and repeat none
+  txn-list-append         as --model list-append, by default at --level strict-serializable
+  txn-rw-register         as --model rw-register, by default at --level strict-serializable
+  bank                    every read has the --total, and no balance is negative
+  set, set-full           no acknowledged element is lost: by the last read, or by all reads
+  counter                 every read lies between the acknowledged and the attempted adds
+  total-queue             every acknowledged element comes out, and no other than was enqueued
+  long-fork               no two reads see two writes in opposite orders
+
+A --model-program answers each line of its input with one line. No "output" is an unknown outcome.
+  {"type":"init"}                                                {"state":0}
+  {"type":"step","state":0,"op":"add","value":2,"output":null}   {"states":[2]}, or {"states":[]} if impossible
+
 With --follow, JSON lines have each operation twice: when it is called, without "return", and when it returned.
 
 Exit codes: 0 the histories hold, 1 a violation, 3 undecided, 64 a file or an argument that cannot be used."#;

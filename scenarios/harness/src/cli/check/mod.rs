@@ -1,8 +1,9 @@
 //! `stormglass check`: checks histories that were recorded elsewhere.
 //!
-//! This file has the command line, and which of its arguments go together. `objects` checks histories of
-//! operations, `transactions` those of transactions, `follow` a stream that still grows. `result` shows the
-//! result of a file.
+//! This file has the command line, and which of its arguments go together. `store` finds the histories, and
+//! `subject` what each is checked against. `objects` checks histories of operations, `transactions` those of
+//! transactions, `workloads` those of Maelstrom and Jepsen, `program` those with a model in another language,
+//! `follow` a stream that still grows. `result` shows the result of a file.
 
 mod convergence;
 mod earlier_state;
@@ -14,13 +15,18 @@ mod initial_reads;
 mod level;
 mod objects;
 mod page;
+mod program;
 mod result;
 mod sessions;
+mod store;
+mod subject;
 mod transactions;
+mod workloads;
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use stormglass_checker::Budget;
@@ -35,24 +41,29 @@ use stormglass_checker::transactions::Keys;
 use self::initial::Initial;
 use self::level::Level;
 use self::result::{FileResult, Outcome};
+use self::store::{History, Test};
+use self::subject::Subject;
+use self::workloads::{Rules, Summary};
 use super::html::save;
 use super::{CommandResult, USAGE};
 use crate::error::CommandError;
 use crate::outcome::Verdict;
 use crate::terminal::{print_json, print_line, print_note, printable};
-use crate::units::bytes;
+use crate::units::{bytes, duration};
 
-#[derive(Args)]
+#[derive(Args, Clone)]
 #[command(after_long_help = help::LINES)]
 pub(crate) struct Check {
-    /// Histories; - reads standard input
+    /// Histories, or store folders of Jepsen or Maelstrom; - reads standard input
     #[arg(value_name = "FILE", required = true)]
     files: Vec<String>,
-    /// The object, or the kind of transactions, that the history is about
-    #[arg(long, value_enum)]
+    #[command(flatten)]
+    subject: Subject,
+    /// The model of one history, which [`Check::completed`] sets
+    #[arg(skip = Against::Register)]
     model: Against,
     /// The consistency level to check. Objects: linearizable by default, or a weaker one. Transactions: an
-    /// isolation level, required
+    /// isolation level, required with --model
     #[arg(long, value_enum)]
     level: Option<Level>,
     /// The format of the histories
@@ -71,6 +82,14 @@ pub(crate) struct Check {
     /// Read a pair [1 2] in an event as one value, not as the value 2 of the key 1
     #[arg(long)]
     pairs_are_values: bool,
+    /// Treat values of events that are spelled alike as the same: 4, "4" and 4.0
+    #[arg(long)]
+    loose_types: bool,
+    #[command(flatten)]
+    rules: Rules,
+    /// Time that a model program has for one answer
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
+    model_timeout: Duration,
     /// Skip these fields of JSON lines. Any other unknown field is an error
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     ignore_fields: Vec<String>,
@@ -170,10 +189,19 @@ impl Against {
 
 impl Check {
     pub(crate) fn execute(self) -> CommandResult {
-        let level = self.validated()?;
+        if self.subject.is_given() {
+            self.completed(&Test::default())?.validated()?;
+        }
+        let histories = self.files.iter().flat_map(|file| store::histories(file, self.subject.workload));
+        let histories: Vec<History> = histories.collect();
+        if self.html.is_some() && histories.len() > 1 {
+            return Err(CommandError::usage(
+                "--html shows one history; give one FILE, or one run of a store",
+            ));
+        }
         let mut results = Vec::new();
-        for file in &self.files {
-            let result = self.check(level, file)?;
+        for history in &histories {
+            let result = self.history(history)?;
             if result.outcome == Outcome::Unreadable {
                 // A text of the file in the message cannot begin a line.
                 print_note(result::safe(
@@ -195,8 +223,33 @@ impl Check {
         Ok(results.iter().map(|result| result.outcome).max().map_or(0, Outcome::exit_code))
     }
 
+    /// Checks one history. Arguments that do not go with its run make only this one unreadable.
+    fn history(&self, History { file, error, test }: &History) -> Result<FileResult, CommandError> {
+        let unreadable =
+            |error| Ok(FileResult::unreadable(file, self.level.unwrap_or(Level::Linearizable), error));
+        let (level, check) =
+            match (error, self.completed(test).and_then(|check| Ok((check.validated()?, check)))) {
+                (Some(error), _) => return unreadable(error.clone()),
+                (_, Err(CommandError::Usage(error))) => return unreadable(format!("{file}: {error}")),
+                (_, completed) => completed?,
+            };
+        let mut result = match (check.own_workload(), &self.subject.model_program) {
+            (Some(workload), _) => check.workload(workload, file, test),
+            (_, Some(command)) => check.program(command, level, file)?,
+            _ => check.check(level, file)?,
+        };
+        result.summary = result.summary.or(check.subject.workload.map(Summary::of));
+        let is_default = level == Level::StrictSerializable && self.level.is_none() && test.levels.is_empty();
+        if is_default && result.outcome == Outcome::Checked(Verdict::Safety) {
+            result.remarks.push("this is Maelstrom's default level; --level gives another".to_owned());
+        }
+        Ok(result)
+    }
+
     /// Returns the level, if all arguments go together.
     fn validated(&self) -> Result<Level, CommandError> {
+        self.suits_workload()?;
+        self.suits_program()?;
         let model = self.model.name();
         let level = match (self.level, self.model.keys()) {
             (Some(level), _) => level,
@@ -226,8 +279,6 @@ impl Check {
             "--follow reads standard input: give - as the only FILE, as in tail -f FILE | stormglass check - --follow"
         } else if self.follow && (level != Level::Linearizable || self.initial.is_some()) {
             "--follow checks linearizability from an empty state; leave out --level and --initial"
-        } else if self.html.is_some() && self.files.len() > 1 {
-            "--html shows one history; give one FILE"
         } else {
             return Ok(level);
         };
@@ -266,6 +317,7 @@ impl Check {
         options.format = self.format.format();
         options.ignored_fields.clone_from(&self.ignore_fields);
         options.pairs_are_values = self.pairs_are_values;
+        options.loose_types = self.loose_types;
         options.failed_cas = match self.failed_cas {
             FailedCas::NotExecuted => format::FailedCas::NotExecuted,
             FailedCas::Compared => format::FailedCas::Compared,
@@ -291,9 +343,6 @@ fn open(file: &str) -> (&str, Result<Box<dyn BufRead>, String>) {
         return ("stdin", Ok(Box::new(std::io::stdin().lock())));
     }
     let input = File::open(file).map_err(|error| format!("{file}: {error}"));
-    let input = input.and_then(|input| match input.metadata() {
-        Ok(about) if about.is_dir() => Err(format!("{file}: expected a file; it is a directory")),
-        _ => Ok(Box::new(BufReader::with_capacity(1 << 18, input)) as Box<dyn BufRead>),
-    });
+    let input = input.map(|input| Box::new(BufReader::with_capacity(1 << 18, input)) as Box<dyn BufRead>);
     (file, input)
 }

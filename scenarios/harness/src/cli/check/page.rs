@@ -4,6 +4,7 @@ use stormglass_checker::format::Imported;
 use stormglass_checker::format::fields::Lines;
 use stormglass_checker::page::states_after;
 use stormglass_checker::transactions::Recorded;
+use stormglass_checker::workloads;
 
 use super::level::Level;
 use super::objects::File;
@@ -40,6 +41,19 @@ pub(super) fn transactions(file: &Imported<Recorded>) -> Vec<Operation> {
     file.history.transactions.iter().enumerate().map(transaction).collect()
 }
 
+/// Returns the operations of a workload, for its page.
+pub(super) fn of_workload(file: &Imported<workloads::Recorded>) -> Vec<Operation> {
+    let operation = |operation: &workloads::Operation| Operation {
+        client: file.clients.show(operation.client),
+        call: operation.call,
+        returned: operation.returned_at(),
+        text: operation.to_string(),
+        line: operation.line,
+        state: None,
+    };
+    file.history.operations.iter().map(operation).collect()
+}
+
 /// Adds the states after the operations, in the order that explains them.
 pub(super) fn add_states<M: Lines>(operations: &mut [Operation], model: &M, file: &File<M>, order: &[usize]) {
     for (index, state) in states_after(model, &file.history.operations, order) {
@@ -70,12 +84,16 @@ impl Check {
             Some(anomaly) => anomaly.transactions.clone(),
             None => result.contradiction.clone(),
         };
+        let subject = match self.own_workload() {
+            Some(workload) => workload.to_string(),
+            None => format!("{} · {}", self.subject_name(), level.name()),
+        };
         let page = HistoryPage {
             title: &result.file,
             verdict,
             is_violated,
             sentences: sentences(result),
-            about: format!("{} · {} · {}", self.model.name(), level.name(), result.remark),
+            about: format!("{subject} · {}", result.remark),
             remarks: &result.remarks,
             is_timed,
             operations,

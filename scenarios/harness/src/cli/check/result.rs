@@ -56,6 +56,9 @@ pub(super) struct FileResult {
     /// The anomalies of transactions, most severe first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) anomalies: Vec<Anomaly>,
+    /// The workload, and what its check found.
+    #[serde(flatten)]
+    pub(super) summary: Option<super::workloads::Summary>,
     /// An order that explains the history, or the longest prefix that can be explained.
     pub(super) order: Vec<usize>,
     /// The operations that the page shows first, where none contradict each other.
@@ -156,6 +159,7 @@ impl FileResult {
             minimal: None,
             coarse_instants: 0,
             anomalies: Vec::new(),
+            summary: None,
             order: Vec::new(),
             focus: Vec::new(),
             page: None,
