@@ -1,10 +1,14 @@
 //! `cargo xtask conformance DIR`: checks recorded histories whose verdicts are known.
 //!
 //! Every `expected.tsv` below DIR lists files beside or below it, one per line, tab-separated, after a line
-//! with the names of the columns. A list with the columns `file`, `model`, `flags` and `expected` is checked
-//! by the command `stormglass check`, with these flags; `expected` is the verdict of its `--json`. A list
-//! with `file` and `verdict` (`ok` or `illegal`) is checked by the library; there, `model` may be missing for
-//! folders whose name says it.
+//! with the names of the columns. The columns say how a list is checked:
+//!
+//! | columns besides `file` | checked by | expected |
+//! | --- | --- | --- |
+//! | `model`, `flags`, `expected` | `stormglass check` | the verdict of its `--json` |
+//! | `arguments`, `exit code` | `stormglass check` | the exit code |
+//! | `workload`, `verdict …` | `stormglass check --workload` | `valid`, `invalid` or `unknown` |
+//! | `model`, `verdict` | the library | `ok` or `illegal`; `model` may be missing for folders whose name says it |
 
 use std::env;
 use std::fs;
@@ -25,8 +29,11 @@ use crate::program;
 /// Check recorded histories and compare with the expected verdicts
 #[derive(clap::Args)]
 pub(crate) struct Conformance {
-    /// The folder with the histories, at any depth
-    dir: PathBuf,
+    /// The folder with the histories, at any depth. Default: the one in STORMGLASS_HISTORIES
+    dir: Option<PathBuf>,
+    /// The command `stormglass`. Default: build it
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
     /// States that the search may explore for one history
     #[arg(long, default_value_t = Budget::default().states)]
     states: u64,
@@ -37,22 +44,31 @@ const FOLDER: &str = "STORMGLASS_HISTORIES";
 
 /// Checks the histories that the environment names, if it does.
 pub(crate) fn beside_the_repository() -> Result<(), String> {
-    let Some(dir) = env::var_os(FOLDER) else {
-        println!("  {FOLDER} names no folder of recorded histories, so none are checked");
-        return Ok(());
-    };
-    let states = Budget::default().states;
-    Conformance { dir: dir.into(), states }.run()
+    Conformance { dir: None, program: None, states: Budget::default().states }.run()
 }
 
 /// One line of an `expected.tsv`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Expected {
     file: PathBuf,
-    model: String,
-    /// The arguments of `stormglass check`; `None` if the library checks the file.
-    flags: Option<Vec<String>>,
+    by: By,
     verdict: String,
+}
+
+/// How a file is checked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum By {
+    Library { model: String },
+    Command { arguments: Vec<String>, answer: Answer },
+}
+
+/// The part of the command's answer that a list has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Answer {
+    Verdict,
+    ExitCode,
+    /// The exit code in Jepsen's words.
+    Validity,
 }
 
 /// The result of one history.
@@ -64,19 +80,26 @@ struct Found {
 
 impl Conformance {
     pub(crate) fn run(&self) -> Result<(), String> {
+        let Some(dir) = self.dir.clone().or_else(|| env::var_os(FOLDER).map(PathBuf::from)) else {
+            println!("  SKIPPED: no history was checked, since no folder is given and {FOLDER} names none");
+            return Ok(());
+        };
         let mut lists = Vec::new();
-        find(&self.dir, &mut lists)?;
+        find(&dir, &mut lists)?;
         lists.sort();
-        if lists.is_empty() {
-            return Err(format!("there is no expected.tsv below {}", self.dir.display()));
-        }
         let all = lists.iter().map(|list| read(list)).collect::<Result<Vec<_>, _>>()?.concat();
-        let needs_command = all.iter().any(|expected| expected.flags.is_some());
-        let command = if needs_command { program::build_debug()? } else { PathBuf::new() };
+        if all.is_empty() {
+            return Err(format!("SKIPPED: no expected.tsv below {} lists a history", dir.display()));
+        }
+        let needs_command = all.iter().any(|expected| matches!(expected.by, By::Command { .. }));
+        let command = match &self.program {
+            None if needs_command => program::build_debug()?,
+            given => given.clone().unwrap_or_default(),
+        };
         println!("{:<52} {:>16} {:>16}  {:<28} {:>10}", "file", "verdict", "expected", "", "ms");
         let (mut total, mut wrong) = (Duration::ZERO, Vec::new());
         for expected in &all {
-            let name = expected.file.strip_prefix(&self.dir).unwrap_or(&expected.file).display().to_string();
+            let name = expected.file.strip_prefix(&dir).unwrap_or(&expected.file).display().to_string();
             let found = self.check(expected, &command)?;
             let (verdict, wanted) = (&found.verdict, &expected.verdict);
             let ms = found.took.as_secs_f64() * 1000.0;
@@ -94,10 +117,13 @@ impl Conformance {
     }
 
     fn check(&self, expected: &Expected, command: &Path) -> Result<Found, String> {
-        if let Some(flags) = &expected.flags {
-            return by_command(command, expected, flags);
-        }
-        match expected.model.as_str() {
+        let model = match &expected.by {
+            By::Command { arguments, answer } => {
+                return by_command(command, &expected.file, arguments, *answer);
+            }
+            By::Library { model } => model,
+        };
+        match model.as_str() {
             "register" => self.check_as(&register::Register, expected),
             "cas-register" => self.check_as(&cas_register::CasRegister, expected),
             "kv" => self.check_as(&kv::Kv::default(), expected),
@@ -133,17 +159,23 @@ impl Conformance {
 }
 
 /// Checks a file as a user would.
-fn by_command(command: &Path, expected: &Expected, flags: &[String]) -> Result<Found, String> {
+fn by_command(command: &Path, file: &Path, arguments: &[String], answer: Answer) -> Result<Found, String> {
     let start = now();
     let output = Command::new(command)
-        .args(["check", "--json", "--model", &expected.model])
-        .args(flags)
-        .arg(&expected.file)
+        .args(["check", "--json"])
+        .args(arguments)
+        .arg(file)
         .output()
         .map_err(|error| format!("{}: {error}", command.display()))?;
     let took = start.elapsed();
     let results: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-    let verdict = results[0]["verdict"].as_str().unwrap_or("no result").to_owned();
+    let verdict = match (answer, output.status.code()) {
+        (Answer::ExitCode, Some(code)) => code.to_string(),
+        (Answer::Validity, Some(0)) => "valid".to_owned(),
+        (Answer::Validity, Some(1)) => "invalid".to_owned(),
+        (Answer::Validity, Some(3)) => "unknown".to_owned(),
+        _ => results[0]["verdict"].as_str().unwrap_or("no result").to_owned(),
+    };
     let ways = results[0]["decided_by"].as_object();
     let ways = ways.map(|ways| ways.keys().cloned().collect::<Vec<_>>().join(", "));
     Ok(Found { verdict, decided_by: ways.unwrap_or_default(), took })
@@ -166,7 +198,11 @@ fn read(list: &Path) -> Result<Vec<Expected>, String> {
     let name = list.display();
     let text = fs::read_to_string(list).map_err(|error| format!("{name}: {error}"))?;
     let folder = list.parent().unwrap_or(Path::new(""));
-    parse(&text, folder).map_err(|error| format!("{name}:{error}"))
+    let all = parse(&text, folder).map_err(|error| format!("{name}:{error}"))?;
+    if all.is_empty() {
+        println!("SKIPPED: {name} has no rows with a verdict or an exit code");
+    }
+    Ok(all)
 }
 
 /// Parses a list; an error begins with the number of its line.
@@ -175,37 +211,59 @@ fn parse(text: &str, folder: &Path) -> Result<Vec<Expected>, String> {
     let columns: Vec<&str> = lines.next().map(|(_, line)| line.split('\t').collect()).unwrap_or_default();
     let column = |name: &str| columns.iter().position(|column| *column == name);
     let Some(file) = column("file") else { return Err("1: expected a column named file".to_owned()) };
-    let (model, flags, verdict) =
-        (column("model"), column("flags"), column("verdict").or(column("expected")));
-    let Some(verdict) = verdict else {
+    let verdict = columns.iter().position(|column| column.starts_with("verdict"));
+    let Some(verdict) = column("exit code").or(verdict).or(column("expected")) else {
         // A list of another kind, for people.
         return Ok(Vec::new());
     };
     let mut all = Vec::new();
     for (index, line) in lines.filter(|(_, line)| !line.is_empty()) {
         let fields: Vec<&str> = line.split('\t').collect();
-        let field = |column: usize| fields.get(column).copied();
-        let verdict = field(verdict).unwrap_or_default();
-        let known: &[&str] = match flags {
-            Some(_) => &["linearizable", "not_linearizable", "holds", "violated"],
-            None => &["ok", "illegal"],
+        let field = |column: usize| fields.get(column).copied().unwrap_or_default();
+        let (file, verdict) = (field(file), field(verdict));
+        let by = by(file, |name| column(name).map(field));
+        let by = by.ok_or_else(|| format!("{}: expected a model, or a file below etcd or kv", index + 1))?;
+        let known: &[&str] = match by {
+            By::Library { .. } => &["ok", "illegal"],
+            By::Command { answer: Answer::Verdict, .. } => {
+                &["linearizable", "not_linearizable", "holds", "violated"]
+            }
+            By::Command { answer: Answer::ExitCode, .. } => &["0", "1", "3", "64"],
+            By::Command { answer: Answer::Validity, .. } => &["valid", "invalid", "unknown"],
         };
         if !known.contains(&verdict) {
             let known = known.join(" or ");
             return Err(format!("{}: expected the verdict {known}; it is {verdict:?}", index + 1));
         }
-        let file = field(file).unwrap_or_default();
-        let model = match model.and_then(field) {
-            Some(model) => model.to_owned(),
-            None if file.starts_with("etcd/") => "cas-register".to_owned(),
-            None if file.starts_with("kv/") => "kv-lab".to_owned(),
-            None => return Err(format!("{}: expected a model, or a file below etcd or kv", index + 1)),
-        };
-        let flags = flags
-            .map(|flags| field(flags).unwrap_or_default().split_whitespace().map(str::to_owned).collect());
-        all.push(Expected { file: folder.join(file), model, flags, verdict: verdict.to_owned() });
+        all.push(Expected { file: folder.join(file), by, verdict: verdict.to_owned() });
     }
     Ok(all)
+}
+
+/// Returns how a row is checked, by its fields; `None` if it lacks a model.
+fn by<'a>(file: &str, field: impl Fn(&str) -> Option<&'a str>) -> Option<By> {
+    let command = |line: &str, answer| {
+        Some(By::Command { arguments: line.split_whitespace().map(str::to_owned).collect(), answer })
+    };
+    if let Some(arguments) = field("arguments") {
+        return command(arguments, Answer::ExitCode);
+    }
+    if let Some(workload) = field("workload") {
+        return command(
+            &format!("--workload {workload} {}", field("flags").unwrap_or_default()),
+            Answer::Validity,
+        );
+    }
+    let model = match field("model") {
+        Some(model) => model,
+        None if file.starts_with("etcd/") => "cas-register",
+        None if file.starts_with("kv/") => "kv-lab",
+        None => return None,
+    };
+    match field("flags") {
+        Some(flags) => command(&format!("--model {model} {flags}"), Answer::Verdict),
+        None => Some(By::Library { model: model.to_owned() }),
+    }
 }
 
 #[cfg(test)]
@@ -216,12 +274,21 @@ mod tests {
     fn a_list_is_read() {
         let text = "file\tmodel\tverdict\na.jsonl\tkv\tok\n\nb.jsonl\tset\tillegal\n";
         let all = parse(text, Path::new("x")).unwrap();
-        let read: Vec<_> =
-            all.iter().map(|e| (e.file.to_str().unwrap(), e.model.as_str(), e.verdict.as_str())).collect();
-        assert_eq!(read, [("x/a.jsonl", "kv", "ok"), ("x/b.jsonl", "set", "illegal")]);
-        let text = "file\tmodel\tflags\texpected\na.edn\tlist-append\t--level serializable\tviolated\n";
-        let flags = vec!["--level".to_owned(), "serializable".to_owned()];
-        assert_eq!(parse(text, Path::new("")).unwrap()[0].flags, Some(flags));
+        let read: Vec<_> = all.iter().map(|e| (e.file.to_str().unwrap(), e.verdict.as_str())).collect();
+        assert_eq!(read, [("x/a.jsonl", "ok"), ("x/b.jsonl", "illegal")]);
+        assert_eq!(all[1].by, By::Library { model: "set".to_owned() });
+        for (text, line, answer) in [
+            (
+                "file\tmodel\tflags\texpected\na\tkv\t--initial 0\tviolated\n",
+                "--model kv --initial 0",
+                Answer::Verdict,
+            ),
+            ("file\targuments\texit code\twhy\na\t--model kv\t64\t\n", "--model kv", Answer::ExitCode),
+            ("file\tworkload\tverdict of Maelstrom\na\techo\tinvalid\n", "--workload echo", Answer::Validity),
+        ] {
+            let arguments = line.split(' ').map(str::to_owned).collect();
+            assert_eq!(parse(text, Path::new("")).unwrap()[0].by, By::Command { arguments, answer });
+        }
     }
 
     #[test]
@@ -237,12 +304,15 @@ mod tests {
     fn a_wrong_expectation_is_a_failure() {
         let dir = std::env::temp_dir().join(format!("conformance-{}", std::process::id()));
         fs::create_dir_all(&dir).unwrap();
+        fs::write(dir.join("expected.tsv"), "file\tmodel\tverdict\n").unwrap();
+        let empty = Conformance { dir: Some(dir.clone()), program: None, states: 0 }.run();
+        assert!(empty.unwrap_err().starts_with("SKIPPED"));
         let line = "{\"client\":0,\"op\":\"get\",\"key\":\"k\",\"output\":\"1\",\"call\":1,\"return\":2}\n";
         fs::write(dir.join("a.jsonl"), line).unwrap();
         let run = |verdict: &str, states: u64| {
             fs::write(dir.join("expected.tsv"), format!("file\tmodel\tverdict\na.jsonl\tkv\t{verdict}\n"))
                 .unwrap();
-            Conformance { dir: dir.clone(), states }.run()
+            Conformance { dir: Some(dir.clone()), program: None, states }.run()
         };
         assert_eq!(run("illegal", 1000), Ok(()));
         assert!(run("ok", 1000).unwrap_err().contains("a.jsonl: illegal, and not ok"));
