@@ -176,8 +176,18 @@ impl Types {
     /// Marks a key or a value of a micro-operation, or the elements of a list. Transactions keep numbers and
     /// texts apart themselves, so loose types make the string `"4"` a number.
     pub(crate) fn mark_in_place(&mut self, value: &mut Value, line: u64) {
+        // Most histories have whole numbers only.
+        let has_numbers =
+            self.first[Type::Number as usize].as_ref().is_some_and(|first| first.of == Type::Number);
+        let is_plain = |value: &Value| has_numbers && matches!(value, Value::Int(_));
         match value {
-            Value::List(items) => items.iter_mut().for_each(|item| self.mark_in_place(item, line)),
+            value if is_plain(value) => {}
+            Value::List(items) => {
+                items
+                    .iter_mut()
+                    .filter(|item| !is_plain(item))
+                    .for_each(|item| self.mark_in_place(item, line));
+            }
             Value::Set(_) | Value::Map(_) => {}
             value if self.is_loose => value.loosen(),
             value => {
