@@ -114,8 +114,11 @@ fn duplicated(run: &mut Run<'_>, value: &Element, message: &Message<'_>) {
         return;
     };
     run.found(Kind::Duplicated, value.text(), |run| {
-        let sentence =
-            format!("{value} has offset {one} for {}, and {other} for {}", run.name(first), run.name(second));
+        let sentence = format!(
+            "message {value} has offset {one} for {}, and {other} for {}",
+            run.name(first),
+            run.name(second)
+        );
         Case::new(&[first, second], sentence)
     });
 }
@@ -143,8 +146,9 @@ fn polled_message(run: &mut Run<'_>, value: &Element, message: &Message<'_>, pol
 /// polled.
 fn missing(run: &mut Run<'_>, value: &Element, message: &Message<'_>, farthest: Option<(i64, Entry<'_>)>) {
     let Some((offset, &send)) = message.offsets.last_key_value() else { return };
-    let acknowledged =
-        |run: &Run<'_>| format!("{} gave {value} offset {offset}, and no poll returned it", run.name(send));
+    let acknowledged = |run: &Run<'_>| {
+        format!("{} put message {value} at offset {offset}, and no poll returned it", run.name(send))
+    };
     match farthest.filter(|(farthest, _)| farthest >= offset) {
         Some((farthest, poll)) => run.found(Kind::Lost, value.text(), |run| {
             Case::new(

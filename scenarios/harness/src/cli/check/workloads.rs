@@ -1,6 +1,6 @@
 //! `--workload`: the checks of Maelstrom and Jepsen that need no model.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use serde::Serialize;
@@ -219,7 +219,7 @@ fn result(workload: Workload, file: &str, report: &Report, history: &[workloads:
         remarks: allowed.iter().map(|anomaly| format!("allowed, {}", in_words(anomaly))).collect(),
         lines: lines(&contradiction),
         contradiction,
-        focus: report.anomalies.iter().flat_map(|anomaly| anomaly.operations.clone()).collect(),
+        focus: report.anomalies.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
         summary: Some(Summary {
             counts: report.counts.clone(),
             findings: report.anomalies.iter().map(finding).collect(),
@@ -236,7 +236,9 @@ fn in_words(anomaly: &Anomaly) -> String {
     if values.len() < 2 {
         return format!("{kind}: {sentence}");
     }
-    let first: Vec<String> = values.iter().take(MOST).map(|value| format!("{value:.60}")).collect();
-    let more = if values.len() > MOST { ", …" } else { "" };
-    format!("{kind}: {sentence}\n  {} cases: {}{more}", values.len(), first.join(", "))
+    let mut seen = BTreeSet::new();
+    let mut different = values.iter().filter(|value| seen.insert(*value));
+    let first: Vec<String> = different.by_ref().take(MOST).map(|value| format!("{value:.60}")).collect();
+    let more = if different.next().is_some() { ", …" } else { "" };
+    format!("{kind}: {sentence}\n  ({} cases: {}{more})", values.len(), first.join(", "))
 }
