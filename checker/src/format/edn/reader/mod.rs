@@ -1,5 +1,6 @@
 //! Parses bytes into values, one event at a time.
 
+mod blank;
 mod text;
 
 use super::{Value, duplicate_key, token};
@@ -144,55 +145,6 @@ impl<R: Read> Reader<R> {
             0..=LARGEST => Ok(()),
             _ => Err(self.expected("an event of at most 64 MiB; is a closing bracket missing?")),
         }
-    }
-
-    fn skip_blank(&mut self) -> Result<Option<u8>, Error> {
-        let json = self.dialect == Dialect::Json;
-        while let Some(byte) = self.peek()? {
-            match byte {
-                b' ' | b'\n' | b'\t' | b'\r' | b',' | b'\x0c' => self.bump(byte)?,
-                b':' if json => self.bump(byte)?,
-                b';' => self.skip_line()?,
-                b'#' | b'/' if json && self.is_comment()? => self.skip_line()?,
-                _ => return Ok(Some(byte)),
-            }
-        }
-        Ok(None)
-    }
-
-    /// Skips what may stand between items.
-    fn skip_comments(&mut self) -> Result<Option<u8>, Error> {
-        loop {
-            match self.skip_blank()? {
-                Some(b'#' | b'/') if self.is_comment()? => self.skip_line()?,
-                next => return Ok(next),
-            }
-        }
-    }
-
-    /// Whether the next byte, which is `#` or `/`, begins a comment. In EDN, `#` also begins a tag.
-    #[cold]
-    fn is_comment(&mut self) -> Result<bool, Error> {
-        if let [last] = self.buffer[self.at..] {
-            self.fill()?;
-            self.buffer.insert(0, last);
-        }
-        Ok(match self.buffer[self.at..] {
-            [b'/', next, ..] => next == b'/',
-            [b'#', next, ..] if self.dialect == Dialect::Edn => {
-                next.is_ascii_whitespace() || b"!-=".contains(&next)
-            }
-            [first, ..] => first == b'#',
-            [] => false,
-        })
-    }
-
-    #[cold]
-    fn skip_line(&mut self) -> Result<(), Error> {
-        while let Some(byte) = self.peek()?.filter(|byte| !b"\r\n".contains(byte)) {
-            self.bump(byte)?;
-        }
-        Ok(())
     }
 
     fn item(&mut self) -> Result<Option<(u64, Value)>, Error> {
