@@ -15,7 +15,7 @@ use super::{Against, Check, CommandError};
 #[group(multiple = false)]
 pub(super) struct Subject {
     /// The object, or the kind of transactions, that the history is about
-    #[arg(long = "model", id = "model", value_parser = Named(EnumValueParser::<Against>::new()))]
+    #[arg(long = "model", id = "model", value_name = "MODEL", value_parser = Named(EnumValueParser::<Against>::new()))]
     model: Option<Against>,
     /// The workload of Maelstrom or Jepsen whose check applies. Default in a store folder: that of the run
     #[arg(long, value_name = "NAME", value_parser = Named(workloads()))]
