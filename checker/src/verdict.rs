@@ -12,7 +12,8 @@ pub struct Budget {
     /// or of unknown outcome, each counts as five.
     pub states: u64,
     /// Configurations that may be remembered at once, over all partitions, counted in the same way. Each
-    /// takes about [`ENTRY`](Budget::ENTRY) bytes plus the [`weight`](crate::Model::weight) of its state.
+    /// takes about [`ENTRY`](Budget::ENTRY) bytes plus the [`weight`](crate::Model::weight) of its state. All
+    /// other tables of a search count, too, as far as they are larger than the history.
     pub memo: usize,
 }
 

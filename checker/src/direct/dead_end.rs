@@ -18,7 +18,7 @@ fn explain(object: &dyn Object, views: &[View], room: &mut Room) -> Option<Vec<u
     }
     let states = STATES * (views.len() as u64 + STATES);
     let mut search = search(object, views, Fault::None, usize::MAX).ok()?;
-    let status = search.run(states, usize::try_from(states).unwrap_or(usize::MAX));
+    let status = search.run(states, usize::try_from(2 * states).unwrap_or(usize::MAX));
     if status != Status::Found {
         return None;
     }

@@ -113,9 +113,12 @@ pub(crate) trait States {
     fn step(&mut self, state: u32, view: &View) -> Next<u32>;
     fn outgrown(&self, state: u32, view: &View) -> bool;
     fn is_reachable(&self, state: u32, view: &View, changes: &dyn Fn() -> [Vec<View>; 2]) -> bool;
-    fn show(&self, key: Option<&str>, state: u32) -> String;
+    /// Describes a state; `None` if it stands for several.
+    fn show(&self, key: Option<&str>, state: u32) -> Option<String>;
     /// Returns the sum of the weights of all states.
     fn weight(&self) -> usize;
+    /// Returns the bytes that the table itself takes for all states but `free` many.
+    fn table(&self, free: usize) -> usize;
     /// Drops all states but these, and renumbers them. Numbers are not used again, unless the fault is
     /// planted.
     fn keep_only(&mut self, numbers: &mut dyn Iterator<Item = &mut u32>, fault: Fault);

@@ -73,12 +73,18 @@ impl<M: Model> States for Interned<'_, M> {
         self.of.model.is_reachable(self.state(state), (input, output), &changes)
     }
 
-    fn show(&self, key: Option<&str>, state: u32) -> String {
-        self.of.model.show(key, self.state(state))
+    fn show(&self, key: Option<&str>, state: u32) -> Option<String> {
+        Some(self.of.model.show(key, self.state(state)))
     }
 
     fn weight(&self) -> usize {
         self.weight
+    }
+
+    fn table(&self, free: usize) -> usize {
+        // A hash table is between half full and full, and needs more for a moment when it grows.
+        let each = size_of::<(M::State, u32)>() + 2 * size_of::<(u64, u32)>();
+        self.states.len().saturating_sub(free) * each
     }
 
     fn keep_only(&mut self, numbers: &mut dyn Iterator<Item = &mut u32>, fault: Fault) {

@@ -85,6 +85,13 @@ impl<const N: usize> DepthFirst<'_, N> {
         self.deepest.trail = trail;
     }
 
+    /// Describes the state after the deepest trail.
+    fn replayed(&self, key: Option<&str>) -> String {
+        let mut run = self.object.run();
+        self.deepest.trail.iter().for_each(|id| _ = run.step(&self.window.operations[*id as usize]));
+        run.show(key)
+    }
+
     /// After a refutation: returns the deepest dead end.
     pub(super) fn deepest_dead_end(&mut self, key: Option<&str>) -> DeadEnd {
         if self.foreseen.is_some() {
@@ -100,7 +107,7 @@ impl<const N: usize> DepthFirst<'_, N> {
             culprit: culprit.index,
             end: culprit.ret.max(self.foreseen).unwrap_or(u64::MAX),
             foreseen: self.foreseen.is_some(),
-            state: self.states.show(key, self.deepest.state),
+            state: self.states.show(key, self.deepest.state).unwrap_or_else(|| self.replayed(key)),
             candidates,
             placed,
         }

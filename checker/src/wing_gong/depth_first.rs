@@ -52,6 +52,8 @@ pub(super) struct DepthFirst<'a, const N: usize> {
     pub(super) written_texts: WrittenTexts,
     pub(super) states: States<'a>,
     memo: Memo<N>,
+    /// See [`Window::entries`].
+    listed: usize,
     stack: Vec<Frame<N>>,
     /// The ids of the placed operations, in order.
     pub(super) trail: Vec<u32>,
@@ -80,8 +82,9 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     ) -> Self {
         let optional = window.operations.len() > window.completed;
         Self {
-            states: States::new(object, window.operations.len()),
+            states: States::new(object, &window.operations),
             memo: Memo::new(optional, fault),
+            listed: window.entries(),
             stack: Vec::new(),
             trail: Vec::with_capacity(window.operations.len()),
             started: false,
@@ -198,7 +201,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     /// Returns the next configuration to enter from the top of the stack, and the operation that leads there.
     fn next_child(&mut self) -> Option<(u32, Configuration<N>)> {
         while let Some((from, id, child)) = self.next_step() {
-            if !self.loses_value(from, id, &child) {
+            if !self.loses_value(from, id, &child) && !self.spoils_in_vain(id, &child) {
                 return Some((id, child));
             }
             self.count_pruned();
@@ -308,9 +311,9 @@ impl<const N: usize> Search for DepthFirst<'_, N> {
 
     fn forget(&mut self) -> bool {
         let Some((first, top)) = self.memo.first_base().zip(self.stack.last()) else { return false };
-        let before = self.remembered();
+        let before = self.remembered() - self.listed;
         self.memo.forget_before(first.midpoint(top.at.place.base + 1));
-        self.remembered() <= before / 4 * 3
+        before > 0 && self.remembered() - self.listed <= before / 4 * 3
     }
 
     fn explored(&self) -> u64 {
@@ -318,7 +321,7 @@ impl<const N: usize> Search for DepthFirst<'_, N> {
     }
 
     fn remembered(&self) -> usize {
-        self.memo.len().saturating_mul(weight::<N>() as usize).saturating_add(self.states.entries())
+        self.memo.len() * weight::<N>() as usize + self.states.entries() + self.listed
     }
 
     fn witness(&self) -> Vec<usize> {

@@ -43,9 +43,10 @@ impl<const N: usize> Memo<N> {
         Self { heads: FxHashMap::default(), chains: Vec::new(), optional, fault, compared: 0 }
     }
 
-    /// Returns the number of entries, which a [`Budget`](crate::Budget) limits.
+    /// Returns the number of entries, which a [`Budget`](crate::Budget) limits. A set takes half as much
+    /// memory as a place.
     pub(super) fn len(&self) -> usize {
-        self.heads.len().max(self.chains.len())
+        self.heads.len() + self.chains.len() / 2
     }
 
     /// Returns the number of comparisons of sets so far.

@@ -21,6 +21,7 @@
 //! - **Symmetry.** Of operations with the same effect only one is tried (`symmetry`).
 //! - **Live values.** A register's value is not overwritten as long as a read needs it and no write can
 //!   restore it (`live_values`).
+//! - **Texts.** All texts that no reply can show are one state (`texts`).
 //! - **Bounds.** A configuration from which a reply to come is impossible is not entered (`bounds`).
 //! - **Optimism.** Operations of unknown outcome that probably had no effect are left out at first
 //!   (`optimistic`).
@@ -39,6 +40,7 @@ mod memo;
 mod optimistic;
 mod states;
 mod symmetry;
+mod texts;
 mod window;
 
 pub(crate) use dead_end::DeadEnd;
@@ -76,7 +78,7 @@ pub(crate) trait Search {
     fn forget(&mut self) -> bool;
     /// Returns the number of configurations entered so far, by their weight.
     fn explored(&self) -> u64;
-    /// Returns the number of entries in the memo, by their weight.
+    /// Returns the memory of the memo, the states and the lists of operations in flight, in entries.
     fn remembered(&self) -> usize;
     /// After [`Status::Found`]: returns the linearization, as indices into the history.
     fn witness(&self) -> Vec<usize>;
@@ -97,6 +99,8 @@ const WIDEST: usize = Bits::<16>::WIDTH;
 /// The number of operations in flight that may be listed for each operation, whatever the memo is allowed.
 /// The lists take about as much memory as the operations.
 const LISTED: usize = 16;
+/// The number of listed operations that take the memory of an entry of the memo.
+const IDS_OF_ENTRY: usize = Budget::ENTRY as usize / size_of::<u32>();
 
 /// Creates the search of one partition. Its lists of operations in flight take no more memory than the
 /// history itself and a memo of `memo` entries.
@@ -123,8 +127,7 @@ pub(crate) fn search_of_all<'a>(
     fault: Fault,
     memo: usize,
 ) -> Result<Box<dyn Search + 'a>, Unfit> {
-    let ids_of_entry = Budget::ENTRY as usize / size_of::<u32>();
-    let room = (LISTED * views.len()).saturating_add(memo.saturating_mul(ids_of_entry));
+    let room = (LISTED * views.len()).saturating_add(memo.saturating_mul(IDS_OF_ENTRY));
     let window = Window::new(object, views, fault, room)?;
     let values = LiveValues::of(object, &window.operations);
     Ok(depth_first(object, window, values, fault))

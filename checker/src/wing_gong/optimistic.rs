@@ -50,7 +50,7 @@ impl Search for Optimistic<'_> {
         match status {
             Status::Found => return Status::Found,
             Status::Refuted if self.fault == Fault::OptimismBelieved => return Status::Refuted,
-            Status::Paused if after < FIRST_STATES => return Status::Paused,
+            Status::Paused | Status::MemoFull if after < FIRST_STATES => return status,
             Status::Refuted | Status::Paused | Status::MemoFull => {}
         }
         (self.first, self.spent) = (None, after);
@@ -58,7 +58,10 @@ impl Search for Optimistic<'_> {
     }
 
     fn forget(&mut self) -> bool {
-        self.first.as_mut().unwrap_or(&mut self.all).forget()
+        // The first search is not worth more memory.
+        let Some(first) = self.first.take() else { return self.all.forget() };
+        self.spent = first.explored();
+        true
     }
 
     fn explored(&self) -> u64 {

@@ -1,5 +1,6 @@
 //! The transitions between states, which the search knows by number.
 
+use super::texts::Texts;
 use crate::fault::Fault;
 use crate::model::Next;
 use crate::object::{Object, View};
@@ -24,6 +25,13 @@ pub(super) struct States<'a> {
     /// The sum of the weights of all states, and the number after the last of them.
     weight: usize,
     end: u32,
+    /// The bytes of the tables of states and of `lists`. One state for each of the `operations` is free,
+    /// since the history takes as much.
+    table: usize,
+    listed: usize,
+    operations: usize,
+    /// See [`Texts::spoilers`]; empty if the states are no texts.
+    pub(super) spoilers: Vec<bool>,
     /// The states that follow operations with several outcomes.
     lists: Vec<Vec<u32>>,
     /// Transitions, each with the numbers of state and operation as its key.
@@ -35,18 +43,31 @@ const UNUSED: u64 = u64::MAX;
 const QUESTION: u32 = 1 << 31;
 
 impl<'a> States<'a> {
-    pub(super) fn new(object: &'a dyn Object, operations: usize) -> Self {
+    pub(super) fn new(object: &'a dyn Object, views: &[View]) -> Self {
+        let operations = views.len();
         let slots = (operations * 8).next_power_of_two().clamp(64, 1 << 16);
-        let states = object.states();
+        let texts = Texts::of(object, views);
+        let spoilers = texts.as_ref().map_or_else(Vec::new, |texts| texts.spoilers(views));
+        let states = texts.map_or_else(|| object.states(), |texts| Box::new(texts));
         let (weight, cache) = (states.weight(), vec![(UNUSED, Step::Nowhere); slots]);
-        Self { states, weight, end: Self::INIT + 1, lists: Vec::new(), cache }
+        Self {
+            states,
+            weight,
+            end: Self::INIT + 1,
+            table: 0,
+            listed: 0,
+            spoilers,
+            operations,
+            lists: Vec::new(),
+            cache,
+        }
     }
 
     /// The number of the initial state.
     pub(super) const INIT: u32 = 0;
 
-    /// Returns the description of a state.
-    pub(super) fn show(&self, key: Option<&str>, number: u32) -> String {
+    /// Returns the description of a state; `None` if it stands for several.
+    pub(super) fn show(&self, key: Option<&str>, number: u32) -> Option<String> {
         self.states.show(key, number)
     }
 
@@ -57,17 +78,22 @@ impl<'a> States<'a> {
 
     /// Returns how many entries of the memo take as much memory as the states.
     pub(super) fn entries(&self) -> usize {
-        self.weight / Budget::ENTRY as usize
+        (self.weight + self.table + self.listed) / Budget::ENTRY as usize
     }
 
     /// Drops all states but these, unless all weigh nothing, and renumbers them. Numbers are not reused,
     /// since the cache still has transitions of the dropped states.
     pub(super) fn keep_only<'n>(&mut self, mut numbers: impl Iterator<Item = &'n mut u32>, fault: Fault) {
-        if self.weight > 0 {
+        if self.weight + self.table > 0 {
             self.states.keep_only(&mut numbers, fault);
-            self.weight = self.states.weight();
+            self.weigh();
             self.lists.clear();
+            self.listed = 0;
         }
+    }
+
+    fn weigh(&mut self) {
+        (self.weight, self.table) = (self.states.weight(), self.states.table(self.operations + 1));
     }
 
     /// Returns the states that follow `operation`, which has the number `id`, in `state`.
@@ -81,12 +107,13 @@ impl<'a> States<'a> {
             Next::Nowhere => Step::Nowhere,
             Next::One(state) => {
                 if state >= self.end {
-                    (self.weight, self.end) = (self.states.weight(), state + 1);
+                    self.end = state + 1;
+                    self.weigh();
                 }
                 Step::One(state)
             }
             Next::Any(states) => {
-                self.weight = self.states.weight();
+                self.weigh();
                 let mut list: Vec<u32> = Vec::with_capacity(states.len());
                 for state in states {
                     if !list.contains(&state) {
@@ -97,6 +124,7 @@ impl<'a> States<'a> {
                     [] => Step::Nowhere,
                     [one] => Step::One(one),
                     _ => {
+                        self.listed += 2 * size_of::<Vec<u32>>() + size_of_val(&list[..]);
                         self.lists.push(list);
                         Step::Any((self.lists.len() - 1) as u32)
                     }
@@ -153,7 +181,7 @@ mod tests {
         };
         let (model, history) = (Bank::default(), [deposit("a"), deposit("b"), deposit("c")]);
         let object = Modelled::new(&model, &history);
-        let mut states = States::new(&object, history.len());
+        let mut states = States::new(&object, &object.views());
         let step =
             |states: &mut States<'_>, from, id: u32| match states.step(from, id, &object.view(id as usize)) {
                 Step::One(to) => to,
@@ -165,7 +193,7 @@ mod tests {
         states.keep_only([&mut at].into_iter(), fault);
         step(&mut states, at, 2);
         let after = step(&mut states, at, 0);
-        [shown, states.show(None, after)]
+        [shown, states.show(None, after)].map(Option::unwrap)
     }
 
     #[test]

@@ -13,7 +13,7 @@
 //! and two operations that are never in flight at the same return can share a slot of the bit set.
 
 use super::symmetry::Equivalents;
-use super::{Unfit, WIDEST, needed};
+use super::{IDS_OF_ENTRY, LISTED, Unfit, WIDEST, needed};
 use crate::fault::Fault;
 use crate::object::{Object, View};
 use std::cmp::Reverse;
@@ -212,6 +212,12 @@ impl Window {
             }
             self.bounds[id] = next;
         }
+    }
+
+    /// Returns how many entries of a memo take as much memory as the lists take beyond that of the history.
+    pub(super) fn entries(&self) -> usize {
+        let ids = self.reads.items.len() + self.writes.items.len();
+        ids.saturating_sub(LISTED * self.operations.len()) / IDS_OF_ENTRY
     }
 
     /// Returns whether any operation is a bound.

@@ -53,7 +53,7 @@ fn many_states_of_a_long_queue_take_little_memory() {
     history.extend((0..6).map(put));
     history.push(dequeue(6, start + 6, "v0", start + 50));
     history.push(dequeue(0, start + 60, "v9", start + 61));
-    let verdict = check(&Queue, &history, Budget { memo: 20_000, ..Budget::default() });
+    let verdict = check(&Queue, &history, Budget { memo: 30_000, ..Budget::default() });
     assert!(verdict.is_violation(), "{verdict:?}");
 }
 

@@ -80,7 +80,35 @@ fn the_states_of_appends_count_in_the_budget() {
     // With a delete in the history, the search cannot compare states with the read in advance.
     history.push(Operation::completed(10, kv::Input::delete("x"), 0, kv::Output::Done, 10));
     history.push(Operation::completed(0, kv::Input::get("x"), 20, kv::Output::Value(Some("00".into())), 30));
+    // With an empty token, it cannot merge the texts that no reply shows.
+    history.push(Operation::completed(11, kv::Input::append("x", ""), 40, kv::Output::Done, 50));
     assert_states_count(&Kv::default(), &history);
+}
+
+/// A model of which each step has many outcomes, and whose states weigh nothing.
+struct Dice;
+
+impl Model for Dice {
+    type State = u64;
+    type Input = bool;
+    type Output = ();
+
+    fn init(&self) -> u64 {
+        0
+    }
+
+    fn step(&self, state: &u64, is_legal: &bool, _: Option<&()>) -> Next<u64> {
+        Next::Any((0..if *is_legal { 1000 } else { 0 }).map(|face| 1000 * state + face).collect())
+    }
+}
+
+#[test]
+fn the_table_of_states_counts_in_the_budget() {
+    let history =
+        [(0, true), (2, true), (4, false)].map(|(at, input)| Operation::completed(0, input, at, (), at + 1));
+    let verdict =
+        check_by(&Dice, &history, Budget { memo: 1500, ..Budget::default() }, Paths::SearchOnly).verdict;
+    assert!(matches!(verdict, Verdict::Undecided { explored: ..750, why: Why::Memo }), "{verdict:?}");
 }
 
 #[test]
@@ -136,7 +164,7 @@ fn a_wide_history_needs_little_memory() {
     let unwritten = Operation::completed(0, Input::read("x"), 0, Output::Value(None), 10_000);
     let mut history = vec![unwritten; 65];
     history.extend((1..950).map(|value| write(value, 4 * value, 4 * value + 1)));
-    for memo in 4_090..4_110 {
+    for memo in 7_890..7_910 {
         let verdict = check(&Register, &history, Budget { memo, ..Budget::default() });
         assert!(verdict.is_linearizable(), "{memo}: {verdict:?}");
     }

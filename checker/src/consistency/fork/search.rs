@@ -199,7 +199,8 @@ impl<'a> Search<'a> {
     }
 
     fn fits(&self, budget: Budget) -> Result<(), Why> {
-        let bytes = self.stack_bytes + self.failed_bytes + self.states.weight();
+        let bytes =
+            self.stack_bytes + self.failed_bytes + self.states.weight() + self.states.table(self.views.len());
         if bytes > budget.bytes() { Err(Why::Memo) } else { Ok(()) }
     }
 

@@ -138,7 +138,10 @@ impl<'a> Search<'a> {
                 }
             }
             let why = if explored > budget.states { Some(Why::States) } else { None };
-            let bytes = memo.len() * remembered_bytes + stack.len() * frame_bytes + self.states.weight();
+            let bytes = memo.len() * remembered_bytes
+                + stack.len() * frame_bytes
+                + self.states.weight()
+                + self.states.table(self.views.len());
             let full = bytes > budget.bytes();
             if let Some(why) = why.or(full.then_some(Why::Memo)) {
                 stack.last().iter().for_each(|frame| self.note_longest(&frame.at));
