@@ -283,11 +283,17 @@ impl<'a> Minimizer<'a> {
     }
 
     fn forget_all_but(&mut self, by: &Evidence) {
-        for (at, operation) in self.operations.iter_mut().enumerate() {
-            operation.kept &= match by {
-                Evidence::Replies(replies) => replies.contains(&at),
-                Evidence::Instant(end) => operation.view.call <= *end,
-            };
+        match by {
+            Evidence::Replies(replies) => {
+                let mut is_evidence = vec![false; self.operations.len()];
+                replies.iter().for_each(|at| is_evidence[*at] = true);
+                self.operations.iter_mut().zip(is_evidence).for_each(|(operation, is)| operation.kept &= is);
+            }
+            Evidence::Instant(end) => {
+                self.operations
+                    .iter_mut()
+                    .for_each(|operation| operation.kept &= operation.view.call <= *end);
+            }
         }
     }
 

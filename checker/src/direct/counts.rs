@@ -16,12 +16,12 @@
 //! returned, and no read returns more than were called. A read stands right after the last increment that it
 //! counts. An increment of unknown outcome has no return; it takes effect if a read requires it.
 //!
-//! **Different increments.** Finding those that stand before a read is a subset-sum problem, which is left to
-//! the search. But no read returns less than the sum of the increments that certainly precede it, nor more
+//! **Different increments.** Finding those that stand before a read is a subset-sum problem, for
+//! [`sums`]. But no read returns less than the sum of the increments that certainly precede it, nor more
 //! than the sum of all that may.
 
 use super::refusals::{self, Shows};
-use super::{Entry, Role, Ruling};
+use super::{Entry, Role, Ruling, sums};
 use crate::fault::Fault;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -33,7 +33,7 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
     });
     let step = steps.next().unwrap_or(1);
     if steps.any(|by| by != step) {
-        return within_bounds(entries);
+        return out_of_bounds(entries).map_or_else(|| sums::rule(entries), |at| Ruling::Wrong(vec![at]));
     }
     let mut events = Vec::with_capacity(2 * entries.len());
     for (at, entry) in entries.iter().enumerate() {
@@ -139,9 +139,9 @@ fn with_zeros(entries: &[Entry<'_>], order: Vec<usize>, fault: Fault) -> Ruling 
 
 type Time = fn(&Entry<'_>) -> u64;
 
-/// Refutes the history if a read returns less than the sum of what certainly precedes it, or more than the
+/// Returns a read that returned less than the sum of what certainly precedes it, or more than the
 /// sum of what may.
-fn within_bounds(entries: &[Entry<'_>]) -> Ruling {
+fn out_of_bounds(entries: &[Entry<'_>]) -> Option<usize> {
     let sums = |is_counted: fn(i64) -> bool, time: Time| {
         let of = |entry: &Entry<'_>| match entry.role {
             Role::Increment(by) if is_counted(by) => Some((time(entry), i128::from(by))),
@@ -170,8 +170,8 @@ fn within_bounds(entries: &[Entry<'_>]) -> Ruling {
         let least = until(&up_ended, &ended) + until(&down_called, &called);
         let most = until(&up_called, &called) + until(&down_ended, &ended);
         if !(least..=most).contains(&i128::from(seen)) {
-            return Ruling::Wrong(vec![at]);
+            return Some(at);
         }
     }
-    Ruling::Unsure
+    None
 }

@@ -15,13 +15,14 @@
 //! - [`queues`]: first-in, first-out queues, value by value;
 //! - [`stacks`]: stacks, from the bottom up;
 //! - [`locks`]: locks, by the times of the holders;
-//! - [`counts`]: counters, by the number of increments before each read;
+//! - [`counts`]: counters, by the number of increments before each read, and [`sums`] if they differ;
 //! - [`elements`]: sets, element by element, or by the new elements of each read;
 //! - [`priorities`]: priority queues, from the first priority to the last;
 //! - [`necessary`]: where none of these decides, conditions that every linearizable history meets.
 //!
-//! **Unknown outcomes** need no special cases: an operation whose effect no reply shows is left out, and one
-//! whose effect is shown returns at the end of time.
+//! **Unknown outcomes**: an operation whose effect no reply shows is left out, and one whose effect is shown
+//! returns at the end of time. Removals from queues and stacks are assigned to the elements that must have
+//! left.
 //!
 //! **Every answer has evidence.** A pass comes with a linearization, a violation with the few replies that
 //! contradict each other. Builds with debug assertions replay the linearization through the model, and check
@@ -40,6 +41,7 @@ mod queues;
 mod refusals;
 mod registers;
 mod stacks;
+mod sums;
 mod version_table;
 mod versions;
 mod witness;
@@ -92,11 +94,8 @@ pub(crate) fn confirm(object: &dyn Object, views: &[View], path: Path, ruling: &
     match ruling {
         Ruling::Holds(order) => assert!(witness::holds(object, views, order), "{path} gave a wrong order"),
         Ruling::Wrong(replies) => {
-            let forget = |(at, view): (usize, &View)| match replies.contains(&at) {
-                true => *view,
-                false => view.forgotten(),
-            };
-            let alone: Vec<_> = views.iter().enumerate().map(forget).collect();
+            let mut alone: Vec<View> = views.iter().map(|view| view.forgotten()).collect();
+            replies.iter().for_each(|at| alone[*at] = views[*at]);
             let again = rule_once(object, &alone, Fault::None, &mut Room::default()).1;
             assert!(matches!(again, Ruling::Wrong(_)), "{path}: {replies:?} are not wrong alone: {again:?}");
         }

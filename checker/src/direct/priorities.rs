@@ -23,10 +23,14 @@
 //! empty of them at all of these instants, and the takes fit in there.
 //!
 //! The instants that are not free are stored as disjoint open intervals, so that the algorithm takes time O(n
-//! log n), as in Lee & Mathur (OOPSLA 2025). Unknown outcomes are treated as for queues, except that an
-//! element which no reply shows may have gone to a take of unknown outcome. One assignment of these is tried.
-//! If there is no linearization even if each such take may remove any number of elements, or if there are too
-//! few of them, the history is wrong. Else the search decides.
+//! log n), as in Lee & Mathur (OOPSLA 2025).
+//!
+//! **Unknown outcomes.** An element which no reply shows may have gone to a take of unknown outcome. It must
+//! have left by the return of an empty answer, or of a take of a higher number, that cannot take effect until
+//! its insertion has returned. If the takes were called too late for these deadlines, the history is wrong.
+//! Otherwise the elements are given to them, the earliest deadline first. If that has no linearization, and
+//! there is none even if each such take may remove any number of elements, the history is wrong. Else the
+//! search decides.
 
 use super::queues::Cut;
 use super::{Entry, Role, Ruling};
@@ -65,40 +69,53 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
         (0..entries.len()).filter(|at| entries[*at].role == Role::TakeLeast(None)).collect();
     takes.sort_unstable_by_key(|at| (entries[*at].call, *at));
     let Some(perhaps) = takes.first().map(|at| entries[*at].call) else { return Ruling::Wrong(wrong) };
-    // Assign the elements without a known take to the takes of unknown outcome, both in order.
     let mut given = values.clone();
     let mut left = takes.iter().copied();
-    given.iter_mut().filter(|value| value.out.is_none()).for_each(|value| value.out = left.next());
+    let deadlines = match deadlines(entries, &values, fault) {
+        Ok(deadlines) => deadlines,
+        Err(wrong) => return Ruling::Wrong(wrong),
+    };
+    for (deadline, at) in deadlines {
+        given[at].out = left.next().filter(|take| entries[*take].call <= deadline);
+        if given[at].out.is_none() {
+            return Ruling::Wrong(vec![given[at].into]);
+        }
+    }
     if let Ok((given, empty)) = free(entries, given, NEVER, fault) {
         return Ruling::Holds(lay_out(entries, &given, &empty));
     }
-    match free(entries, values.clone(), perhaps, fault) {
-        Err(wrong) => Ruling::Wrong(wrong),
-        Ok(_) => too_many(entries, &values, &takes),
-    }
+    free(entries, values, perhaps, fault).map_or_else(Ruling::Wrong, |_| Ruling::Unsure)
 }
 
-/// Refutes the history if, by the return of some take, more elements had to be removed than takes of unknown
-/// outcome were called.
-fn too_many(entries: &[Entry<'_>], values: &[Value], takes: &[usize]) -> Ruling {
-    let has_too_many = |lower: &[u64], at: usize| {
-        let in_before = lower.partition_point(|into_ret| *into_ret < entries[at].call);
-        in_before > takes.partition_point(|take| entries[*take].call <= entries[at].ret)
+/// Returns the elements that must have left although no reply shows them, as places among `values`, each
+/// after the time by which it must; sorted. The error is replies that contradict each other without these
+/// elements.
+fn deadlines(entries: &[Entry<'_>], values: &[Value], fault: Fault) -> Result<Vec<(u64, usize)>, Indices> {
+    let taken = values.iter().filter(|value| value.out.is_some()).copied().collect();
+    let (mut taken, empty) = free(entries, taken, NEVER, fault)?;
+    // By the first instant of a take, its return. A take is left out if another begins no earlier and returns
+    // no later.
+    let mut takes: BTreeMap<u64, u64> = BTreeMap::new();
+    let add = |takes: &mut BTreeMap<u64, u64>, begun: u64, ret: u64| {
+        if takes.range(begun..).next().is_none_or(|(_, other)| ret < *other) {
+            while let Some((earlier, _)) =
+                takes.range(..=begun).next_back().filter(|(_, other)| ret <= **other)
+            {
+                takes.remove(&{ *earlier });
+            }
+            takes.insert(begun, ret);
+        }
     };
-    // The returns of the insertions of elements with lower numbers that no reply shows as taken, sorted.
-    let mut lower: Vec<u64> = Vec::new();
-    for level in values.chunk_by(|one, other| one.priority == other.priority) {
-        let taken = level.iter().filter_map(|value| Some((value.into, value.out?)));
-        if let Some((into, out)) = taken.into_iter().find(|(_, out)| has_too_many(&lower, *out)) {
-            return Ruling::Wrong(vec![into, out]);
+    empty.into_iter().for_each(|(instant, at)| add(&mut takes, instant, entries[at].ret));
+    let mut found = Vec::new();
+    for (at, value) in values.iter().enumerate().rev().filter(|(_, value)| value.out.is_none()) {
+        while let Some(higher) = taken.pop_if(|other| other.priority > value.priority) {
+            higher.out.into_iter().for_each(|out| add(&mut takes, higher.begun, entries[out].ret));
         }
-        for value in level.iter().filter(|value| value.out.is_none()) {
-            lower.insert(lower.partition_point(|into_ret| *into_ret < value.into_ret), value.into_ret);
-        }
+        found.extend(takes.range(value.into_ret + 1..).next().map(|(_, ret)| (*ret, at)));
     }
-    let empty = (0..entries.len()).filter(|at| entries[*at].role == Role::TakeLeast(Some(None)));
-    let found = empty.into_iter().find(|at| has_too_many(&lower, *at));
-    found.map_or(Ruling::Unsure, |at| Ruling::Wrong(vec![at]))
+    found.sort_unstable();
+    Ok(found)
 }
 
 /// Returns the inserted elements by priority. The error is a violation that needs no times, or

@@ -24,8 +24,11 @@
 //! Henzinger, Sezgin & Vafeiadis (CONCUR 2013, theorem 1), in time O(n log n) as in Lee & Mathur (OOPSLA
 //! 2025).
 //!
-//! An enqueue of unknown outcome is left out unless its element was dequeued. A dequeue of unknown outcome is
-//! left out, too; if the history is wrong then because some element was not dequeued, the search must decide.
+//! **Unknown outcomes.** An enqueue is left out unless its element was dequeued. A dequeue may have taken an
+//! element that no reply shows. It never returns, so all that matters is whether it was called before the
+//! element had to leave. Of two such elements, the one whose enqueue returned first has to leave no later. So
+//! if any assignment has a linearization, the one has that gives the elements in this order to the dequeues
+//! by call.
 
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
@@ -47,6 +50,11 @@ pub(super) struct Value {
 }
 
 impl Value {
+    /// Lets a dequeue or pop remove the element.
+    pub(super) fn give_to(&mut self, entries: &[Entry<'_>], at: usize) {
+        (self.out, self.out_call, self.out_ret) = (Some(at), entries[at].call, entries[at].ret);
+    }
+
     /// Returns the time of the first return.
     pub(super) fn ended(&self) -> u64 {
         self.into_ret.min(self.out_ret)
@@ -62,11 +70,30 @@ impl Value {
 pub(super) type Cut = (u64, usize);
 
 pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
-    let values = match values(entries) {
+    let mut values = match values(entries) {
         Ok(values) => values,
         Err(ruling) => return ruling,
     };
-    let cuts = match cuts(entries, &values, fault) {
+    let ruling = rule_of(entries, &values, fault);
+    let unknown = if matches!(ruling, Ruling::Wrong(_)) { unknown_removals(entries) } else { Vec::new() };
+    if unknown.is_empty() {
+        return ruling;
+    }
+    let staying = values.iter_mut().filter(|value| value.out.is_none());
+    staying.zip(unknown).for_each(|(value, at)| value.give_to(entries, at));
+    rule_of(entries, &values, fault)
+}
+
+/// Returns the dequeues and pops of unknown outcome, by call.
+pub(super) fn unknown_removals(entries: &[Entry<'_>]) -> Vec<usize> {
+    let is_unknown = |at: &usize| matches!(entries[*at].role, Role::Dequeue(None) | Role::Pop(None));
+    let mut unknown: Vec<usize> = (0..entries.len()).filter(is_unknown).collect();
+    unknown.sort_by_key(|at| entries[*at].call);
+    unknown
+}
+
+fn rule_of(entries: &[Entry<'_>], values: &[Value], fault: Fault) -> Ruling {
+    let cuts = match cuts(entries, values, fault) {
         Ok(cuts) => cuts,
         Err(ruling) => return ruling,
     };
@@ -106,10 +133,10 @@ pub(super) fn values(entries: &[Entry<'_>]) -> Result<Vec<Value>, Ruling> {
         let Some(value) = by_name.get_mut(name).filter(|value| value.into_call <= entry.ret) else {
             return Err(Ruling::Wrong(vec![at]));
         };
-        if let Some(before) = value.out.replace(at) {
+        if let Some(before) = value.out {
             return Err(Ruling::Wrong(vec![before, at]));
         }
-        (value.out_call, value.out_ret) = (entry.call, entry.ret);
+        value.give_to(entries, at);
     }
     let mut values: Vec<Value> = by_name.into_values().collect();
     values.retain(|value| value.out.is_some() || entries[value.into].completed);
@@ -175,18 +202,17 @@ fn never_empty(entries: &[Entry<'_>], at: usize, cover: &[Value]) -> Ruling {
     }
 }
 
-/// Returns the violation that these elements show. If one of them was not removed, that also needs the
-/// replies of all dequeues, which removed others.
+/// Returns the violation that these elements show. If no reply shows one of them as removed, that also needs
+/// the replies of all dequeues, which removed others; and if a dequeue has none, those of all enqueues, whose
+/// elements it may have been needed for.
 pub(super) fn out_of_order(entries: &[Entry<'_>], of: &[Value]) -> Ruling {
     let mut replies: Vec<usize> =
         of.iter().flat_map(|value| [Some(value.into), value.out]).flatten().collect();
-    if of.iter().any(|value| value.out.is_none()) {
-        let dequeues =
-            || (0..entries.len()).filter(|at| matches!(entries[*at].role, Role::Dequeue(_) | Role::Pop(_)));
-        if dequeues().any(|at| !entries[at].completed) {
-            return Ruling::Unsure;
-        }
-        replies.extend(dequeues());
+    if of.iter().any(|value| value.out.is_none_or(|out| !entries[out].completed)) {
+        let needs_all = !unknown_removals(entries).is_empty();
+        let is_needed =
+            |at: &usize| needs_all || matches!(entries[*at].role, Role::Dequeue(_) | Role::Pop(_));
+        replies.extend((0..entries.len()).filter(is_needed));
     }
     replies.retain(|at| entries[*at].completed);
     replies.sort_unstable();

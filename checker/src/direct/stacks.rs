@@ -17,10 +17,16 @@
 //!
 //! So a history is linearizable exactly if it can be decomposed completely. Each element is the bottom once,
 //! and finding it takes time linear in the number of elements above: O(n d) for a stack of depth d, plus
-//! sorting; quadratic in the worst case, as in Abdulla et al. (PLDI 2025). Unknown outcomes are treated as
-//! for queues.
+//! sorting; quadratic in the worst case, as in Abdulla et al. (PLDI 2025).
+//!
+//! **Unknown outcomes.** A pop of unknown outcome may have taken an element that no reply shows. Decompose
+//! the other elements. If such an element was pushed while a group of them was certainly on the stack, it
+//! lies above the bottom of the group and left before that did; if it was pushed before an empty answer, it
+//! left before that. If the pops were called too late for these deadlines, the history is wrong. Otherwise
+//! the elements are given to the pops, the earliest deadline first. If that has no linearization, the search
+//! decides.
 
-use super::queues::{Value, cuts, out_of_order, values};
+use super::queues::{Value, cuts, out_of_order, unknown_removals, values};
 use super::{Entry, Ruling};
 use crate::fault::Fault;
 
@@ -37,6 +43,69 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
         Ok(values) => values,
         Err(ruling) => return ruling,
     };
+    let unknown = unknown_removals(entries);
+    if unknown.is_empty() {
+        return rule_of(entries, values, fault);
+    }
+    let (mut popped, staying): (Vec<Value>, Vec<Value>) =
+        values.into_iter().partition(|value| value.out.is_some());
+    if let wrong @ Ruling::Wrong(_) = rule_of(entries, popped.clone(), fault) {
+        return wrong;
+    }
+    let mut pops = unknown.into_iter();
+    for (deadline, mut value) in deadlines(entries, &popped, staying, fault) {
+        if let Some(deadline) = deadline {
+            match pops.next().filter(|at| entries[*at].call <= deadline) {
+                Some(at) => value.give_to(entries, at),
+                None => return out_of_order(entries, &[value]),
+            }
+        }
+        popped.push(value);
+    }
+    popped.sort_unstable_by_key(|value| (value.ended(), value.into));
+    match rule_of(entries, popped, fault) {
+        Ruling::Wrong(_) => Ruling::Unsure,
+        ruling => ruling,
+    }
+}
+
+/// Returns the elements that no reply shows as popped, sorted by the time at which they must have left, if
+/// there is one. The `popped` ones have a linearization.
+fn deadlines(
+    entries: &[Entry<'_>],
+    popped: &[Value],
+    staying: Vec<Value>,
+    fault: Fault,
+) -> Vec<(Option<u64>, Value)> {
+    // The empty answers by instant, each with the first return of it and all later ones.
+    let cuts = cuts(entries, popped, fault).unwrap_or_default();
+    let mut returns: Vec<u64> = cuts.iter().map(|(_, at)| entries[*at].ret).collect();
+    (1..returns.len()).rev().for_each(|at| returns[at - 1] = returns[at - 1].min(returns[at]));
+    let emptied =
+        |value: &Value| returns.get(cuts.partition_point(|(instant, _)| *instant <= value.into_ret));
+    let mut found: Vec<_> = staying.iter().map(|value| (emptied(value).copied(), *value)).collect();
+    let mut work = vec![(popped.to_vec(), (0..staying.len()).collect::<Vec<_>>())];
+    while let Some((values, candidates)) = work.pop() {
+        for mut group in groups(values) {
+            let first = group[0].ended();
+            let last = group.iter().filter_map(Value::begun).max().unwrap_or(0);
+            let after = &candidates[candidates.partition_point(|at| staying[*at].into_ret <= first)..];
+            let within = after.iter().copied().take_while(|at| staying[*at].into_ret < last);
+            let above: Vec<usize> = within.filter(|at| staying[*at].into_call > first).collect();
+            let bottoms = (0..group.len()).filter(|at| !above.is_empty() && group[*at].into_call <= first);
+            let Some(bottom) = bottoms.max_by_key(|at| group[*at].out_ret) else { continue };
+            let left = group.remove(bottom).out_ret;
+            above
+                .iter()
+                .for_each(|at| found[*at].0 = Some(found[*at].0.map_or(left, |known| known.min(left))));
+            work.push((group, above));
+        }
+    }
+    found.sort_by_key(|(deadline, _)| *deadline);
+    found
+}
+
+fn rule_of(entries: &[Entry<'_>], values: Vec<Value>, fault: Fault) -> Ruling {
     let cuts = match cuts(entries, &values, fault) {
         Ok(cuts) => cuts,
         Err(ruling) => return ruling,

@@ -30,4 +30,5 @@ mod serialized;
 mod spelling;
 mod strict;
 mod types;
+mod unknown;
 mod workloads;
