@@ -37,6 +37,12 @@ impl<T: Copy + Default> Grouped<T> {
         &self.items[start as usize..self.ends[list] as usize]
     }
 
+    /// The items of a list, to change them.
+    pub(crate) fn get_mut(&mut self, list: usize) -> &mut [T] {
+        let start = if list == 0 { 0 } else { self.ends[list - 1] };
+        &mut self.items[start as usize..self.ends[list] as usize]
+    }
+
     /// Gives each list to `change`.
     pub(crate) fn change(&mut self, mut change: impl FnMut(&mut [T])) {
         let mut rest = &mut self.items[..];

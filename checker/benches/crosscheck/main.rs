@@ -13,6 +13,9 @@
 //! of the random histories seldom repeat a change, as the polynomial algorithms require. Then each fault that
 //! can be planted must be noticed, except `NumbersUsedAgain`, which has its own test, since only one in a
 //! hundred thousand of these histories shows it.
+//!
+//! The model `transactions` has histories of up to eight transactions, most with repeated values, at every
+//! isolation level. None may be undecided.
 
 #[path = "../../tests/checker/cases/mod.rs"]
 mod cases;
@@ -24,6 +27,7 @@ mod histories;
 mod many;
 #[path = "../../tests/checker/oracle.rs"]
 mod oracle;
+mod transactions;
 
 use cases::{
     Banks, CasRegisters, Case, Counters, LabMaps, Lists, Locks, Maps, PriorityQueues, Queues, Registers,
@@ -150,6 +154,7 @@ fn rows() -> Vec<Row> {
         row::<EvenCounters, 3, 2>(),
         row::<DistinctPriorities, 3, 2>(),
         row::<DistinctLists, 3, 2>(),
+        Row { name: transactions::NAME, small: || Ok(0), random: transactions::random },
     ]
 }
 

@@ -69,4 +69,12 @@ impl Accesses {
         let writes = Grouped::new(transactions, written);
         Self { reads, writes, writers, readers, keys }
     }
+
+    /// Returns the reads of each version.
+    pub(super) fn reads_by_version(&self) -> Grouped<At> {
+        let reads = (0..self.reads.len()).flat_map(|txn| {
+            self.reads.get(txn).iter().map(move |read| (read.version, At::new(txn, read.micro as usize)))
+        });
+        Grouped::new(self.writers.len(), reads)
+    }
 }

@@ -141,7 +141,7 @@ impl Display for Anomaly {
 pub enum Verdict {
     /// The history satisfies the level.
     Holds {
-        /// The committed transactions and those of unknown outcome that a read saw, in the order of a serial
+        /// The committed transactions and those of unknown outcome that took effect, in the order of a serial
         /// execution; for the weaker levels, in the order of the commits.
         order: Vec<usize>,
     },
@@ -179,7 +179,8 @@ impl Verdict {
 pub enum Why {
     /// [`Budget::states`](crate::Budget::states) ran out.
     States,
-    /// A value was written to a key twice, so that a read does not show which write it saw.
+    /// A value was written to a key twice, so that a read does not show which write it saw, and the budget
+    /// ran out while orders were tried.
     RepeatedWrite {
         /// The key.
         key: Scalar,
@@ -209,17 +210,19 @@ pub enum Why {
     },
 }
 
+const REPEATED: &str = "so orders had to be tried, and the budget ran out; allow more states, or write each value \
+                        to a key once";
+
 impl Display for Why {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         match self {
             Why::States => write!(f, "the budget of states ran out; allow more states"),
             Why::RepeatedWrite { key, value, transactions: [one, other] } if one == other => {
-                write!(f, "T{one} wrote {value} to {key} twice; every value must be written to a key once")
+                write!(f, "T{one} wrote {value} to {key} twice, {REPEATED}")
             }
-            Why::RepeatedWrite { key, value, transactions: [one, other] } => write!(
-                f,
-                "T{one} and T{other} both wrote {value} to {key}; every value must be written to a key once"
-            ),
+            Why::RepeatedWrite { key, value, transactions: [one, other] } => {
+                write!(f, "T{one} and T{other} both wrote {value} to {key}, {REPEATED}")
+            }
             Why::MixedKey { key, transaction } => write!(
                 f,
                 "T{transaction} uses {key} as a list and an earlier transaction as a register, or the other way round; a key must be one of them"

@@ -1,6 +1,7 @@
 //! The facts that a history shows directly: the writer of each value, the transactions that certainly
 //! committed, and the version that each read saw.
 
+use super::Initial;
 use super::anomaly::{Anomaly, Beyond, Phenomenon, Why};
 use super::faults::Fault;
 use super::history::{Op, Saw, Scalar, Status, Transaction};
@@ -9,7 +10,7 @@ use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// A micro-operation. Its indices have 32 bits, since there are several of these for each one in the history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct At {
     txn: u32,
     op: u32,
@@ -57,11 +58,19 @@ pub(super) struct Key {
 /// The facts that a history shows.
 pub(super) struct Facts<'a> {
     pub(super) history: &'a [Transaction],
+    pub(super) initial: &'a Initial,
     pub(super) fault: Fault,
     /// By transaction, whether it committed: its status says so, or a read saw what it wrote.
     pub(super) committed: Vec<bool>,
     pub(super) keys: Vec<Key>,
     pub(super) writers: FxHashMap<(u32, &'a Scalar), At>,
+    /// For each value that was written to a key several times, or that it began with, the writes that a read
+    /// may have seen: of a list all, of a register the last ones of their transactions. None of them aborted.
+    pub(super) repeated: FxHashMap<(u32, &'a Scalar), Vec<At>>,
+    /// The first value that was written twice.
+    pub(super) first_repeat: Option<Why>,
+    /// Whether a read was left out, since it does not show which write it saw.
+    pub(super) has_unclear_reads: bool,
     /// The last write of each transaction to each key.
     pub(super) last: FxHashMap<(u32, u32), u32>,
     /// The anomalies that do not depend on the order of the transactions; the first one of each kind.
@@ -69,23 +78,32 @@ pub(super) struct Facts<'a> {
 }
 
 impl<'a> Facts<'a> {
-    pub(super) fn gather(history: &'a [Transaction], fault: Fault) -> Result<Self, Why> {
+    pub(super) fn gather(
+        initial: &'a Initial,
+        history: &'a [Transaction],
+        fault: Fault,
+    ) -> Result<Self, Why> {
         check_times(history)?;
         let mut facts = Self {
             history,
+            initial,
             fault,
             committed: history.iter().map(|txn| takes_effect(txn, fault)).collect(),
             keys: Vec::new(),
             writers: FxHashMap::default(),
+            repeated: FxHashMap::default(),
+            first_repeat: None,
+            has_unclear_reads: false,
             last: FxHashMap::default(),
             anomalies: BTreeMap::new(),
         };
         let numbers = facts.number_keys()?;
-        facts.index_writes(&numbers)?;
+        facts.index_writes(&numbers);
+        facts.index_repeated_writes(&numbers);
         reads::check(&mut facts, &numbers);
         facts.list_writes(&numbers);
         // What follows does not need them, and they are large.
-        (facts.writers, facts.last) = (FxHashMap::default(), FxHashMap::default());
+        (facts.writers, facts.repeated, facts.last) = Default::default();
         Ok(facts)
     }
 
@@ -116,7 +134,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Finds the writer of each value. A value of an aborted transaction may be written again.
-    fn index_writes(&mut self, numbers: &FxHashMap<&'a Scalar, usize>) -> Result<(), Why> {
+    fn index_writes(&mut self, numbers: &FxHashMap<&'a Scalar, usize>) {
         for (txn, transaction) in self.history.iter().enumerate() {
             for (op, micro) in transaction.ops.iter().enumerate() {
                 let Some(value) = micro.written() else { continue };
@@ -131,13 +149,44 @@ impl<'a> Facts<'a> {
                 if failed(known.txn()) {
                     self.writers.insert((key as u32, value), at);
                 } else if !failed(txn) {
-                    let transactions = [known.txn(), txn];
-                    let (key, value) = (micro.key().clone(), value.clone());
-                    return Err(Why::RepeatedWrite { key, value, transactions });
+                    self.repeated.entry((key as u32, value)).or_default();
+                    self.first_repeat.get_or_insert_with(|| Why::RepeatedWrite {
+                        key: micro.key().clone(),
+                        value: value.clone(),
+                        transactions: [known.txn(), txn],
+                    });
                 }
             }
         }
-        Ok(())
+    }
+
+    fn index_repeated_writes(&mut self, numbers: &FxHashMap<&'a Scalar, usize>) {
+        for (key, value) in self.initial {
+            if let Some(key) = numbers.get(key).filter(|key| !self.keys[**key].is_list) {
+                self.repeated.entry((*key as u32, value)).or_default();
+            }
+        }
+        if self.repeated.is_empty() {
+            return;
+        }
+        for (txn, transaction) in
+            self.history.iter().enumerate().filter(|(_, txn)| txn.status != Status::Fail)
+        {
+            for (op, micro) in transaction.ops.iter().enumerate() {
+                let key = numbers[micro.key()];
+                if let Some(writes) =
+                    micro.written().and_then(|value| self.repeated.get_mut(&(key as u32, value)))
+                    && (self.keys[key].is_list || self.last[&(txn as u32, key as u32)] == op as u32)
+                {
+                    writes.push(At::new(txn, op));
+                }
+            }
+        }
+    }
+
+    /// Returns whether a key can have got a value in several ways.
+    pub(super) fn is_repeated(&self, key: usize, value: &Scalar) -> bool {
+        !self.repeated.is_empty() && self.repeated.contains_key(&(key as u32, value))
     }
 
     fn list_writes(&mut self, numbers: &FxHashMap<&'a Scalar, usize>) {

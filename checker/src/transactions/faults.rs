@@ -32,7 +32,7 @@ pub enum Fault {
     InferredReversed,
     /// Takes an order that satisfies a weaker level for one that satisfies a stronger one.
     WeakerTakenAsStronger,
-    /// Registers with repeated values: takes every serial order for one that respects real time.
+    /// With repeated values: takes every serial order for one that respects real time.
     SerialTakenAsRealTime,
     /// Ignores a transaction's own writes.
     InternalIgnored,

@@ -64,8 +64,7 @@ impl Saw {
     }
 }
 
-/// One micro-operation. A key is a list or a register throughout a history, and no value is written to it
-/// twice.
+/// One micro-operation. A key is a list or a register throughout a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Op {
     /// Appends `value` to a list.

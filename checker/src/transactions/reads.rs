@@ -83,6 +83,7 @@ fn check_internal(facts: &mut Facts<'_>, key: usize, at: At, saw: &[Scalar], loc
             .writers
             .get(&(key as u32, *value))
             .is_some_and(|writer| writer.txn() == at.txn() && writer.op() > at.op())
+            && !facts.is_repeated(key, value)
     };
     if let (None, Some(wrote)) = (before, local.wrote) {
         let own = had_done(&history[at.txn()].ops[wrote]);
@@ -92,8 +93,7 @@ fn check_internal(facts: &mut Facts<'_>, key: usize, at: At, saw: &[Scalar], loc
             format!("{}, although it had itself {own}", did(history, at)),
         );
     } else if let Some(value) = saw.iter().find(later) {
-        let sentence = format!("{}, with its own {value}, which it wrote only afterwards", did(history, at));
-        facts.wrong(Phenomenon::Internal, &[at.txn()], sentence);
+        from_the_future(facts, at, value);
     } else if let (Some(before), Some((read, seen, had_written))) = (before, local.read)
         && (is_list || local.wrote.is_none())
         && saw[..before] != *seen
@@ -105,6 +105,12 @@ fn check_internal(facts: &mut Facts<'_>, key: usize, at: At, saw: &[Scalar], loc
         let kind = if had_written { Phenomenon::Internal } else { Phenomenon::NonRepeatableRead };
         facts.wrong(kind, &[at.txn()], sentence);
     }
+}
+
+fn from_the_future(facts: &mut Facts<'_>, at: At, value: &Scalar) {
+    let sentence =
+        format!("{}, with its own {value}, which it wrote only afterwards", did(facts.history, at));
+    facts.wrong(Phenomenon::Internal, &[at.txn()], sentence);
 }
 
 /// Returns the writer of a value that a read saw, and records that it committed; `None` if it was not written
@@ -143,15 +149,80 @@ fn check_final(facts: &mut Facts<'_>, key: usize, reader: At, seen: At) {
     facts.wrong(Phenomenon::G1b, &[seen.txn(), reader.txn()], sentence);
 }
 
-fn check_register(facts: &mut Facts<'_>, key: usize, at: At, saw: &Saw) {
+fn check_register<'a>(facts: &mut Facts<'a>, key: usize, at: At, saw: &'a Saw) {
+    let name = facts.history[at.txn()].ops[at.op()].key();
     let mut version = None;
     if let Saw::Value(value) = saw {
+        if facts.is_repeated(key, value) {
+            return check_repeated(facts, key, at, value, facts.initial.get(name) == Some(value));
+        }
         let Some(seen) = writer(facts, key, at, value) else { return };
         check_final(facts, key, at, seen);
         version = Some(seen);
+    } else if let Some(began) = facts.initial.get(name) {
+        let sentence = format!("{}, although {name} began as {began}", did(facts.history, at));
+        return facts.wrong(Phenomenon::GarbageRead, &[at.txn()], sentence);
     }
     if version.is_none_or(|seen| seen.txn() != at.txn()) {
         facts.keys[key].sights.push(Sight { at, version, seen: 0 });
+    }
+}
+
+/// Checks a read of a value that a register can have got in several ways. It counts if one of them is left.
+fn check_repeated<'a>(facts: &mut Facts<'a>, key: usize, at: At, value: &'a Scalar, is_initial: bool) {
+    let mut others =
+        facts.repeated[&(key as u32, value)].iter().copied().filter(|write| write.txn() != at.txn());
+    let version = match (is_initial, others.next(), others.next()) {
+        (true, None, _) => None,
+        (false, Some(write), None) => Some(write),
+        (false, None, _) => {
+            return match facts.writers[&(key as u32, value)] {
+                write if write.txn() == at.txn() => from_the_future(facts, at, value),
+                write => check_final(facts, key, at, write),
+            };
+        }
+        _ => return facts.has_unclear_reads = true,
+    };
+    version.into_iter().for_each(|write| facts.committed[write.txn()] = true);
+    facts.keys[key].sights.push(Sight { at, version, seen: 0 });
+}
+
+/// Checks the reads of a list that has a value which was appended several times. They show no order of the
+/// appends.
+fn check_unclear_list<'a>(facts: &mut Facts<'a>, key: usize, reads: &[ListRead<'a>], longest: ListRead<'a>) {
+    facts.has_unclear_reads = true;
+    check_elements(facts, key, longest);
+    for read in reads {
+        if !longest.elements.starts_with(read.elements) {
+            incompatible(facts, key, *read, longest);
+        } else if read.external && read.elements.is_empty() {
+            facts.keys[key].sights.push(Sight { at: read.at, version: None, seen: 0 });
+        }
+    }
+}
+
+fn incompatible<'a>(facts: &mut Facts<'a>, key: usize, read: ListRead<'a>, longest: ListRead<'a>) {
+    let (one, other) = (did(facts.history, read.at), did(facts.history, longest.at));
+    let sentence = format!("{one} and {other}: neither is a prefix of the other");
+    facts.wrong(Phenomenon::IncompatibleOrder, &[read.at.txn(), longest.at.txn()], sentence);
+    check_elements(facts, key, read);
+}
+
+/// Checks that each element of a list was appended, and as often as it is there.
+fn check_elements<'a>(facts: &mut Facts<'a>, key: usize, read: ListRead<'a>) {
+    let mut seen: FxHashMap<&Scalar, usize> = FxHashMap::default();
+    for value in read.elements {
+        let times = seen.entry(value).or_default();
+        *times += 1;
+        let appended = facts.repeated.get(&(key as u32, value)).map(Vec::len);
+        if appended.is_none() {
+            writer(facts, key, read.at, value);
+        }
+        if *times > appended.unwrap_or(1) {
+            let often = if appended.is_none() { "twice" } else { "more often than it was appended" };
+            let sentence = format!("{}, with {value} {often}", did(facts.history, read.at));
+            facts.wrong(Phenomenon::DuplicateElements, &[read.at.txn()], sentence);
+        }
     }
 }
 
@@ -159,6 +230,9 @@ fn check_register(facts: &mut Facts<'_>, key: usize, at: At, saw: &Saw) {
 fn check_list<'a>(facts: &mut Facts<'a>, key: usize, reads: &[ListRead<'a>]) {
     let longest = reads.iter().rev().max_by_key(|read| read.elements.len());
     let Some(longest) = longest.copied() else { return };
+    if longest.elements.iter().any(|value| facts.is_repeated(key, value)) {
+        return check_unclear_list(facts, key, reads, longest);
+    }
     let (kept, order) = check_longest(facts, key, longest);
     facts.keys[key].order = order;
     for read in reads {
@@ -166,13 +240,7 @@ fn check_list<'a>(facts: &mut Facts<'a>, key: usize, reads: &[ListRead<'a>]) {
         let is_prefix =
             facts.fault == Fault::ShorterTakenAsPrefix || longest.elements.starts_with(read.elements);
         if !is_prefix {
-            let (one, other) = (did(facts.history, read.at), did(facts.history, longest.at));
-            let sentence = format!("{one} and {other}: neither is a prefix of the other");
-            facts.wrong(Phenomenon::IncompatibleOrder, &[read.at.txn(), longest.at.txn()], sentence);
-            for value in read.elements {
-                writer(facts, key, read.at, value);
-            }
-            check_duplicates(facts, *read);
+            incompatible(facts, key, *read, longest);
             continue;
         }
         let seen = kept[length];

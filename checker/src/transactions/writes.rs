@@ -75,6 +75,8 @@ pub(super) struct Orders<'g> {
     /// The pairs, the most certain first; empty before the first decision.
     by_certainty: Vec<usize>,
     explored: u64,
+    /// The memory of the lists in `due_to`.
+    due_bytes: usize,
     fault: Fault,
 }
 
@@ -96,6 +98,7 @@ impl<'g> Orders<'g> {
             preferred: vec![0; count],
             by_certainty: Vec::new(),
             explored: 0,
+            due_bytes: 0,
             fault,
         };
         orders.find_paths();
@@ -107,8 +110,9 @@ impl<'g> Orders<'g> {
         nodes as u64 * nodes.div_ceil(64) as u64
     }
 
-    pub(super) fn run(mut self, states: u64) -> Found {
-        while self.explored <= states {
+    /// Orders the pairs. `room` is the memory for the decisions to which their orders are due.
+    pub(super) fn run(mut self, states: u64, room: usize) -> Found {
+        while self.explored <= states && self.due_bytes <= room {
             match self.infer() {
                 Ok(None) => {}
                 Ok(Some(open)) if open.is_empty() => return Found::Ordered(self.lists(&self.trail)),
@@ -151,7 +155,8 @@ impl<'g> Orders<'g> {
             }
         }
         let words = self.paths.words;
-        let mut paths = Paths { words, rows: vec![0; nodes * words] };
+        let mut paths = Paths { words, rows: std::mem::take(&mut self.paths.rows) };
+        paths.rows.resize(nodes * words, 0);
         for node in order.into_iter().rev() {
             let mut row = vec![0; words];
             row[node as usize / 64] |= 1 << (node % 64);
@@ -204,7 +209,8 @@ impl<'g> Orders<'g> {
 
     fn take(&mut self, pair: usize, order: usize, due_to: Vec<usize>) {
         self.taken[pair] = Some(order);
-        self.due_to[pair] = due_to;
+        self.due_bytes += due_to.capacity() * size_of::<usize>();
+        self.due_bytes -= std::mem::replace(&mut self.due_to[pair], due_to).capacity() * size_of::<usize>();
         self.places[pair] = self.trail.len();
         self.trail.push(pair);
         for edge in self.edges(pair, order) {
@@ -287,6 +293,7 @@ impl<'g> Orders<'g> {
         }
         causes.sort_unstable();
         causes.dedup();
+        causes.shrink_to_fit();
         causes
     }
 
@@ -318,7 +325,7 @@ impl<'g> Orders<'g> {
 }
 
 /// Returns the elements of two sorted lists, sorted.
-fn union(one: &[usize], other: &[usize]) -> Vec<usize> {
+pub(super) fn union(one: &[usize], other: &[usize]) -> Vec<usize> {
     let mut all = [one, other].concat();
     all.sort_unstable();
     all.dedup();

@@ -3,10 +3,11 @@
 
 use crate::histories::{self, Rng};
 use crate::oracle::{explains, is_serial_order};
+use crate::repeated::{compare, with_values};
 use std::collections::BTreeMap;
 use stormglass_checker::Budget;
 use stormglass_checker::transactions::{
-    Fault, Level, Op, Saw, Scalar, Transaction, Verdict, check, check_with, jsonl,
+    Fault, Initial, Isolation, Level, Op, Transaction, Verdict, check, check_with, jsonl,
 };
 
 /// By level, the numbers of histories that violate and that satisfy it.
@@ -14,7 +15,7 @@ type Tally = BTreeMap<Level, [usize; 2]>;
 
 fn agree(history: &[Transaction], tally: &mut Tally) {
     for level in Level::ALL {
-        let expected = explains(history, level);
+        let expected = explains(&Initial::new(), history, level);
         let verdict = check(history, level, Budget::default());
         assert!(!matches!(verdict, Verdict::Undecided { .. }), "{level}: {verdict:?} of\n{}", shown(history));
         assert_eq!(verdict.holds(), expected, "{level}: {verdict:#?} of\n{}", shown(history));
@@ -34,7 +35,11 @@ fn check_answer(history: &[Transaction], level: Level, verdict: &Verdict) {
     if let Verdict::Holds { order } = verdict
         && level >= Level::Serializable
     {
-        assert!(is_serial_order(history, level, order), "{level}: {order:?} of\n{}", shown(history));
+        assert!(
+            is_serial_order(&Initial::new(), history, level, order),
+            "{level}: {order:?} of\n{}",
+            shown(history)
+        );
     }
     for anomaly in verdict.anomalies() {
         assert!(level.forbids(anomaly.phenomenon, anomaly.beyond), "{level}: {anomaly:?}");
@@ -89,39 +94,54 @@ fn random_histories_over_registers() {
     random(false, 2, 1500);
 }
 
-/// Makes most writes of a register write the same values, so that reads do not show which write they saw.
-fn with_repeated_values(mut history: Vec<Transaction>) -> Vec<Transaction> {
-    for op in history.iter_mut().flat_map(|transaction| &mut transaction.ops) {
-        if let Op::Write { value: Scalar::Number(value), .. }
-        | Op::Read { saw: Some(Saw::Value(Scalar::Number(value))), .. } = op
-        {
-            *value %= 3;
-        }
+#[test]
+fn random_histories_with_repeated_values_at_all_levels() {
+    let (mut rng, count) = (Rng(4), 3000);
+    let mut held = vec![0; Isolation::all().count()];
+    for at in 0..count {
+        let found = compare(&mut rng, 2 + at % 4).unwrap_or_else(|difference| panic!("{difference}"));
+        held.iter_mut().zip(found).for_each(|(held, holds)| *held += usize::from(holds));
     }
-    history
+    assert!(held.iter().all(|held| (count / 50..count - count / 50).contains(held)), "{held:?}");
 }
 
+/// Returns concurrent transactions: eight that write two registers each, and some that read any two of these
+/// values.
+fn tangle(rng: &mut Rng) -> Vec<Transaction> {
+    let writes: Vec<(i64, i64)> = (0..16).map(|value| (value % 2 * 3 + rng.below(3) as i64, value)).collect();
+    let mut all: Vec<Vec<Op>> = writes
+        .chunks(2)
+        .map(|two| two.iter().map(|(key, value)| Op::write(*key, *value)).collect())
+        .collect();
+    for _ in 0..4 + rng.below(8) {
+        let seen = [0, 1].map(|half| writes[2 * rng.below(8) as usize + half]);
+        all.push(seen.map(|(key, value)| Op::read(key, value)).into());
+    }
+    (0..).zip(all).map(|(client, ops)| Transaction::ok(client, 0, rng.below(100), ops)).collect()
+}
+
+/// Of a few transactions, all writes are ordered at once. Among others, one conflict after the other is
+/// repaired.
 #[test]
-fn random_histories_with_repeated_values() {
-    let (mut rng, mut tally, mut undecided) = (Rng(4), Tally::new(), 0);
-    for at in 0..1500 {
-        let history = with_repeated_values(histories::random(&mut rng, false, 3 + at % 3));
+fn random_histories_among_other_transactions() {
+    let mut rng = Rng(5);
+    for at in 0..600 {
+        let small =
+            if at % 2 == 0 { histories::random(&mut rng, at % 8 == 0, 4 + at % 3) } else { tangle(&mut rng) };
+        let others = (100..132).map(|key| Transaction::ok(key as u64, 0, 100, vec![Op::write(key, 1)]));
+        let history: Vec<Transaction> = small.iter().cloned().chain(others).collect();
         for level in Level::ALL {
             let verdict = check(&history, level, Budget::default());
-            if matches!(verdict, Verdict::Undecided { .. }) {
-                undecided += 1;
-                continue;
-            }
-            let expected = explains(&history, level);
-            assert_eq!(verdict.holds(), expected, "{level}: {verdict:#?} of\n{}", shown(&history));
-            tally.entry(level).or_default()[usize::from(expected)] += 1;
+            let expected = check(&small, level, Budget::default()).holds();
+            assert_eq!(
+                (verdict.holds(), verdict.anomalies().is_empty()),
+                (expected, expected),
+                "{}",
+                shown(&small)
+            );
             check_answer(&history, level, &verdict);
         }
     }
-    println!("{undecided} undecided");
-    // Of a weaker level, the search only finds that it holds.
-    tally.retain(|level, _| matches!(level, Level::Serializable | Level::StrictSerializable));
-    both_occur(&tally);
 }
 
 /// Returns the number of random histories until a check with a planted fault disagrees with brute force.
@@ -130,18 +150,18 @@ fn noticed_after(fault: Fault, most: usize) -> Option<usize> {
     (0..most).find(|at| {
         let mut history = histories::random(&mut rng, at % 2 == 0, 3 + at % 3);
         if at % 4 == 1 {
-            history = with_repeated_values(history);
+            history = with_values(3, history);
         }
         Level::ALL.into_iter().any(|level| {
             let verdict = check_with(&history, level, Budget::default(), fault);
             let is_decided = !matches!(verdict, Verdict::Undecided { .. });
-            is_decided && verdict.holds() != explains(&history, level)
+            is_decided && verdict.holds() != explains(&Initial::new(), &history, level)
         })
     })
 }
 
-/// The first choice of an order of writes fails: `b` would come before `a`, and then neither could `h` read
-/// before `g` writes, nor `h2` before `g2`.
+/// If `b` is chosen to come before `a`, neither can `h` read before `g` writes, nor `h2` before `g2`. The
+/// times of the returns determine the first choice.
 #[test]
 fn a_choice_that_fails_is_taken_back() {
     let transactions = [
@@ -161,11 +181,17 @@ fn a_choice_that_fails_is_taken_back() {
     // Of a few transactions, all writes would be ordered at once.
     let others = (0..40).map(|key| vec![Op::write(key, 1)]);
     let numbered = (0..).zip(transactions.into_iter().map(|(_, ops)| ops).chain(others));
-    let history: Vec<Transaction> = numbered.map(|(at, ops)| Transaction::ok(at, 0, 100 + at, ops)).collect();
-    let verdict = check(&history, Level::Serializable, Budget::default());
-    assert!(verdict.holds());
-    check_answer(&history, Level::Serializable, &verdict);
-    assert!(!check_with(&history, Level::Serializable, Budget::default(), Fault::NeverBacksUp).holds());
+    let mut history: Vec<Transaction> = numbered.map(|(at, ops)| Transaction::ok(at, 0, 0, ops)).collect();
+    let (mut rng, mut taken_back) = (Rng(6), 0);
+    for _ in 0..200 {
+        history.iter_mut().for_each(|transaction| transaction.returned = Some(rng.below(1000)));
+        let verdict = check(&history, Level::Serializable, Budget::default());
+        assert!(verdict.holds());
+        check_answer(&history, Level::Serializable, &verdict);
+        let faulty = check_with(&history, Level::Serializable, Budget::default(), Fault::NeverBacksUp);
+        taken_back += usize::from(!faulty.holds());
+    }
+    assert!(taken_back > 0);
 }
 
 #[test]

@@ -1,8 +1,11 @@
 //! Large histories of transactions with blind writes, of which no read shows the order.
 
 use crate::histories::Rng;
+use crate::repeated::with_values;
 use stormglass_checker::Budget;
-use stormglass_checker::transactions::{Level, Op, Saw, Scalar, Transaction, Verdict, check};
+use stormglass_checker::transactions::{
+    Anomaly, Initial, Isolation, Level, Op, Saw, Scalar, Transaction, Verdict, check, check_from,
+};
 
 /// Returns the history of a store with snapshot isolation: `clients` clients run `length` transactions each, of 15 reads and
 /// writes of `keys` registers. All clients run at the same times, so that times do not show the order.
@@ -80,4 +83,86 @@ fn a_lost_update_among_blind_writes_is_found() {
     history.push(update(102, Op::read("counter", 1), 3));
     let verdict = check(&history, Level::SnapshotIsolation, Budget::default());
     assert!(matches!(verdict, Verdict::Violated { .. }), "{verdict:?}");
+}
+
+/// Returns a strictly serializable history of clients that never pause, of up to four reads and writes of
+/// `keys` registers. One of a hundred outcomes is unknown.
+fn in_real_time(clients: usize, length: usize, keys: u64) -> Vec<Transaction> {
+    let mut rng = Rng(clients as u64);
+    let mut free = vec![0_u64; clients];
+    let times = |_| {
+        let client = (0..clients).min_by_key(|client| free[*client]).unwrap();
+        let (call, duration) = (free[client] + 1, 50 + rng.below(2000));
+        free[client] = call + duration;
+        [call + rng.below(duration), call, call + duration, client as u64]
+    };
+    let mut times: Vec<[u64; 4]> = (0..length).map(times).collect();
+    times.sort_unstable();
+    let (mut store, mut value) = (vec![None; keys as usize], 0);
+    let transaction = |[_, call, returned, client]: [u64; 4]| {
+        let count = 1 + rng.below(4);
+        let op = |_| {
+            let key = rng.below(keys) as usize;
+            if rng.below(2) == 0 {
+                return store[key].map_or(Op::null(key as i64), |seen: i64| Op::read(key as i64, seen));
+            }
+            value += 1;
+            store[key] = Some(value);
+            Op::write(key as i64, value)
+        };
+        let ops = (0..count).map(op).collect();
+        match rng.below(100) {
+            0 => Transaction::unknown(client, call, ops),
+            _ => Transaction::ok(client, call, returned, ops),
+        }
+    };
+    times.into_iter().map(transaction).collect()
+}
+
+/// Returns a budget of this many states for each transaction.
+fn linear(history: &[Transaction], each: u64) -> Budget {
+    Budget { states: each * history.len() as u64, ..Budget::default() }
+}
+
+#[test]
+fn registers_in_real_time_need_a_linear_budget() {
+    for (clients, length, keys) in [(10, 10_000, 10), (40, 2000, 30)] {
+        let history = in_real_time(clients, length, keys);
+        for level in Level::ALL {
+            let verdict = check(&history, level, linear(&history, 100));
+            assert!(verdict.holds(), "{clients} clients, {level}: {verdict:?}");
+        }
+    }
+}
+
+/// Adds three transactions near the end, of which the last reads what the second overwrote.
+fn with_stale_read(mut history: Vec<Transaction>) -> Vec<Transaction> {
+    let at = history[history.len() - 100].call;
+    let ops = [Op::write("x", 1), Op::write("x", 1), Op::write("x", 2), Op::read("x", 1)];
+    let added = (0..)
+        .zip(ops)
+        .map(|(nth, op)| Transaction::ok(1000 + nth, at + 10 * nth, at + 10 * nth + 5, vec![op]));
+    history.extend(added);
+    history
+}
+
+#[test]
+fn a_stale_read_in_a_long_history_is_found() {
+    let mut history = with_stale_read(in_real_time(10, 10_000, 10));
+    history.remove(10_000);
+    let verdict = check(&history, Level::StrictSerializable, linear(&history, 100));
+    assert_eq!(verdict.anomalies().first().map(Anomaly::name).as_deref(), Some("G-single-realtime"));
+}
+
+#[test]
+fn long_histories_with_repeated_values_are_decided() {
+    let history = with_values(5, in_real_time(10, 2000, 10));
+    for level in Isolation::all() {
+        let verdict = check_from(&Initial::new(), &history, level, Budget::default());
+        assert!(verdict.holds(), "{level}: {verdict:?}");
+    }
+    let wrong = with_stale_read(with_values(5, in_real_time(5, 200, 10)));
+    assert!(!check(&wrong, Level::StrictSerializable, Budget::default()).anomalies().is_empty());
+    let little = Budget { states: 100, ..Budget::default() };
+    assert!(matches!(check(&wrong, Level::StrictSerializable, little), Verdict::Undecided { .. }));
 }

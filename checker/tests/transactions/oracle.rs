@@ -1,7 +1,7 @@
 //! Isolation levels by their definitions, decided by brute force that shares no code with the checker.
 
-use std::collections::{BTreeMap, BTreeSet};
-use stormglass_checker::transactions::{Level, Op, Saw, Scalar, Status, Transaction};
+use std::collections::BTreeMap;
+use stormglass_checker::transactions::{Initial, Level, Op, Saw, Scalar, Status, Transaction};
 
 /// By key, all values that were written, in order. The value of a register is the last one.
 type State = BTreeMap<Scalar, Vec<Scalar>>;
@@ -32,52 +32,9 @@ fn kind(level: Level) -> (Kind, Order) {
     }
 }
 
-/// Returns the states that a history may begin with: the empty one, and if a value was written to a key twice,
-/// any state of values that were read and written, unless an aborted write of them was called before each read
-/// returned.
-fn initial_states(history: &[Transaction]) -> BTreeSet<State> {
-    let committed = history.iter().filter(|transaction| transaction.status != Status::Fail);
-    let mut written =
-        committed.flat_map(|transaction| &transaction.ops).filter_map(|op| Some((op.key(), op.written()?)));
-    let mut states = BTreeSet::from([State::new()]);
-    let mut met = BTreeSet::new();
-    if written.all(|write| met.insert(write)) {
-        return states;
-    }
-    for op in history.iter().flat_map(|transaction| &transaction.ops) {
-        let Op::Read { key, saw: Some(Saw::Value(value)) } = op else { continue };
-        let is_read =
-            |transaction: &Transaction| transaction.status == Status::Ok && transaction.ops.contains(op);
-        let is_read_before = |call: u64| {
-            history
-                .iter()
-                .any(|reader| is_read(reader) && reader.returned.is_some_and(|returned| returned < call))
-        };
-        let is_aborted = |transaction: &Transaction| {
-            let writes = |other: &Op| other.key() == key && other.written() == Some(value);
-            transaction.status == Status::Fail
-                && transaction.ops.iter().any(writes)
-                && !is_read_before(transaction.call)
-        };
-        let is_written = |transaction: &Transaction| {
-            transaction.status != Status::Fail
-                && transaction.ops.iter().any(|other| other.key() == key && other.written() == Some(value))
-        };
-        if history.iter().any(is_aborted) || !history.iter().any(is_written) {
-            continue;
-        }
-        let without: Vec<State> = states.iter().filter(|state| !state.contains_key(key)).cloned().collect();
-        for mut state in without {
-            state.insert(key.clone(), vec![value.clone()]);
-            states.insert(state);
-        }
-    }
-    states
-}
-
 /// Returns whether a history satisfies a level with any order, and any choice of committed ones among the
 /// transactions of unknown outcome.
-pub(crate) fn explains(history: &[Transaction], level: Level) -> bool {
+pub(crate) fn explains(initial: &Initial, history: &[Transaction], level: Level) -> bool {
     let unknown: Vec<usize> =
         (0..history.len()).filter(|at| history[*at].status == Status::Unknown).collect();
     (0..1_usize << unknown.len()).any(|chosen| {
@@ -86,26 +43,28 @@ pub(crate) fn explains(history: &[Transaction], level: Level) -> bool {
         };
         let present: Vec<bool> =
             (0..history.len()).map(|at| history[at].status != Status::Fail && !absent(at)).collect();
-        initial_states(history)
-            .into_iter()
-            .any(|state| Run { states: vec![state], ..Run::new(history, level, present.clone()) }.go_on())
+        Run::new(initial, history, level, present).go_on()
     })
 }
 
 /// Returns whether a serial execution in this order explains the history.
-pub(crate) fn is_serial_order(history: &[Transaction], level: Level, order: &[usize]) -> bool {
+pub(crate) fn is_serial_order(
+    initial: &Initial,
+    history: &[Transaction],
+    level: Level,
+    order: &[usize],
+) -> bool {
     let present: Vec<bool> = (0..history.len()).map(|at| order.contains(&at)).collect();
     let all_ok = (0..history.len()).all(|at| match history[at].status {
         Status::Ok => present[at],
         Status::Fail => !present[at],
         Status::Unknown => true,
     });
+    let mut run = Run::new(initial, history, level, present);
     all_ok
-        && initial_states(history).into_iter().any(|state| {
-            let mut run = Run { states: vec![state], ..Run::new(history, level, present.clone()) };
-            let mut order = order.iter();
-            order.all(|txn| run.phase[*txn] == Phase::Waiting && run.may_start(*txn) && run.serially(*txn))
-        })
+        && order
+            .iter()
+            .all(|txn| run.phase[*txn] == Phase::Waiting && run.may_start(*txn) && run.serially(*txn))
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -129,9 +88,10 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    fn new(history: &'a [Transaction], level: Level, present: Vec<bool>) -> Self {
+    fn new(initial: &Initial, history: &'a [Transaction], level: Level, present: Vec<bool>) -> Self {
         let (phase, snapshot) = (vec![Phase::Waiting; history.len()], vec![0; history.len()]);
-        Self { history, level, present, phase, states: vec![State::new()], snapshot, commits: Vec::new() }
+        let state = initial.iter().map(|(key, value)| (key.clone(), vec![value.clone()])).collect();
+        Self { history, level, present, phase, states: vec![state], snapshot, commits: Vec::new() }
     }
 
     fn go_on(&mut self) -> bool {

@@ -4,7 +4,7 @@ use stormglass_checker::Budget;
 use stormglass_checker::transactions::{Anomaly, Level, Op, Transaction, Verdict, Why, check};
 
 /// Returns concurrent transactions of different clients.
-fn concurrent(transactions: Vec<Vec<Op>>) -> Vec<Transaction> {
+pub(crate) fn concurrent(transactions: Vec<Vec<Op>>) -> Vec<Transaction> {
     let all = transactions.into_iter().enumerate();
     all.map(|(client, ops)| Transaction::ok(client as u64, 0, 100, ops)).collect()
 }
@@ -256,8 +256,6 @@ fn rules_that_a_history_must_keep() {
     let one = |ops| Transaction::ok(0, 0, 10, ops);
     let other = |ops| Transaction::ok(1, 20, 30, ops);
     let write = || vec![Op::write("x", 1)];
-    let append = || vec![Op::append("x", 1)];
-    assert!(why(&[one(append()), other(append())]).starts_with("T0 and T1 both wrote 1 to x"));
     assert!(why(&[one(write()), other(vec![Op::append("x", 2)])]).starts_with("T1 uses x as a list"));
     assert!(why(&[Transaction::ok(0, 10, 5, write())]).starts_with("T0 returned before it was called"));
     let open = Transaction { client: 1, ..one(vec![]) };

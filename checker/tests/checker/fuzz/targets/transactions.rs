@@ -6,7 +6,9 @@ mod oracle;
 use oracle::{explains, is_serial_order};
 use stormglass_checker::Budget;
 use stormglass_checker::format::Format;
-use stormglass_checker::transactions::{Keys, Level, Status, Transaction, Verdict, check, jsonl, read};
+use stormglass_checker::transactions::{
+    Initial, Keys, Level, Status, Transaction, Verdict, check, jsonl, read,
+};
 
 /// The greatest numbers of transactions and of their micro-operations for brute force.
 const FEW: (usize, usize) = (4, 16);
@@ -66,11 +68,18 @@ fn check_all_levels(history: &[Transaction]) {
             }
         };
         if is_small {
-            assert_eq!(explains(history, *level), expected, "{level}: {verdict:#?}\n{history:#?}");
+            assert_eq!(
+                explains(&Initial::new(), history, *level),
+                expected,
+                "{level}: {verdict:#?}\n{history:#?}"
+            );
         }
         if let (Verdict::Holds { order }, Level::Serializable | Level::StrictSerializable) = (verdict, level)
         {
-            assert!(is_serial_order(history, *level, order), "{level}: {order:?}\n{history:#?}");
+            assert!(
+                is_serial_order(&Initial::new(), history, *level, order),
+                "{level}: {order:?}\n{history:#?}"
+            );
         }
     }
     // No transaction both aborted and committed.
