@@ -39,6 +39,7 @@
 mod bars;
 mod check;
 mod client_names;
+mod client_order;
 mod combine;
 pub mod consistency;
 mod direct;
@@ -69,6 +70,7 @@ pub use check::{Checker, check, check_detailed, check_parallel, holds};
 #[doc(hidden)]
 pub use check::{check_by, decide, decide_directly, holds_by};
 pub use client_names::ClientNames;
+pub use client_order::check_client_order;
 pub use explain::{Clock, Explainer, draw, explain};
 #[doc(hidden)]
 pub use fault::Fault;

@@ -124,10 +124,9 @@ fn transactions() {
     let before = r#"{"client":0,"txn":[["r","x",1],["w","x",2]],"type":"ok","call":1,"return":2}
 {"client":1,"txn":[["w","x",1]],"type":"ok","call":3,"return":4}
 {"client":1,"txn":[["w","x",1]],"type":"ok","call":5,"return":6}"#;
-    check(before, "--model rw-register --level strict-serializable")
-        .code(0)
-        .stdout("only if registers had values before the first transaction: x = 1\n");
-    check(before, "--model rw-register --level strict-serializable --initial x=5").code(3);
+    check(before, "--model rw-register --level strict-serializable").code(1).stdout("--initial x=1\n");
+    check(before, "--model rw-register --level strict-serializable --initial x=1").code(0);
+    check(before, "--model rw-register --level strict-serializable --initial x=5").code(1);
 }
 
 /// Draws numbers for histories.

@@ -5,8 +5,11 @@ use serde_json::Value;
 use crate::Test;
 use crate::checks::check;
 
-pub(crate) const TESTS: &[Test] =
-    &[("check_takes_an_initial_state", initial), ("check_names_other_causes_of_a_violation", hints)];
+pub(crate) const TESTS: &[Test] = &[
+    ("check_takes_an_initial_state", initial),
+    ("check_guesses_no_initial_state", no_guess),
+    ("check_names_other_causes_of_a_violation", hints),
+];
 
 fn initial() {
     let bank = r#"{"client":0,"op":"read","output":{"a":10},"call":1,"return":2}
@@ -73,6 +76,38 @@ fn initial() {
     check(&[("t", &transaction.replace(",0]", ",null]"))], &format!("{flags} --initial 0"))
         .code(1)
         .stdout("although x began as 0");
+}
+
+fn no_guess() {
+    let lost = r#"{"client":0,"txn":[["w","x",7]],"type":"ok","call":0,"return":50}
+{"client":1,"txn":[["r","x",7],["w","x",8]],"type":"ok","call":10,"return":60}
+{"client":2,"txn":[["r","x",7],["w","x",8]],"type":"ok","call":20,"return":70}
+"#;
+    for level in ["snapshot-isolation", "repeatable-read", "strict-serializable"] {
+        let flags = format!("--model rw-register --level {level}");
+        check(&[("lost", lost)], &flags).code(1).stdout("lost-update").stdout("--initial x=7\n");
+        check(&[("lost", lost)], &format!("{flags} --initial x=7")).code(0);
+        check(&[("lost", lost)], &format!("{flags} --initial x=8")).code(1);
+    }
+    // No state explains all of this, but the reads need one.
+    let still = lost.replace(r#"["w","x",7]"#, r#"["w","y",7]"#);
+    let flags = "--model rw-register --level serializable";
+    check(&[("still", &still)], flags).code(1).stdout("no transaction wrote").stdout("--initial x=7\n");
+    check(&[("still", &still)], &format!("{flags} --initial 7")).code(1).stdout("lost-update");
+    check(&[("still", &still)], &format!("{flags} --initial [7]")).code(64).stderr("expected a single value");
+
+    let list = r#"{"client":0,"txn":[["append","x",3],["r","x",[1,2,3]]],"type":"ok","call":0,"return":5}"#;
+    let flags = "--model list-append --level read-uncommitted";
+    check(&[("list", list)], flags).code(1).stdout("--initial '{\"x\":[");
+    check(&[("list", list)], &format!("{flags} --initial [1,2]")).code(0);
+    check(&[("list", list)], &format!("{flags} --initial 1")).code(64).stderr("expected a list");
+
+    let bank = r#"{"client":0,"op":"read","output":{"a":10},"call":1,"return":2}
+{"client":0,"op":"read","output":{"a":6,"b":5},"call":5,"return":6}
+"#;
+    for level in ["linearizable", "sequential"] {
+        check(&[("bank", bank)], &format!("--model bank --level {level}")).code(1).stdout("--initial gives");
+    }
 }
 
 fn hints() {

@@ -52,6 +52,14 @@ fn coarse() {
     let said = check(&fine, "--model kv --json").code(0);
     let json: Value = serde_json::from_str(&said.out).unwrap();
     assert_eq!(json[0]["coarse_instants"], 1);
+    check(&fine, "--model kv").code(0).stdout("the order that was found keeps that of each client");
+    // The first client misses its own write at the instant at which the second calls again.
+    let own = r#"{"client":0,"op":"put","key":"k","value":"1","call":0,"return":5}
+{"client":0,"op":"get","key":"k","output":null,"call":5,"return":9}
+{"client":1,"op":"get","key":"j","output":null,"call":0,"return":5}
+{"client":1,"op":"get","key":"j","output":null,"call":5,"return":9}
+"#;
+    check(own, "--model kv").code(1).stdout("no order that keeps the order of each client explains together");
     // A violation elsewhere does not depend on these times.
     let wrong = fine.replace("\"output\":\"2\"", "\"output\":\"9\"");
     let said = check(&wrong, "--model kv").code(1);

@@ -162,7 +162,7 @@ fn combinations() {
     for (flags, words) in [
         (
             "--model list-append",
-            "needs --level, the isolation level that the database promises: read-committed, ",
+            "needs --level, the isolation level that the database promises: read-uncommitted, ",
         ),
         ("--model list-append --level sequential", "--level sequential does not go with --model list-append"),
         (

@@ -59,6 +59,27 @@ where
     ))
 }
 
+/// Returns a hint for a bank that has more money than was deposited, whatever else is wrong with it.
+pub(super) fn money<M: Lines>(history: &[Operation<M::Input, M::Output>]) -> Option<String> {
+    let (mut deposited, mut shown) = (0_i128, 0_i128);
+    for fields in history.iter().map(fields::<M>) {
+        let amount = i128::from(fields.amount.unwrap_or(0));
+        let balance =
+            |balance: &Value| if let Value::Number(balance) = balance { i128::from(*balance) } else { 0 };
+        match &fields.output {
+            Some(Value::Map(balances)) => shown = shown.max(balances.values().map(balance).sum()),
+            _ if fields.op == "deposit" => deposited += amount,
+            _ if fields.ok == Some(true) => shown = shown.max(amount),
+            _ => {}
+        }
+    }
+    (shown > deposited).then(|| {
+        "the accounts have more money than was deposited; --initial gives their first balances (account=balance,…, \
+         @FILE or first-read)"
+            .to_owned()
+    })
+}
+
 /// Returns states that the first replies show and that nothing before them explains. `returned` are the
 /// operations in the order of their returns.
 fn candidates(against: Against, returned: &[Fields]) -> Vec<Value> {

@@ -1,105 +1,66 @@
 //! The state before the first recorded transaction.
 //!
-//! The checker knows keys that were never written. So a read of an initial value becomes a read of `null`,
-//! and a list loses its initial elements.
+//! The checker is given the values of registers. Lists begin empty for it, so that they lose their initial
+//! elements.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::format::value::Value;
-use stormglass_checker::transactions::{Op, Recorded, Saw, Scalar, Status};
+use stormglass_checker::transactions::{self, Keys, Op, Recorded, Saw, Scalar, Status};
 
 use super::initial::{Initial, show};
 
 /// The reason why the check ends here.
 pub(super) enum Problem {
     Violated(String),
-    Undecided(String),
+    /// The state does not suit the model.
+    Unusable(String),
 }
 
-/// Replaces the initial state in all reads.
-pub(super) fn replace(initial: &Initial, recorded: &mut Recorded) -> Result<(), Problem> {
+/// Returns the initial values of the registers, and takes the initial elements out of all reads of lists.
+pub(super) fn apply(
+    initial: &Initial,
+    keys: Keys,
+    recorded: &mut Recorded,
+) -> Result<transactions::Initial, Problem> {
     let first_reads = if *initial == Initial::FirstRead { first_reads(recorded) } else { BTreeMap::new() };
     let value_of = |key: &Scalar| match initial {
         Initial::Every(value) => Some(value),
         Initial::Keys(values) => values.get(&name(key)),
         Initial::FirstRead => first_reads.get(&name(key)),
     };
-    let writes = writes(recorded);
-    for (index, transaction) in recorded.transactions.iter_mut().enumerate() {
-        if transaction.status != Status::Ok {
-            continue;
-        }
-        for op in &mut transaction.ops {
-            let description = op.to_string();
-            let Op::Read { key, saw: Some(saw) } = op else { continue };
-            let Some(value) = value_of(key).filter(|value| **value != Value::Null) else { continue };
-            let line = recorded.lines[index];
-            let lacks = || {
-                let value = show(value);
-                Problem::Violated(format!(
-                    "T{index} {description} (line {line}), although {key} began as {value}"
-                ))
-            };
-            match (&*saw, value) {
-                (Saw::Null | Saw::List(_), Value::List(initial)) => {
-                    let elements = if let Saw::List(elements) = &*saw { &elements[..] } else { &[] };
-                    let begins = elements.len() >= initial.len()
-                        && elements.iter().zip(initial).all(|(one, other)| Some(text(one)) == other.text());
-                    if !begins {
-                        return Err(lacks());
-                    }
-                    *saw = Saw::List(elements[initial.len()..].to_vec());
+    let mut registers = transactions::Initial::new();
+    let committed = recorded.transactions.iter_mut().enumerate().filter(|(_, txn)| txn.status == Status::Ok);
+    for (index, op) in committed.flat_map(|(index, txn)| txn.ops.iter_mut().map(move |op| (index, op))) {
+        let Op::Read { key, saw: Some(saw) } = op else { continue };
+        let Some(value) = value_of(key).filter(|value| **value != Value::Null) else { continue };
+        let unusable = |kind: &str| {
+            Problem::Unusable(format!("expected {kind} as the initial state of {key}; it is {}", show(value)))
+        };
+        match (keys, value) {
+            (Keys::Lists, Value::List(first)) => {
+                let elements = if let Saw::List(elements) = &*saw { &elements[..] } else { &[] };
+                let is_same = |(one, other): (&Scalar, &Value)| Some(text(one)) == other.text();
+                if elements.len() < first.len() || !elements.iter().zip(first).all(is_same) {
+                    let (line, began) = (recorded.lines[index], format!("{key} began as {}", show(value)));
+                    return Err(Problem::Violated(format!("T{index} {op} (line {line}), although {began}")));
                 }
-                (Saw::Null, _) => return Err(lacks()),
-                (Saw::Value(seen), value) if Some(text(seen)) == value.text() => {
-                    if let Some(writer) = writes.get(&(name(key), text(seen))) {
-                        return Err(Problem::Undecided(format!(
-                            "line {writer} writes {seen} to {key}, which is its initial value; every value must be new"
-                        )));
-                    }
-                    *saw = Saw::Null;
-                }
-                _ => {}
+                *saw = Saw::List(elements[first.len()..].to_vec());
             }
-        }
-    }
-    Ok(())
-}
-
-/// Names the values that registers must have had before the first transaction if this order is to explain the
-/// history; `None` if it needs none.
-pub(super) fn assumed(recorded: &Recorded, order: &[usize]) -> Option<String> {
-    const MOST: usize = 5;
-    let mut met: BTreeSet<&Scalar> = BTreeSet::new();
-    let mut assumed: Vec<String> = Vec::new();
-    for transaction in order.iter().map(|at| &recorded.transactions[*at]) {
-        for op in &transaction.ops {
-            match op {
-                // The reads of other transactions say nothing.
-                Op::Read { .. } if transaction.status != Status::Ok => {}
-                Op::Read { saw: None, .. } => {}
-                Op::Read { key, saw: Some(Saw::Value(value)) } if met.insert(key) => {
-                    assumed.push(format!("{key} = {value}"));
+            (Keys::Lists, _) => return Err(unusable("a list, as in '[1,2]',")),
+            // The command line does not tell 5 from "5": the value has the type that the reads show.
+            (Keys::Registers, _) => match (&*saw, value.text().ok_or_else(|| unusable("a single value"))?) {
+                (Saw::Value(seen), given) if text(seen) == given => {
+                    _ = registers.insert(key.clone(), seen.clone())
                 }
-                _ => _ = met.insert(op.key()),
-            }
+                (_, given) => {
+                    let scalar = || given.parse().map_or_else(|_| given.as_str().into(), Scalar::Number);
+                    registers.entry(key.clone()).or_insert_with(scalar);
+                }
+            },
         }
     }
-    let more = assumed.len().saturating_sub(MOST);
-    assumed.truncate(MOST);
-    if more > 0 {
-        assumed.push(format!("{more} more"));
-    }
-    let values = assumed.join(", ");
-    (!assumed.is_empty())
-        .then(|| format!("this holds only if registers had values before the first transaction: {values}"))
-}
-
-/// Returns the line of a transaction that wrote a value to a key.
-fn writes(recorded: &Recorded) -> BTreeMap<(String, String), u64> {
-    let ops = recorded.transactions.iter().zip(&recorded.lines);
-    let ops = ops.flat_map(|(transaction, line)| transaction.ops.iter().map(move |op| (op, *line)));
-    ops.filter_map(|(op, line)| Some(((name(op.key()), text(op.written()?)), line))).collect()
+    Ok(registers)
 }
 
 /// Returns what the first read of each key saw, where its transaction returned before any other that writes the
@@ -140,7 +101,7 @@ fn first_reads(recorded: &Recorded) -> BTreeMap<String, Value> {
         .collect()
 }
 
-fn value(saw: &Saw) -> Value {
+pub(super) fn value(saw: &Saw) -> Value {
     match saw {
         Saw::Null => Value::Null,
         Saw::Value(value) => Value::Text(text(value)),
@@ -158,7 +119,7 @@ fn text(scalar: &Scalar) -> String {
 }
 
 /// Returns a key as it is written on the command line: `x` for `:x`.
-fn name(key: &Scalar) -> String {
+pub(super) fn name(key: &Scalar) -> String {
     let text = text(key);
     text.strip_prefix(':').map(str::to_owned).unwrap_or(text)
 }

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use stormglass_checker::consistency::Guarantee;
-use stormglass_checker::transactions::Level as Isolation;
+use stormglass_checker::transactions::{self, Isolation};
 
 use super::Against;
 
@@ -27,7 +27,11 @@ pub(super) enum Level {
     WritesFollowReads,
     /// The four levels above together, with one order of all writes
     Causal,
+    /// Transactions: the committed writes have one order; a read may see any write
+    ReadUncommitted,
     ReadCommitted,
+    /// Transactions: as defined by Adya, which without predicates is serializable
+    RepeatableRead,
     SnapshotIsolation,
     StrongSessionSnapshotIsolation,
     StrongSnapshotIsolation,
@@ -54,13 +58,17 @@ impl Level {
             | Level::MonotonicWrites
             | Level::WritesFollowReads
             | Level::Causal => return None,
-            Level::ReadCommitted => Isolation::ReadCommitted,
-            Level::SnapshotIsolation => Isolation::SnapshotIsolation,
-            Level::StrongSessionSnapshotIsolation => Isolation::StrongSessionSnapshotIsolation,
-            Level::StrongSnapshotIsolation => Isolation::StrongSnapshotIsolation,
-            Level::Serializable => Isolation::Serializable,
-            Level::StrongSessionSerializable => Isolation::StrongSessionSerializable,
-            Level::StrictSerializable => Isolation::StrictSerializable,
+            Level::ReadUncommitted => Isolation::ReadUncommitted,
+            Level::RepeatableRead => Isolation::RepeatableRead,
+            Level::ReadCommitted => transactions::Level::ReadCommitted.into(),
+            Level::SnapshotIsolation => transactions::Level::SnapshotIsolation.into(),
+            Level::StrongSessionSnapshotIsolation => {
+                transactions::Level::StrongSessionSnapshotIsolation.into()
+            }
+            Level::StrongSnapshotIsolation => transactions::Level::StrongSnapshotIsolation.into(),
+            Level::Serializable => transactions::Level::Serializable.into(),
+            Level::StrongSessionSerializable => transactions::Level::StrongSessionSerializable.into(),
+            Level::StrictSerializable => transactions::Level::StrictSerializable.into(),
         })
     }
 
@@ -93,7 +101,9 @@ impl Level {
             Level::MonotonicWrites => "monotonic in writes",
             Level::WritesFollowReads => "writing after reads",
             Level::Causal => "causal",
+            Level::ReadUncommitted => "read uncommitted",
             Level::ReadCommitted => "read committed",
+            Level::RepeatableRead => "repeatable read",
             Level::SnapshotIsolation => "snapshot isolated",
             Level::StrongSessionSnapshotIsolation => "strong session snapshot isolated",
             Level::StrongSnapshotIsolation => "strong snapshot isolated",

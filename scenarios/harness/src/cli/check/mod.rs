@@ -7,6 +7,7 @@
 
 mod convergence;
 mod earlier_state;
+mod earlier_values;
 mod follow;
 mod help;
 mod hints;
@@ -163,7 +164,7 @@ enum Against {
     Bank,
     /// Transactions of appends to lists and reads of them
     ListAppend,
-    /// Transactions of writes to registers and reads of them, each value written once
+    /// Transactions of writes to registers and reads of them
     RwRegister,
 }
 

@@ -9,13 +9,17 @@ use stormglass_checker::format::{Format, Imported, Recorded};
 use stormglass_checker::{self as checker, Budget, CheckResult, Clock, Explainer, Operation, Refined, Why};
 
 use super::level::Level;
-use super::result::{FileResult, count, none_of};
+use super::result::{FileResult, Outcome, count, none_of};
 use super::{
-    Check, CommandError, FailedCas, convergence, earlier_state, hints, initial, open, page, sessions,
+    Against, Check, CommandError, FailedCas, Verdict, convergence, earlier_state, hints, initial, open, page,
+    sessions,
 };
 
 /// Columns of a drawn counterexample.
 const WIDTH: usize = 100;
+
+/// The most operations that a sentence names.
+const NAMED: usize = 12;
 
 /// Bytes that the search for a sequential order may remember, if `--memory` is not given.
 const MEMORY: u64 = 1 << 30;
@@ -99,6 +103,11 @@ impl Check {
             page::add_states(operations, &model, &imported, &result.order);
             operations.truncate(number);
         }
+        let is_violation = result.outcome == Outcome::Checked(Verdict::Safety);
+        if is_violation && self.model == Against::Bank && self.initial.is_none() && result.remarks.is_empty()
+        {
+            result.remarks.extend(earlier_state::money::<M>(&imported.history.operations));
+        }
         if level.asks_for_time() {
             result.warn_of_coarse_times(coarse);
         }
@@ -121,14 +130,33 @@ impl Check {
     {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         let found = checker::check_parallel(cores, model, &imported.history.operations, self.budget());
+        let in_client_order = match &found.verdict {
+            checker::Verdict::Linearizable { witness } if refined.coarse > 0 => {
+                let budget = Budget { states: self.budget().states / 10, ..self.budget() };
+                Some(checker::check_client_order(
+                    model,
+                    &imported.history.operations,
+                    witness.clone(),
+                    budget,
+                ))
+            }
+            _ => None,
+        };
         refined.restore(&mut imported.history.operations);
         let recorded = &imported.history;
         let history = &recorded.operations;
         let (decided_by, remark) = (decided_by(&found), format!(", {found}"));
         let result = match found.verdict {
-            checker::Verdict::Linearizable { witness, .. } => {
-                FileResult::holds(file, Level::Linearizable, witness)
-            }
+            checker::Verdict::Linearizable { witness, .. } => match in_client_order {
+                Some(checker::Verdict::Linearizable { witness }) => FileResult {
+                    keeps_client_order: true,
+                    ..FileResult::holds(file, Level::Linearizable, witness)
+                },
+                Some(checker::Verdict::NotLinearizable(found)) => {
+                    return against_client_order(model, file, imported, *found);
+                }
+                _ => FileResult::holds(file, Level::Linearizable, witness),
+            },
             checker::Verdict::NotLinearizable(counterexample) => {
                 let clock = if recorded.timed { Clock::Nanoseconds } else { Clock::Events };
                 let explainer = Explainer::new(model, history).clock(clock).clients(imported.clients.clone());
@@ -168,6 +196,34 @@ impl Check {
             hints.extend(earlier_state::hint(model, self.model, imported, counterexample));
         }
         hints
+    }
+}
+
+/// Returns the violation of a history that only equal times make look linearizable.
+fn against_client_order<M: Lines>(
+    model: &M,
+    file: &str,
+    imported: &File<M>,
+    found: checker::Counterexample,
+) -> FileResult {
+    let recorded = &imported.history;
+    let explainer = Explainer::new(model, &recorded.operations).clients(imported.clients.clone());
+    let lines: Vec<u64> = found.operations.iter().map(|index| recorded.lines[*index]).collect();
+    let names = found.operations.iter().zip(&lines).take(NAMED);
+    let names: Vec<String> =
+        names.map(|(index, line)| format!("{} (line {line})", explainer.name(*index))).collect();
+    let more = if lines.len() > NAMED { " and more" } else { "" };
+    let sentence =
+        format!("no order that keeps the order of each client explains together: {}{more}", names.join(", "));
+    FileResult {
+        remark: format!(", refuted by {}", checker::Path::Search),
+        decided_by: BTreeMap::from([(checker::Path::Search.to_string(), 1)]),
+        key: found.key,
+        minimal: Some(found.minimal),
+        lines,
+        contradiction: found.operations,
+        order: found.explained,
+        ..FileResult::violated(file, Level::Linearizable, sentence)
     }
 }
 

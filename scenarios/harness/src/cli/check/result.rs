@@ -53,6 +53,9 @@ pub(super) struct FileResult {
     /// is unknown.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) coarse_instants: usize,
+    /// Whether `order` keeps the order of each client at those instants, too.
+    #[serde(skip)]
+    pub(super) keeps_client_order: bool,
     /// The anomalies of transactions, most severe first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) anomalies: Vec<Anomaly>,
@@ -158,6 +161,7 @@ impl FileResult {
             lines: Vec::new(),
             minimal: None,
             coarse_instants: 0,
+            keeps_client_order: false,
             anomalies: Vec::new(),
             summary: None,
             order: Vec::new(),
@@ -174,8 +178,12 @@ impl FileResult {
         self.coarse_instants = instants;
         if instants > 0 && self.outcome == Outcome::Checked(Verdict::Holds) {
             let times = if instants == 1 { "1 instant".to_owned() } else { format!("{instants} instants") };
+            let consequence = match self.keeps_client_order {
+                true => "the order that was found keeps that of each client",
+                false => "a violation there may be missed",
+            };
             self.sentence = Some(format!(
-                "times are too coarse to order the operations of several clients at {times}: a violation there may be missed"
+                "times are too coarse to order the operations of several clients at {times}: {consequence}"
             ));
         }
     }

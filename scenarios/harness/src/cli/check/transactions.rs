@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use stormglass_checker::format::Imported;
-use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status, Verdict};
+use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status, Verdict, check_from};
 
-use super::initial::Initial;
+use super::initial_reads::Problem;
 use super::level::Level;
 use super::result::{Anomaly, Edge, FileResult, count, none_of};
-use super::{Check, initial_reads, open, page};
+use super::{Check, earlier_values, initial_reads, open, page};
 
 /// The most micro-operations of a transaction that are shown.
 const MOST: usize = 12;
@@ -38,24 +38,27 @@ impl Check {
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
         // The page shows what the file says; the initial state is then taken out of the reads.
         let drawn = self.html.is_some().then(|| page::transactions(&imported));
-        let read =
-            self.initial.as_ref().map(|initial| initial_reads::replace(initial, &mut imported.history));
-        let mut result = match read {
-            Some(Err(initial_reads::Problem::Violated(sentence))) => {
-                FileResult::violated(file, level, sentence)
+        let apply = |initial| initial_reads::apply(initial, keys, &mut imported.history);
+        let mut result = match self.initial.as_ref().map(apply).transpose().map(Option::unwrap_or_default) {
+            Err(Problem::Violated(sentence)) => FileResult::violated(file, level, sentence),
+            Err(Problem::Unusable(expected)) => {
+                return FileResult::unreadable(file, level, format!("{file}: {expected}"));
             }
-            Some(Err(initial_reads::Problem::Undecided(why))) => FileResult::undecided(file, level, why),
-            _ => match transactions::check(&imported.history.transactions, isolation, self.budget()) {
-                Verdict::Holds { order } => self.explained(keys, level, file, &imported.history, order),
-                Verdict::Undecided { explored, why } => {
-                    FileResult::undecided(file, level, format!("{why}{}", effort(explored)))
+            Ok(initial) => {
+                match check_from(&initial, &imported.history.transactions, isolation, self.budget()) {
+                    Verdict::Holds { order } => FileResult::holds(file, level, order),
+                    Verdict::Undecided { explored, why } => {
+                        FileResult::undecided(file, level, format!("{why}{}", effort(explored)))
+                    }
+                    Verdict::Violated { anomalies } => {
+                        let mut result = violated(file, level, &anomalies, &imported);
+                        if self.initial.is_none() {
+                            result.remarks.extend(earlier_values::hint(keys, isolation, &imported.history));
+                        }
+                        result
+                    }
                 }
-                Verdict::Violated { anomalies } => {
-                    let mut result = violated(file, level, &anomalies, &imported);
-                    result.remarks.extend(self.earlier_state(isolation, &imported.history));
-                    result
-                }
-            },
+            }
         };
         result.remark = format!("{}{}", count("transaction", number, unknown), result.remark);
         (result.operations, result.unknown_outcomes) = (number, unknown);
@@ -63,57 +66,6 @@ impl Check {
         result.format = Some(imported.history.format.to_string());
         result.page = drawn.map(|operations| self.page(level, &result, imported.history.timed, &operations));
         result
-    }
-}
-
-impl Check {
-    /// Returns the result for a history that an order explains.
-    fn explained(
-        &self,
-        keys: Keys,
-        level: Level,
-        file: &str,
-        recorded: &Recorded,
-        order: Vec<usize>,
-    ) -> FileResult {
-        // Lists begin empty.
-        let assumed = match keys {
-            Keys::Registers => initial_reads::assumed(recorded, &order),
-            Keys::Lists => None,
-        };
-        match (&self.initial, assumed) {
-            // Another order may begin with the given state, but the checker looked for none.
-            (Some(Initial::Every(_) | Initial::Keys(_)), Some(other)) => {
-                let why = format!("{other}, but --initial gives another state");
-                FileResult::undecided(file, level, why)
-            }
-            (_, assumed) => {
-                let mut result = FileResult::holds(file, level, order);
-                result.remarks.extend(assumed);
-                result
-            }
-        }
-    }
-
-    /// Names the state before the first transaction, if that would explain a violation.
-    fn earlier_state(&self, isolation: transactions::Level, recorded: &Recorded) -> Option<String> {
-        const MOST: usize = 100_000;
-        if self.initial.is_some() || recorded.transactions.len() > MOST {
-            return None;
-        }
-        let mut trial = Recorded {
-            transactions: recorded.transactions.clone(),
-            lines: recorded.lines.clone(),
-            format: recorded.format,
-            timed: recorded.timed,
-        };
-        initial_reads::replace(&Initial::FirstRead, &mut trial).ok()?;
-        let holds = transactions::check(&trial.transactions, isolation, self.budget()).holds();
-        holds.then(|| {
-            "keys may have had values before the first transaction, which would explain this history: --initial gives them \
-             (key=value,…, @FILE or first-read)"
-                .to_owned()
-        })
     }
 }
 
