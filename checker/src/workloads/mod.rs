@@ -42,7 +42,7 @@ pub use report::{Anomaly, Malformed, Report, Verdict};
 pub use workload::Workload;
 
 use crate::client_names::ClientNames;
-use crate::transactions::Level;
+use crate::transactions::{Isolation, Level};
 use crate::verdict::Budget;
 use operation::Element;
 use run::{Entry, Run};
@@ -61,7 +61,7 @@ pub struct Settings {
     /// The accounts of a bank, besides those that transfers name. If empty, any account may exist.
     pub accounts: Vec<String>,
     /// The isolation level of transactions. The default is strict serializability, as in Maelstrom.
-    pub level: Level,
+    pub level: Isolation,
     /// The budget of the workloads that need a search: `lin-kv` and transactions.
     pub budget: Budget,
     /// The names of the clients, for sentences.
@@ -77,7 +77,7 @@ impl Default for Settings {
             forbidden: Vec::new(),
             total: 0,
             accounts: Vec::new(),
-            level: Level::StrictSerializable,
+            level: Level::StrictSerializable.into(),
             budget: Budget::default(),
             clients: ClientNames::default(),
             timed: true,

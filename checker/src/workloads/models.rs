@@ -10,7 +10,7 @@ use crate::format::events::{self, Context, Ended, Event, Process};
 use crate::format::fields::Expected;
 use crate::format::{Format, Options};
 use crate::models::cas_register::CasRegister;
-use crate::transactions::{self, Keys};
+use crate::transactions::{self, Initial, Keys};
 use crate::verdict::Verdict;
 
 /// Returns an operation as the pair of events that the readers of models take.
@@ -84,7 +84,8 @@ fn isolation(run: &mut Run<'_>, entries: &[Entry<'_>], keys: Keys) -> Result<(),
     let history = entries.iter().map(transaction).collect::<Result<Vec<_>, _>>()?;
     context.into_remarks().for_each(|remark| run.remark(remark));
     run.count("committed", entries.iter().filter(|entry| entry.is_ok()).count());
-    let verdict = transactions::check(&history, run.settings.level, run.settings.budget);
+    let verdict =
+        transactions::check_from(&Initial::new(), &history, run.settings.level, run.settings.budget);
     if let transactions::Verdict::Undecided { why, .. } = &verdict {
         run.undecided(&why.to_string());
     }
