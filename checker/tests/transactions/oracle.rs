@@ -1,9 +1,10 @@
 //! Isolation levels by their definitions, decided by brute force that shares no code with the checker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use stormglass_checker::transactions::{Initial, Level, Op, Saw, Scalar, Status, Transaction};
 
-/// By key, all values that were written, in order. The value of a register is the last one.
+/// By key, the elements of a list, or the value of a register.
 type State = BTreeMap<Scalar, Vec<Scalar>>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,7 +44,7 @@ pub(crate) fn explains(initial: &Initial, history: &[Transaction], level: Level)
         };
         let present: Vec<bool> =
             (0..history.len()).map(|at| history[at].status != Status::Fail && !absent(at)).collect();
-        Run::new(initial, history, level, present).go_on()
+        Run::new(initial, history, level, present).go_on(&mut BTreeSet::new())
     })
 }
 
@@ -67,12 +68,15 @@ pub(crate) fn is_serial_order(
             .all(|txn| run.phase[*txn] == Phase::Waiting && run.may_start(*txn) && run.serially(*txn))
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Waiting,
     Running,
     Done,
 }
+
+/// All that the rest of a run depends on: the phases, and the states that can be read.
+type Situation = (Vec<Phase>, BTreeSet<Rc<State>>);
 
 #[derive(Clone)]
 struct Run<'a> {
@@ -81,7 +85,7 @@ struct Run<'a> {
     present: Vec<bool>,
     phase: Vec<Phase>,
     /// The state after each commit.
-    states: Vec<State>,
+    states: Vec<Rc<State>>,
     /// By transaction, the number of commits in its snapshot.
     snapshot: Vec<usize>,
     commits: Vec<usize>,
@@ -91,23 +95,29 @@ impl<'a> Run<'a> {
     fn new(initial: &Initial, history: &'a [Transaction], level: Level, present: Vec<bool>) -> Self {
         let (phase, snapshot) = (vec![Phase::Waiting; history.len()], vec![0; history.len()]);
         let state = initial.iter().map(|(key, value)| (key.clone(), vec![value.clone()])).collect();
-        Self { history, level, present, phase, states: vec![state], snapshot, commits: Vec::new() }
+        Self { history, level, present, phase, states: vec![Rc::new(state)], snapshot, commits: Vec::new() }
     }
 
-    fn go_on(&mut self) -> bool {
+    fn go_on(&mut self, tried: &mut BTreeSet<Situation>) -> bool {
         let all = 0..self.history.len();
         if all.clone().all(|txn| !self.present[txn] || self.phase[txn] == Phase::Done) {
             return true;
         }
-        for txn in all.filter(|txn| self.present[*txn]) {
+        let oldest = if kind(self.level).0 == Kind::ReadCommitted { 0 } else { self.commits.len() };
+        let is_doomed = |txn: usize| self.phase[txn] == Phase::Running && self.has_conflict(txn);
+        if all.clone().any(is_doomed)
+            || !tried.insert((self.phase.clone(), self.states[oldest..].iter().cloned().collect()))
+        {
+            return false;
+        }
+        for txn in all.filter(|txn| self.present[*txn] && self.phase[*txn] != Phase::Done) {
             let mut next = self.clone();
             let fits = match (self.phase[txn], kind(self.level).0) {
-                (Phase::Done, _) => false,
                 (Phase::Waiting, Kind::Snapshot) => self.may_start(txn) && next.start(txn),
                 (Phase::Waiting, _) => self.may_start(txn) && next.serially(txn),
-                (Phase::Running, _) => next.commit(txn),
+                _ => next.commit(txn),
             };
-            if fits && next.go_on() {
+            if fits && next.go_on(tried) {
                 return true;
             }
         }
@@ -144,26 +154,27 @@ impl<'a> Run<'a> {
         self.start(txn) && self.commit(txn)
     }
 
-    /// Commits, unless a concurrent transaction committed a write to the same key.
-    fn commit(&mut self, txn: usize) -> bool {
-        let wrote = |txn: usize, key: &Scalar| {
-            self.history[txn].ops.iter().any(|op| op.written().is_some() && op.key() == key)
-        };
+    /// Returns whether a transaction that committed since the snapshot wrote the same key.
+    fn has_conflict(&self, txn: usize) -> bool {
+        let keys = |txn: usize| self.history[txn].ops.iter().filter(|op| op.written().is_some()).map(Op::key);
         let since = &self.commits[self.snapshot[txn]..];
-        if self.history[txn]
-            .ops
-            .iter()
-            .any(|op| since.iter().any(|other| op.written().is_some() && wrote(*other, op.key())))
-        {
+        keys(txn).any(|key| since.iter().any(|other| keys(*other).any(|theirs| theirs == key)))
+    }
+
+    /// Commits, unless there is a conflict.
+    fn commit(&mut self, txn: usize) -> bool {
+        if self.has_conflict(txn) {
             return false;
         }
-        let mut state = self.states[self.commits.len()].clone();
+        let mut state = State::clone(&self.states[self.commits.len()]);
         for op in &self.history[txn].ops {
-            if let Some(value) = op.written() {
-                state.entry(op.key().clone()).or_default().push(value.clone());
+            match op {
+                Op::Append { key, value } => state.entry(key.clone()).or_default().push(value.clone()),
+                Op::Write { key, value } => _ = state.insert(key.clone(), vec![value.clone()]),
+                Op::Read { .. } => {}
             }
         }
-        self.states.push(state);
+        self.states.push(Rc::new(state));
         self.commits.push(txn);
         self.phase[txn] = Phase::Done;
         true
