@@ -7,7 +7,7 @@
 //! permits more. What stays wrong with all other replies forgotten is wrong because of these replies alone.
 //!
 //! Of several such sets, the one is chosen that ends first: its last reply is the first one in time that no
-//! order explains.
+//! order explains. The exception is a set that is far larger than one that ends later.
 
 use crate::direct::{self, Ruling};
 use crate::fault::Fault;
@@ -25,6 +25,8 @@ pub(crate) struct Core {
     pub(crate) culprit: usize,
 }
 
+/// The number of replies that a reader takes in at once.
+const FEW: usize = 4;
 const MEMO: usize = 1_000_000;
 /// The states that all checks together may cost where the verdict itself took no search.
 const MIN_STATES: u64 = 4_000_000;
@@ -53,20 +55,27 @@ pub(crate) fn shrink(object: &dyn Object, views: &[View], dead_end: &DeadEnd, ex
 /// among the views.
 pub(crate) fn shrink_replies(object: &dyn Object, views: &[View], replies: &[usize]) -> Core {
     let last = replies.iter().filter_map(|at| views[*at].ret).max().unwrap_or(u64::MAX);
-    let mut minimizer = Minimizer::new(object, views, |view| view.ret.is_some_and(|ret| ret <= last));
+    let until_last = |view: &View| view.ret.is_some_and(|ret| ret <= last);
+    let mut minimizer = Minimizer::new(object, views, until_last);
     minimizer.culprit = minimizer.last_kept();
-    if !minimizer.end_at_first_violation() {
-        let given: BTreeSet<usize> = replies.iter().map(|at| views[*at].index).collect();
-        minimizer.keep(|view| given.contains(&view.index));
-        minimizer.culprit = minimizer.last_kept();
-        let before = std::mem::replace(&mut minimizer.each, minimizer.most);
-        // If these replies alone can be explained after all, minimize all replies.
-        if !matches!(minimizer.check(), Finding::Wrong { .. }) {
-            minimizer.keep(|view| view.ret.is_some());
-            minimizer.culprit = minimizer.last_kept();
+    if minimizer.end_at_first_violation() {
+        let first = minimizer.minimize();
+        // That an element was skipped may take all earlier dequeues to show, and a later reply shows it at once.
+        if first.operations.len() <= 2 * replies.len().max(FEW) {
+            return first;
         }
-        minimizer.each = before;
+        minimizer = Minimizer::new(object, views, until_last);
     }
+    let given: BTreeSet<usize> = replies.iter().map(|at| views[*at].index).collect();
+    minimizer.keep(|view| given.contains(&view.index));
+    minimizer.culprit = minimizer.last_kept();
+    let before = std::mem::replace(&mut minimizer.each, minimizer.most);
+    // If these replies alone can be explained after all, minimize all replies.
+    if !matches!(minimizer.check(), Finding::Wrong { .. }) {
+        minimizer.keep(|view| view.ret.is_some());
+        minimizer.culprit = minimizer.last_kept();
+    }
+    minimizer.each = before;
     minimizer.minimize()
 }
 

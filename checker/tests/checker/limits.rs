@@ -179,6 +179,21 @@ fn a_violation_is_found_beside_a_hard_key() {
     assert_eq!(verdict.counterexample().and_then(|found| found.key.as_deref()), Some("y"));
 }
 
+/// The first of the two dequeues is wrong already, but only together with all dequeues before it.
+#[test]
+fn two_swapped_elements_of_a_long_queue_are_explained_by_themselves() {
+    let text = |number: u64| number.to_string().into();
+    let enqueue =
+        |number| (queue::Input::Enqueue { key: "q".into(), value: text(number) }, queue::Output::Done);
+    let dequeue =
+        |number| (queue::Input::Dequeue { key: "q".into() }, queue::Output::Taken(Some(text(number))));
+    let all = (0..32).map(enqueue).chain((0..30).chain([31, 30]).map(dequeue));
+    let operation = |(at, (input, output))| Operation::completed(0, input, 2 * at, output, 2 * at + 1);
+    let history: Vec<_> = (0_u64..).zip(all).map(operation).collect();
+    let verdict = check_detailed(&Queue, &history, Budget::default()).verdict;
+    assert!(verdict.counterexample().is_some_and(|found| found.operations.len() <= 4), "{verdict:?}");
+}
+
 #[test]
 fn a_return_before_the_call_is_malformed() {
     let history = [write(1, 0, 5), write(2, 7, 6)];
