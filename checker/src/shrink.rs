@@ -7,7 +7,7 @@
 //! permits more. What stays wrong with all other replies forgotten is wrong because of these replies alone.
 //!
 //! Of several such sets, the one is chosen that ends first: its last reply is the first one in time that no
-//! order explains.
+//! order explains. The exception is a set that is far larger than one that ends later.
 
 use crate::direct::{self, Ruling};
 use crate::fault::Fault;
@@ -25,12 +25,15 @@ pub(crate) struct Core {
     pub(crate) culprit: usize,
 }
 
+/// The number of replies that a reader takes in at once.
+const FEW: usize = 4;
 const MEMO: usize = 1_000_000;
-/// The states that all checks together may cost where the verdict itself took no search.
+/// The total budget of states for minimizing if the verdict itself needed no search.
 const MIN_STATES: u64 = 4_000_000;
 /// The cost of one check without a search, in states per operation.
 const COST_PER_OPERATION: u64 = 8;
-/// The states of one search at first. What stays undecided is tried again with more when less is left.
+/// The initial budget of states for one search. Undecided checks are retried with more once fewer replies are
+/// left.
 const FIRST_ALLOWANCE: u64 = 1_000;
 
 /// Delta debugging (Zeller & Hildebrandt 2002) over the replies: large chunks first, single ones last, until
@@ -49,24 +52,31 @@ pub(crate) fn shrink(object: &dyn Object, views: &[View], dead_end: &DeadEnd, ex
     minimizer.minimize()
 }
 
-/// Does the same from replies that are known to be wrong with all others forgotten. They are given as places
-/// among the views.
+/// Like [`shrink`], starting from replies that are known to be wrong with all others forgotten. They are
+/// indices into the views.
 pub(crate) fn shrink_replies(object: &dyn Object, views: &[View], replies: &[usize]) -> Core {
     let last = replies.iter().filter_map(|at| views[*at].ret).max().unwrap_or(u64::MAX);
-    let mut minimizer = Minimizer::new(object, views, |view| view.ret.is_some_and(|ret| ret <= last));
+    let until_last = |view: &View| view.ret.is_some_and(|ret| ret <= last);
+    let mut minimizer = Minimizer::new(object, views, until_last);
     minimizer.culprit = minimizer.last_kept();
-    if !minimizer.end_at_first_violation() {
-        let given: BTreeSet<usize> = replies.iter().map(|at| views[*at].index).collect();
-        minimizer.keep(|view| given.contains(&view.index));
-        minimizer.culprit = minimizer.last_kept();
-        let before = std::mem::replace(&mut minimizer.each, minimizer.most);
-        // If these replies alone can be explained after all, minimize all replies.
-        if !matches!(minimizer.check(), Finding::Wrong { .. }) {
-            minimizer.keep(|view| view.ret.is_some());
-            minimizer.culprit = minimizer.last_kept();
+    if minimizer.end_at_first_violation() {
+        let first = minimizer.minimize();
+        // That an element was skipped may take all earlier dequeues to show, and a later reply shows it at once.
+        if first.operations.len() <= 2 * replies.len().max(FEW) {
+            return first;
         }
-        minimizer.each = before;
+        minimizer = Minimizer::new(object, views, until_last);
     }
+    let given: BTreeSet<usize> = replies.iter().map(|at| views[*at].index).collect();
+    minimizer.keep(|view| given.contains(&view.index));
+    minimizer.culprit = minimizer.last_kept();
+    let before = std::mem::replace(&mut minimizer.each, minimizer.most);
+    // If these replies alone can be explained after all, minimize all replies.
+    if !matches!(minimizer.check(), Finding::Wrong { .. }) {
+        minimizer.keep(|view| view.ret.is_some());
+        minimizer.culprit = minimizer.last_kept();
+    }
+    minimizer.each = before;
     minimizer.minimize()
 }
 
@@ -93,7 +103,7 @@ enum Finding {
 /// A part that is already wrong.
 #[derive(PartialEq, Eq)]
 enum Evidence {
-    /// These replies, as places among the operations.
+    /// These replies, as indices into the operations.
     Replies(Vec<usize>),
     /// All replies to calls up to this instant.
     Instant(u64),
@@ -107,16 +117,16 @@ struct Pass {
     undecided: bool,
 }
 
-/// Checks one partition repeatedly with ever fewer replies. The work is bounded, in states and operations, so
-/// that explaining a verdict costs no more than a small multiple of reaching it.
+/// Checks one partition repeatedly with fewer and fewer replies. The work is bounded, in states and
+/// operations, so that explaining a verdict costs no more than a small multiple of reaching it.
 struct Minimizer<'a> {
     object: &'a dyn Object,
-    /// In the order of calls. With the replies that are kept, always wrong.
+    /// In the order of calls. Invariant: the kept replies are contradictory.
     operations: Vec<Remembered>,
     culprit: usize,
     /// The states left for all checks.
     left: u64,
-    /// The states that one search may take now, and at most.
+    /// The current and the maximum budget of states for one search.
     each: u64,
     most: u64,
     room: direct::Room,
@@ -177,7 +187,7 @@ impl<'a> Minimizer<'a> {
         let (before, reserve) = (self.each, self.left / 2);
         self.each = (reserve / checks).min(self.most);
         // With all replies up to `returns[high]` the history is wrong; with those before `returns[low]` it is
-        // not, as far as is known. Most histories have one violation, so the last reply but one is tried
+        // not, as far as is known. Most histories have one violation, so the second-to-last reply is tried
         // first.
         let (mut low, mut high) = (0, returns.len().saturating_sub(1));
         let mut next = high.saturating_sub(1);
@@ -283,11 +293,17 @@ impl<'a> Minimizer<'a> {
     }
 
     fn forget_all_but(&mut self, by: &Evidence) {
-        for (at, operation) in self.operations.iter_mut().enumerate() {
-            operation.kept &= match by {
-                Evidence::Replies(replies) => replies.contains(&at),
-                Evidence::Instant(end) => operation.view.call <= *end,
-            };
+        match by {
+            Evidence::Replies(replies) => {
+                let mut is_evidence = vec![false; self.operations.len()];
+                replies.iter().for_each(|at| is_evidence[*at] = true);
+                self.operations.iter_mut().zip(is_evidence).for_each(|(operation, is)| operation.kept &= is);
+            }
+            Evidence::Instant(end) => {
+                self.operations
+                    .iter_mut()
+                    .for_each(|operation| operation.kept &= operation.view.call <= *end);
+            }
         }
     }
 

@@ -43,9 +43,9 @@ fn a_command_that_needs_one_system_names_its_feature() {
         &format!("replay {finding}"),
         &format!("explain {finding}"),
     ] {
-        expect(line, 64, "--no-default-features --features raft\n");
+        expect(line, 64, "--no-default-features --features raft ");
     }
-    expect("mapreduce wc file", 64, "--features mapreduce\n");
+    expect("mapreduce wc file", 64, "--features mapreduce ");
 }
 
 #[cfg(feature = "kv")]

@@ -15,13 +15,14 @@
 //! - [`queues`]: first-in, first-out queues, value by value;
 //! - [`stacks`]: stacks, from the bottom up;
 //! - [`locks`]: locks, by the times of the holders;
-//! - [`counts`]: counters, by the number of increments before each read;
+//! - [`counts`]: counters, by the number of increments before each read, and [`sums`] if they differ;
 //! - [`elements`]: sets, element by element, or by the new elements of each read;
 //! - [`priorities`]: priority queues, from the first priority to the last;
 //! - [`necessary`]: where none of these decides, conditions that every linearizable history meets.
 //!
-//! **Unknown outcomes** need no special cases: an operation whose effect no reply shows is left out, and one
-//! whose effect is shown returns at the end of time.
+//! **Unknown outcomes**: an operation whose effect no reply shows is left out, and one whose effect is shown
+//! returns at the end of time. Removals from queues and stacks are assigned to the elements that must have
+//! left.
 //!
 //! **Every answer has evidence.** A pass comes with a linearization, a violation with the few replies that
 //! contradict each other. Builds with debug assertions replay the linearization through the model, and check
@@ -40,6 +41,7 @@ mod queues;
 mod refusals;
 mod registers;
 mod stacks;
+mod sums;
 mod version_table;
 mod versions;
 mod witness;
@@ -69,7 +71,7 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    /// Reuses the memory of a [`Ruling::Holds`].
+    /// Recycles the memory of a [`Ruling::Holds`].
     pub(crate) fn take_back(&mut self, order: Vec<usize>) {
         self.registers.chains.order = order;
     }
@@ -92,11 +94,8 @@ pub(crate) fn confirm(object: &dyn Object, views: &[View], path: Path, ruling: &
     match ruling {
         Ruling::Holds(order) => assert!(witness::holds(object, views, order), "{path} gave a wrong order"),
         Ruling::Wrong(replies) => {
-            let forget = |(at, view): (usize, &View)| match replies.contains(&at) {
-                true => *view,
-                false => view.forgotten(),
-            };
-            let alone: Vec<_> = views.iter().enumerate().map(forget).collect();
+            let mut alone: Vec<View> = views.iter().map(|view| view.forgotten()).collect();
+            replies.iter().for_each(|at| alone[*at] = views[*at]);
             let again = rule_once(object, &alone, Fault::None, &mut Room::default()).1;
             assert!(matches!(again, Ruling::Wrong(_)), "{path}: {replies:?} are not wrong alone: {again:?}");
         }
@@ -104,7 +103,7 @@ pub(crate) fn confirm(object: &dyn Object, views: &[View], path: Path, ruling: &
     }
 }
 
-/// Decides a partition, and returns replies that contradict each other alone.
+/// Decides a partition. The replies of a violation contradict each other without any others.
 fn rule_once(object: &dyn Object, views: &[View], fault: Fault, room: &mut Room) -> (Path, Ruling) {
     let entries = object.entries(views);
     match decide(&entries, fault, room) {
@@ -122,7 +121,7 @@ pub(crate) fn decide(entries: &[Entry<'_>], fault: Fault, room: &mut Room) -> (P
     (path, follow(path, entries, fault, room))
 }
 
-/// Returns replies that contradict each other with all others forgotten, from those that an algorithm found.
+/// Extends the replies that an algorithm found to a set that is contradictory with all others forgotten.
 pub(crate) fn alone(
     object: &dyn Object,
     views: &[View],
@@ -189,9 +188,9 @@ fn with_failed(entries: &[Entry<'_>], mut replies: Vec<usize>) -> Vec<usize> {
     replies
 }
 
-/// Returns these replies if they contradict each other with all others forgotten; else all replies up to the
-/// last of them if these do; else all replies. Which ones are needed depends on the possible effects of the
-/// forgotten operations: for example, a release whose reply is forgotten may end any later hold.
+/// Returns the first of these sets that is contradictory with all other replies forgotten: these replies; all
+/// up to the last of them; all. Forgotten operations may have effects: a release whose reply is forgotten may
+/// end any later hold.
 fn enough(
     object: &dyn Object,
     views: &[View],

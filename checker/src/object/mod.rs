@@ -1,7 +1,7 @@
-//! The object that a history was recorded on, behind an interface without the types of its model.
+//! The object that a history was recorded on, with the types of its model erased.
 //!
-//! The algorithms know an operation by its number and ask an [`Object`] what it means. So they are compiled
-//! once, and not again for each model.
+//! The algorithms refer to operations by index and query an [`Object`], so they are compiled once instead of
+//! for each model.
 
 mod modelled;
 mod states;
@@ -113,15 +113,17 @@ pub(crate) trait States {
     fn step(&mut self, state: u32, view: &View) -> Next<u32>;
     fn outgrown(&self, state: u32, view: &View) -> bool;
     fn is_reachable(&self, state: u32, view: &View, changes: &dyn Fn() -> [Vec<View>; 2]) -> bool;
-    fn show(&self, key: Option<&str>, state: u32) -> String;
+    /// Describes a state; `None` if it stands for several.
+    fn show(&self, key: Option<&str>, state: u32) -> Option<String>;
     /// Returns the sum of the weights of all states.
     fn weight(&self) -> usize;
-    /// Drops all states but these, and renumbers them. Numbers are not used again, unless the fault is
-    /// planted.
+    /// Returns the bytes that the table itself takes for all states but `free` many.
+    fn table(&self, free: usize) -> usize;
+    /// Drops all states but these, and renumbers them. Numbers are not reused, unless the fault is planted.
     fn keep_only(&mut self, numbers: &mut dyn Iterator<Item = &mut u32>, fault: Fault);
 }
 
-/// An execution of operations one after the other, which stores only the states that are possible now.
+/// A sequential execution that stores only the currently possible states.
 pub(crate) trait Run {
     /// Executes an operation if it is legal, and returns whether it is.
     fn step(&mut self, view: &View) -> bool;

@@ -1,4 +1,4 @@
-//! Dead ends: how far a search came that found no linearization.
+//! Dead ends: how far a failed search got.
 
 use super::depth_first::DepthFirst;
 use super::memo::Place;
@@ -14,7 +14,7 @@ pub(crate) struct DeadEnd {
     pub(crate) candidates: Vec<usize>,
     /// The description of the state.
     pub(crate) state: String,
-    /// A time up to which the history is wrong, whatever comes later.
+    /// A time by which the history is wrong, whatever comes later.
     pub(crate) end: u64,
     /// Whether a pruning ended the search earlier, so that there may be a deeper dead end.
     pub(crate) foreseen: bool,
@@ -26,8 +26,8 @@ pub(super) struct Deepest {
     base: u32,
     state: u32,
     trail: Vec<u32>,
-    /// The length up to which `trail` agrees with that of the search, so that copying it takes linear time in
-    /// all.
+    /// The length of the common prefix of `trail` and the search's, so that copying takes linear time in
+    /// total.
     pub(super) shared: usize,
     /// Whether there was a dead end.
     known: bool,
@@ -85,6 +85,13 @@ impl<const N: usize> DepthFirst<'_, N> {
         self.deepest.trail = trail;
     }
 
+    /// Describes the state after the deepest trail.
+    fn replayed(&self, key: Option<&str>) -> String {
+        let mut run = self.object.run();
+        self.deepest.trail.iter().for_each(|id| _ = run.step(&self.window.operations[*id as usize]));
+        run.show(key)
+    }
+
     /// After a refutation: returns the deepest dead end.
     pub(super) fn deepest_dead_end(&mut self, key: Option<&str>) -> DeadEnd {
         if self.foreseen.is_some() {
@@ -100,7 +107,7 @@ impl<const N: usize> DepthFirst<'_, N> {
             culprit: culprit.index,
             end: culprit.ret.max(self.foreseen).unwrap_or(u64::MAX),
             foreseen: self.foreseen.is_some(),
-            state: self.states.show(key, self.deepest.state),
+            state: self.states.show(key, self.deepest.state).unwrap_or_else(|| self.replayed(key)),
             candidates,
             placed,
         }

@@ -52,6 +52,8 @@ pub(super) struct DepthFirst<'a, const N: usize> {
     pub(super) written_texts: WrittenTexts,
     pub(super) states: States<'a>,
     memo: Memo<N>,
+    /// See [`Window::entries`].
+    listed: usize,
     stack: Vec<Frame<N>>,
     /// The ids of the placed operations, in order.
     pub(super) trail: Vec<u32>,
@@ -60,7 +62,7 @@ pub(super) struct DepthFirst<'a, const N: usize> {
     /// The number of configurations that were pruned.
     pruned: u64,
     pub(super) deepest: Deepest,
-    /// The latest return of an operation because of which a configuration was pruned.
+    /// The latest return of an operation that caused a pruning.
     pub(super) foreseen: Option<u64>,
     pub(super) fault: Fault,
 }
@@ -80,8 +82,9 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     ) -> Self {
         let optional = window.operations.len() > window.completed;
         Self {
-            states: States::new(object, window.operations.len()),
+            states: States::new(object, &window.operations),
             memo: Memo::new(optional, fault),
+            listed: window.entries(),
             stack: Vec::new(),
             trail: Vec::with_capacity(window.operations.len()),
             started: false,
@@ -181,7 +184,8 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
         }
         let before = self.memo.compared();
         let new = self.memo.enter(at.place, at.used);
-        // Without this, many sets at one place would make a budget of states last for hours.
+        // Count the comparisons too; otherwise many sets at one place could make a budget of states last for
+        // hours.
         self.explored += weight::<N>() * (1 + (self.memo.compared() - before) / COMPARISONS);
         if !new {
             return Entered::Pruned;
@@ -198,7 +202,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     /// Returns the next configuration to enter from the top of the stack, and the operation that leads there.
     fn next_child(&mut self) -> Option<(u32, Configuration<N>)> {
         while let Some((from, id, child)) = self.next_step() {
-            if !self.loses_value(from, id, &child) {
+            if !self.loses_value(from, id, &child) && !self.spoils_in_vain(id, &child) {
                 return Some((id, child));
             }
             self.count_pruned();
@@ -261,7 +265,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
         None
     }
 
-    /// Goes back to the previous configuration, since everything was tried from the current one.
+    /// Backtracks, since everything was tried from the current configuration.
     fn backtrack(&mut self) {
         let Some(frame) = self.stack.pop() else { return };
         self.note_dead_end(&frame.at.place);
@@ -308,9 +312,9 @@ impl<const N: usize> Search for DepthFirst<'_, N> {
 
     fn forget(&mut self) -> bool {
         let Some((first, top)) = self.memo.first_base().zip(self.stack.last()) else { return false };
-        let before = self.remembered();
+        let before = self.remembered() - self.listed;
         self.memo.forget_before(first.midpoint(top.at.place.base + 1));
-        self.remembered() <= before / 4 * 3
+        before > 0 && self.remembered() - self.listed <= before / 4 * 3
     }
 
     fn explored(&self) -> u64 {
@@ -318,7 +322,7 @@ impl<const N: usize> Search for DepthFirst<'_, N> {
     }
 
     fn remembered(&self) -> usize {
-        self.memo.len().saturating_mul(weight::<N>() as usize).saturating_add(self.states.entries())
+        self.memo.len() * weight::<N>() as usize + self.states.entries() + self.listed
     }
 
     fn witness(&self) -> Vec<usize> {

@@ -21,7 +21,8 @@
 //! - **Symmetry.** Of operations with the same effect only one is tried (`symmetry`).
 //! - **Live values.** A register's value is not overwritten as long as a read needs it and no write can
 //!   restore it (`live_values`).
-//! - **Bounds.** A configuration from which a reply to come is impossible is not entered (`bounds`).
+//! - **Texts.** All texts that no reply can show are one state (`texts`).
+//! - **Bounds.** A configuration from which a future reply is impossible is not entered (`bounds`).
 //! - **Optimism.** Operations of unknown outcome that probably had no effect are left out at first
 //!   (`optimistic`).
 //! - Where all paths through the history pass the same configuration, the search drops everything before it
@@ -39,6 +40,7 @@ mod memo;
 mod optimistic;
 mod states;
 mod symmetry;
+mod texts;
 mod window;
 
 pub(crate) use dead_end::DeadEnd;
@@ -76,7 +78,7 @@ pub(crate) trait Search {
     fn forget(&mut self) -> bool;
     /// Returns the number of configurations entered so far, by their weight.
     fn explored(&self) -> u64;
-    /// Returns the number of entries in the memo, by their weight.
+    /// Returns the memory of the memo, the states and the lists of operations in flight, in entries.
     fn remembered(&self) -> usize;
     /// After [`Status::Found`]: returns the linearization, as indices into the history.
     fn witness(&self) -> Vec<usize>;
@@ -86,7 +88,7 @@ pub(crate) trait Search {
 
 /// The reason why a partition cannot be searched.
 pub(crate) enum Unfit {
-    /// So many operations are in flight at once that the widest search cannot represent them.
+    /// More operations are in flight at once than the widest search can represent.
     TooWide(usize),
     /// The lists of operations in flight need more memory than there is.
     TooMuch,
@@ -94,9 +96,11 @@ pub(crate) enum Unfit {
 
 /// The number of operations in flight that the widest search can represent.
 const WIDEST: usize = Bits::<16>::WIDTH;
-/// The number of operations in flight that may be listed for each operation, whatever the memo is allowed.
-/// The lists take about as much memory as the operations.
+/// The average number of in-flight entries per operation that is allowed regardless of the memo's budget. The
+/// lists then take about as much memory as the operations.
 const LISTED: usize = 16;
+/// The number of listed operations that take the memory of an entry of the memo.
+const IDS_OF_ENTRY: usize = Budget::ENTRY as usize / size_of::<u32>();
 
 /// Creates the search of one partition. Its lists of operations in flight take no more memory than the
 /// history itself and a memo of `memo` entries.
@@ -123,8 +127,7 @@ pub(crate) fn search_of_all<'a>(
     fault: Fault,
     memo: usize,
 ) -> Result<Box<dyn Search + 'a>, Unfit> {
-    let ids_of_entry = Budget::ENTRY as usize / size_of::<u32>();
-    let room = (LISTED * views.len()).saturating_add(memo.saturating_mul(ids_of_entry));
+    let room = (LISTED * views.len()).saturating_add(memo.saturating_mul(IDS_OF_ENTRY));
     let window = Window::new(object, views, fault, room)?;
     let values = LiveValues::of(object, &window.operations);
     Ok(depth_first(object, window, values, fault))

@@ -74,7 +74,7 @@ impl Slowest {
     }
 }
 
-/// The most updates of unknown outcome per client. The checker tries every order of them, so more could exceed its budget.
+/// The most updates of unknown outcome per client. After them it only reads.
 pub const MAX_OPEN: u32 = 3;
 
 /// Lets a client read and change objects, this many times.

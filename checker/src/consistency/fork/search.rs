@@ -8,7 +8,7 @@ use crate::wing_gong::needed;
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
-/// Clients, by number, as bits.
+/// A bit set of clients.
 type Group = u64;
 
 /// The operations placed in the common view of a group of clients, and the states after them.
@@ -63,7 +63,7 @@ impl Frame {
 
 pub(super) struct Search<'a> {
     object: &'a dyn Object,
-    /// The operations, of which some have replies that count.
+    /// The operations; only some of their replies count.
     views: Vec<View>,
     clients: Vec<u64>,
     /// By client, the operations that can be placed, in the order of the history.
@@ -199,7 +199,8 @@ impl<'a> Search<'a> {
     }
 
     fn fits(&self, budget: Budget) -> Result<(), Why> {
-        let bytes = self.stack_bytes + self.failed_bytes + self.states.weight();
+        let bytes =
+            self.stack_bytes + self.failed_bytes + self.states.weight() + self.states.table(self.views.len());
         if bytes > budget.bytes() { Err(Why::Memo) } else { Ok(()) }
     }
 
@@ -212,7 +213,7 @@ impl<'a> Search<'a> {
         let waiting: Vec<usize> = members(at.group).filter(waits).collect();
         let Some((first, others)) = waiting.split_first() else { return Ok(None) };
         let all: Group = waiting.iter().map(|client| 1 << client).sum();
-        // The first client is always in the first group, so that each division is tried once.
+        // The first client is always in the first group, so that each split is tried once.
         for bits in 0..(1_u64 << others.len().min(63)) - 1 {
             self.explored += 1;
             if self.explored > budget.states {

@@ -114,7 +114,7 @@ impl<'a> Search<'a> {
             used: vec![0; self.optional.len().div_ceil(64)],
             states: vec![0; self.keys.iter().max().map_or(0, |most| most + 1)],
         };
-        // A table is at least half full when it has just grown, and a stack is, too.
+        // A table or stack that has just grown is at least half full.
         let remembered_bytes = start.bytes() + 2 * size_of::<Configuration>();
         let frame_bytes = start.bytes() + 2 * size_of::<Frame>();
         let (mut memo, mut stack) = (FxHashSet::default(), Vec::<Frame>::new());
@@ -138,7 +138,10 @@ impl<'a> Search<'a> {
                 }
             }
             let why = if explored > budget.states { Some(Why::States) } else { None };
-            let bytes = memo.len() * remembered_bytes + stack.len() * frame_bytes + self.states.weight();
+            let bytes = memo.len() * remembered_bytes
+                + stack.len() * frame_bytes
+                + self.states.weight()
+                + self.states.table(self.views.len());
             let full = bytes > budget.bytes();
             if let Some(why) = why.or(full.then_some(Why::Memo)) {
                 stack.last().iter().for_each(|frame| self.note_longest(&frame.at));
@@ -165,7 +168,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns the verdict on a history without an order: how far the search came.
+    /// Returns the verdict on a history without an order, with the longest prefix that the search found.
     pub(super) fn violated(&mut self) -> Verdict {
         let [explained, waiting] = [&mut self.explained, &mut self.waiting].map(std::mem::take);
         Verdict::Violated { explained, waiting }
