@@ -1,6 +1,6 @@
 //! `cargo xtask conformance DIR`: checks recorded histories whose verdicts are known.
 //!
-//! Every `expected.tsv` below DIR lists files beside or below it, one per line, tab-separated, after a line
+//! Every `expected.tsv` below DIR lists files in its folder or below, one per line, tab-separated, after a line
 //! with the names of the columns. The columns say how a list is checked:
 //!
 //! | columns besides `file` | checked by | expected |

@@ -6,7 +6,7 @@
 //! only when the orders of the last few operations have failed (`search`).
 //!
 //! **A pass** is an order that the search found. To keep its memory constant, the search takes all but the
-//! end of its best order for good from time to time.
+//! end of its best order permanently from time to time.
 //!
 //! **A violation.** Where the search came no further, it runs again from some operations earlier, and permits
 //! more: reads in flight there are left out, increments in flight there are not placed yet, and jumps may

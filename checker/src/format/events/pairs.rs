@@ -95,7 +95,7 @@ impl Clock {
         self.latest = self.latest.max(time);
     }
 
-    /// Whether times go back by more than jitter, which is short in itself and beside the whole recording.
+    /// Whether times go back by more than jitter, which is short in itself and compared with the whole recording.
     fn is_out_of_order(&self) -> bool {
         let whole = self.latest - self.earliest.unwrap_or(self.latest);
         self.back.0 > Self::JITTER.min(whole / 100)
