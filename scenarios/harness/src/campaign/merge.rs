@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::program::{both_builds, version};
+use super::program::both_builds;
 use super::state::State;
 use super::{CampaignResult, Plan, Shard};
 use crate::error::CommandError;
@@ -37,12 +37,11 @@ impl Part {
     /// Returns an error unless both are parts of the same campaign, of the same build except if `mixed_builds`.
     fn ensure_same_campaign(&self, first: &Part, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
-        let whole =
-            |plan: &Plan| Plan { shard: None, stormglass: version(&plan.stormglass).into(), ..plan.clone() };
+        let whole = |plan: &Plan| Plan { shard: None, stormglass: String::new(), ..plan.clone() };
         let (file, first_file) = (&self.file, &first.file);
         let error = if whole(own) != whole(other) {
             format!(
-                "{file} and {first_file} are parts of different campaigns: version, stories, --from, --seeds, --time, --bug and \
+                "{file} and {first_file} are parts of different campaigns: stories, --from, --seeds, --time, --bug and \
                  --schedule must be the same"
             )
         } else if self.shard().of != first.shard().of {

@@ -24,7 +24,7 @@ pub(crate) fn build() -> &'static str {
 }
 
 /// Returns the version of Stormglass in the identity of a build.
-pub(super) fn version(build: &str) -> &str {
+fn version(build: &str) -> &str {
     build.split('+').next().unwrap_or_default()
 }
 

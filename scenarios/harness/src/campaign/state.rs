@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::format::{FORMAT, ensure_known, first_format};
-use super::program::{build, hash, version};
+use super::program::hash;
 use super::{Plan, StoryTally, write_atomically};
 use crate::error::CommandError;
 use crate::wall::Stopwatch;
@@ -69,13 +69,6 @@ impl State {
         let mut state = state.and_then(State::read).map_err(|error| {
             CommandError::usage(format!("{shown}: not the state of a campaign ({error}); remove it"))
         })?;
-        if version(&state.plan.stormglass) != version(build()) {
-            return Err(CommandError::usage(format!(
-                "{shown}: the state of a campaign of version {}, whose seeds mean other runs in this version; remove it and \
-                 start a new campaign",
-                state.plan.stormglass
-            )));
-        }
         state.since = Some(Stopwatch::start());
         Ok(state)
     }
@@ -208,6 +201,11 @@ mod tests {
         let newer = &mut State { format: 2, ..State::new(plan(), tallies(&["kv/x", "kv/y"]), None) };
         assert!(error(newer).contains("format 2, this version reads format 1"));
         let old = Plan { stormglass: "0.0.1".into(), ..plan() };
-        assert!(error(&mut State::new(old, tallies(&["kv/x", "kv/y"]), None)).contains("version 0.0.1"));
+        State::new(old, tallies(&["kv/x", "kv/y"]), None).save(&path).unwrap();
+        assert_eq!(
+            State::load(&path).unwrap().plan.stormglass,
+            "0.0.1",
+            "an earlier version's state is continued"
+        );
     }
 }
