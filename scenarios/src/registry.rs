@@ -60,3 +60,20 @@ pub fn stories() -> Vec<Story> {
     #[cfg(not(feature = "stormglass-kit"))]
     Vec::new()
 }
+
+#[cfg(all(test, feature = "systems"))]
+mod tests {
+    /// A bug without its story would never be planted.
+    #[test]
+    fn every_bug_has_its_story() {
+        let stories = super::stories();
+        for bug in super::systems().iter().flat_map(|system| &system.bugs) {
+            assert!(
+                stories.iter().any(|story| story.name() == bug.story),
+                "{}: no story {}",
+                bug.name,
+                bug.story
+            );
+        }
+    }
+}

@@ -71,12 +71,16 @@ fn copy(from: &Path, to: &Path, name: &str) -> io::Result<()> {
 
 /// Repeats each line that names [`MODEL`], with the new name.
 fn with_lines_for(name: &str, text: &str) -> String {
-    let lines = text.split_inclusive('\n');
-    lines
-        .map(|line| {
-            if line.contains(MODEL) { line.to_owned() + &line.replace(MODEL, name) } else { line.to_owned() }
-        })
-        .collect()
+    // A new system has no experiment yet.
+    let (lists, experiments) = text.split_at(text.find("[[bench]]").unwrap_or(text.len()));
+    let mut extended = String::new();
+    for line in lists.split_inclusive('\n') {
+        extended += line;
+        if line.contains(MODEL) {
+            extended += &line.replace(MODEL, name);
+        }
+    }
+    extended + experiments
 }
 
 #[cfg(test)]

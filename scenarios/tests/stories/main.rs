@@ -148,17 +148,6 @@ fn every_story_is_named_after_its_system() {
     }
 }
 
-/// A bug whose story does not exist would never be planted.
-#[cfg(feature = "systems")]
-#[test]
-fn every_bug_has_its_story() {
-    let count = |system: &Value| system["bugs"].as_u64().unwrap() + system["harmless"].as_u64().unwrap();
-    let declared: u64 = systems().iter().map(|(system, _)| count(system)).sum();
-    let listed: usize =
-        stormglass::stories().iter().map(|story| story.bugs().len() + story.harmless().len()).sum();
-    assert_eq!(declared, listed as u64);
-}
-
 #[test]
 fn no_story_lists_a_bug_twice() {
     for story in stormglass::stories() {

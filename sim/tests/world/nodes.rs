@@ -367,7 +367,7 @@ fn a_step_that_does_not_end_is_named() {
         }
     });
     ENDS.store(true, Ordering::Relaxed);
-    assert!(spins.contains("of node 'stuck' (spawned at sim/tests/nodes.rs:"), "{spins}");
+    assert!(spins.contains("of node 'stuck' (spawned at sim/tests/world/nodes.rs:"), "{spins}");
     assert!(spins.contains("computes or spins"), "{spins}");
 
     let (sender, receiver) = mpsc::channel::<()>();

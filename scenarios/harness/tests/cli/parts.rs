@@ -112,7 +112,7 @@ fn released() {
     assert_eq!(again["stories"][0]["schedules"], json!({"fifo": 2, "random": 10, "pos": 7, "pctcp3": 11}));
     call(folder.path(), &format!("fuzz rough/holds --from 0 --seeds 1 --corpus {files}/findings"))
         .code(0)
-        .stdout("9 not run, of planted bugs");
+        .stdout("11 not run, of planted bugs");
 }
 
 fn ci() {

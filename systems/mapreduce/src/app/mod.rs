@@ -6,7 +6,7 @@
 //! [`finish`](Application::finish) after the last one.
 //!
 //! ```
-//! use crate::app::{Application, Emit, Record};
+//! use stormglass_mapreduce::app::{Application, Emit, Record};
 //!
 //! /// Counts the lines of each length.
 //! struct LineLengths;
