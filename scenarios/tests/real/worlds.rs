@@ -2,11 +2,12 @@
 //! the same.
 
 use std::path::PathBuf;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass::sim::task::{JoinHandle, spawn};
-use stormglass::sim::time::{Instant, sleep};
+use stormglass::sim::time::{Instant, sleep, timeout};
 use stormglass::sim::{Seed, Sim, World, node, real};
 use stormglass_systems::kv::bugs::{Bug, Bugs};
 use stormglass_systems::kv::client::{self, Clerk};
@@ -19,6 +20,8 @@ use crate::processes::free_address;
 
 const CLIENTS: u64 = 3;
 const ROUNDS: u64 = 4;
+/// The limit for a run on the machine, whose clients never give up.
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The result of a run.
 #[derive(Debug, PartialEq, Eq)]
@@ -110,10 +113,22 @@ fn real(bugs: Bugs, rounds: u64) -> Summary {
         sleep(Duration::from_millis(300)).await;
         server.abort();
         assert!(server.await.is_err(), "it ended by itself");
-        let server = serve();
-        let summary = summarize(address.clone(), clients, &probe).await;
-        assert!(!server.is_finished());
-        summary
+        // The port and the directory may still be in use: by a write of the aborted server that is in flight, or by a
+        // child of another test, which has copies of all open files until it executes its program.
+        let mut server = serve();
+        let mut summary = pin!(summarize(address.clone(), clients, &probe));
+        let mut failures = Vec::new();
+        loop {
+            if let Ok(summary) = timeout(Duration::from_millis(100), summary.as_mut()).await {
+                assert!(!server.is_finished(), "the server has failed, earlier with {failures:?}");
+                return summary;
+            }
+            assert!(Instant::now() - start < TIMEOUT, "timed out; starts of the server: {failures:?}");
+            if server.is_finished() {
+                failures.push(server.await);
+                server = serve();
+            }
+        }
     };
     real::block_on(run).unwrap()
 }
