@@ -113,8 +113,7 @@ fn real(bugs: Bugs, rounds: u64) -> Summary {
         sleep(Duration::from_millis(300)).await;
         server.abort();
         assert!(server.await.is_err(), "it ended by itself");
-        // The port and the directory may still be in use: by a write of the aborted server that is in flight, or by a
-        // child of another test, which has copies of all open files until it executes its program.
+        // The port may still be in use: a child of another test has copies of all open files until it executes its program.
         let mut server = serve();
         let mut summary = pin!(summarize(address.clone(), clients, &probe));
         let mut failures = Vec::new();
