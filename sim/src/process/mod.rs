@@ -34,15 +34,15 @@
     any(target_env = "gnu", target_env = "musl"),
     not(target_feature = "crt-static")
 ))]
-mod kernel;
+mod linked;
 #[cfg(not(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64"),
     any(target_env = "gnu", target_env = "musl"),
     not(target_feature = "crt-static")
 )))]
-#[path = "no_kernel.rs"]
-mod kernel;
+#[path = "not_linked.rs"]
+mod linked;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -111,7 +111,7 @@ where
     F: Future<Output: 'static> + 'static,
 {
     assert!(guard::is_fork(), "{NEEDS_FORK}");
-    kernel::on_threads(test)
+    linked::on_threads(test)
 }
 
 /// Returns whether the message of a finding is about a call that nodes may make [on threads](on_threads) of their own.
@@ -185,6 +185,6 @@ impl World {
             std::panic::panic_any(NEEDS_FORK);
         }
         let main: AnyMain = Arc::new(move || main.run());
-        kernel::add_process(name, main)
+        linked::add_process(name, main)
     }
 }

@@ -9,10 +9,10 @@ use super::files::{bytes, bytes_mut};
 use super::result;
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose, refuse, world};
-use crate::process::kernel::file::{Direction, File, Kind};
-use crate::process::kernel::socket::Socket;
-use crate::process::kernel::waiting::answer;
-use crate::process::kernel::{KERNEL, address, file, names, pipe};
+use crate::process::linked::file::{Direction, File, Kind};
+use crate::process::linked::socket::Socket;
+use crate::process::linked::waiting::answer;
+use crate::process::linked::{KERNEL, address, file, names, pipe};
 use crate::time::Duration;
 
 const FAMILY: &str = "a socket that is neither TCP nor UDP: nodes have no other network; use TCP, UDP, or a pair of local sockets";

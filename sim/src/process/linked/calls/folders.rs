@@ -11,15 +11,15 @@ use super::{paths, result};
 use crate::fs::{self, DirEntry};
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::kernel::waiting::{answer, wait};
-use crate::process::kernel::{KERNEL, file};
+use crate::process::linked::waiting::{answer, wait};
+use crate::process::linked::{KERNEL, file};
 
 /// The open `DIR` streams of simulated directories, by address. Those of the host's directories belong to
 /// libc.
-pub(in crate::process::kernel) type Listings = RefCell<BTreeMap<usize, Listing>>;
+pub(in crate::process::linked) type Listings = RefCell<BTreeMap<usize, Listing>>;
 
 /// An open directory, and what is left of its entries.
-pub(in crate::process::kernel) struct Listing {
+pub(in crate::process::linked) struct Listing {
     number: c_int,
     entries: Vec<DirEntry>,
     /// The entry that was returned last.

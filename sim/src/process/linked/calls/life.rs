@@ -9,8 +9,8 @@ use crate::engine::CONTEXT;
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{confined, fail, interpose, world};
 use crate::guard::{progress, suspend};
-use crate::process::kernel::waiting::{answer, let_time_pass, wait};
-use crate::process::kernel::{exit, life, thread};
+use crate::process::linked::waiting::{answer, let_time_pass, wait};
+use crate::process::linked::{exit, life, thread};
 use crate::task::yield_now;
 use crate::{Ratio, rand};
 

@@ -9,10 +9,10 @@ use super::files::{bytes, bytes_mut};
 use super::result;
 use super::status::fill;
 use crate::guard::interpose::{fail, interpose, refuse, world};
-use crate::process::kernel::disk::DiskFile;
-use crate::process::kernel::file;
-use crate::process::kernel::file::File;
-use crate::process::kernel::waiting::answer;
+use crate::process::linked::disk::DiskFile;
+use crate::process::linked::file;
+use crate::process::linked::file::File;
+use crate::process::linked::waiting::answer;
 
 const MAP: &str = "mmap of a file: simulated disks cannot be mapped into memory; use read and write";
 

@@ -9,8 +9,8 @@ use libc::{ifaddrs, sockaddr};
 use crate::engine::{CONTEXT, with_world};
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::kernel::address::RawAddress;
-use crate::process::kernel::waiting::answer;
+use crate::process::linked::address::RawAddress;
+use crate::process::linked::waiting::answer;
 
 /// Returns a list entry. It is leaked, since a process lists its interfaces only a few times.
 fn entry(name: &'static CStr, ip: IpAddr, kind: c_int, next: *mut ifaddrs) -> *mut ifaddrs {

@@ -9,8 +9,8 @@ use libc::{c_ulong, iovec, size_t, ssize_t};
 use super::life::{own_number, own_thread_number};
 use super::result;
 use crate::guard::interpose::{fail, interpose, refuse, world};
-use crate::process::kernel::waiting::answer;
-use crate::process::kernel::{KERNEL, file};
+use crate::process::linked::waiting::answer;
+use crate::process::linked::{KERNEL, file};
 
 const BY_NUMBER: &str =
     "a system call by its number for a simulated file or socket: use the function of libc, or std";

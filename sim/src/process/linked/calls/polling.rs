@@ -13,10 +13,10 @@ use crate::engine::executor::Wait;
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::time::{as_nanos, pause};
 use crate::guard::interpose::{fail, interpose, refuse, world};
-use crate::process::kernel::epoll::ROUND;
-use crate::process::kernel::file::{ERROR, File, HANG_UP, Kind};
-use crate::process::kernel::waiting::{answer, wait};
-use crate::process::kernel::{KERNEL, file};
+use crate::process::linked::epoll::ROUND;
+use crate::process::linked::file::{ERROR, File, HANG_UP, Kind};
+use crate::process::linked::waiting::{answer, wait};
+use crate::process::linked::{KERNEL, file};
 use crate::time::{self, Duration};
 
 const RUNTIME: &str = "a tokio runtime (epoll_create1): it waits in real time; use the functions of `sim`";

@@ -7,9 +7,9 @@ use libc::{off_t, statvfs as Space};
 
 use super::{number as error_number, paths};
 use crate::guard::interpose::{fail, interpose};
-use crate::process::kernel::file;
-use crate::process::kernel::file::File;
-use crate::process::kernel::waiting::answer;
+use crate::process::linked::file;
+use crate::process::linked::file::File;
+use crate::process::linked::waiting::answer;
 
 const BLOCK: u64 = 4096;
 /// A terabyte.

@@ -16,9 +16,9 @@ use crate::guard::interpose::files::{change_by_open, refuses_change};
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::random::answer_open;
 use crate::guard::interpose::{fail, interpose, refuse, world};
-use crate::process::kernel::file::{File, Kind};
-use crate::process::kernel::waiting::{answer, wait};
-use crate::process::kernel::{KERNEL, disk, file};
+use crate::process::linked::file::{File, Kind};
+use crate::process::linked::waiting::{answer, wait};
+use crate::process::linked::{KERNEL, disk, file};
 use crate::{NodeId, fs};
 
 const LINK: &str = "link or symlink: simulated disks have no links; copy the file, or rename it";

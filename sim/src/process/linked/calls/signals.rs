@@ -8,8 +8,8 @@ use super::life::own_number;
 use crate::engine::CONTEXT;
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::kernel::waiting::answer;
-use crate::process::kernel::{KERNEL, signals};
+use crate::process::linked::waiting::answer;
+use crate::process::linked::{KERNEL, signals};
 
 interpose! {
     fn sigaction(signal: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int, absent fail(libc::ENOSYS);

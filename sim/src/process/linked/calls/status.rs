@@ -5,7 +5,7 @@ use std::io;
 
 use super::result;
 use crate::engine::with_world;
-use crate::process::kernel::disk::Status;
+use crate::process::linked::disk::Status;
 
 /// The unit of `st_blocks`.
 const SECTOR: u64 = 512;

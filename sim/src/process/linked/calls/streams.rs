@@ -9,8 +9,8 @@ use libc::{size_t, ssize_t};
 use super::paths;
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::kernel::file;
-use crate::process::kernel::file::Kind;
+use crate::process::linked::file;
+use crate::process::linked::file::Kind;
 
 const STREAM: &str = "fopen or fdopen of a file on a simulated disk: use open, read and write, or std::fs";
 const WATCH: &str = "inotify: simulated disks report no changes; look at the file again from time to time";
