@@ -229,6 +229,6 @@ impl Disk {
     }
 
     fn room(&self) -> u64 {
-        self.config.capacity.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used))
+        self.free_bytes().unwrap_or(u64::MAX)
     }
 }

@@ -7,6 +7,8 @@ use std::io;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(i32)]
 pub(crate) enum Errno {
+    /// EPERM
+    NotPermitted = 1,
     /// ENOENT
     NoEntry = 2,
     /// EIO

@@ -5,7 +5,9 @@
 //! 1. the earlier changes of the same names, so that a name passes through its states in order;
 //! 2. if it moves a node to another directory, the changes that gave that directory and its ancestors their
 //!    names; if it removes a directory, the changes that emptied it. Otherwise a durable file could be in
-//!    neither its old place nor its new one.
+//!    neither its old place nor its new one;
+//! 3. if it adds a hard link, the change that made the name linked from; if it removes one of several links,
+//!    the changes that made the others. A file system updates the link count of an inode in order.
 //!
 //! POSIX guarantees that a rename is atomic for every observer, but not when it is durable. fsync(2) says
 //! that an entry is durable after an fsync of its *directory*. ext4 and XFS journal metadata in one order, so
@@ -13,7 +15,7 @@
 //! subset here covers both. A rename between two directories is one change, which is durable once either
 //! directory is synced.
 
-use super::tree::{Ino, ROOT, Tree};
+use super::tree::{Ino, Place, Tree};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -23,8 +25,7 @@ pub(super) const PENDING_MAX: usize = 1024;
 /// A change of one name.
 #[derive(Debug, Clone)]
 pub(super) struct Renaming {
-    pub(super) dir: Ino,
-    pub(super) name: Rc<str>,
+    pub(super) place: Place,
     pub(super) before: Option<Ino>,
     pub(super) after: Option<Ino>,
 }
@@ -40,7 +41,7 @@ pub(super) struct Journal {
     next: u64,
     pending: BTreeMap<u64, Pending>,
     /// The latest pending change of each name.
-    latest: BTreeMap<(Ino, Rc<str>), u64>,
+    latest: BTreeMap<Place, u64>,
 }
 
 impl Journal {
@@ -49,22 +50,21 @@ impl Journal {
     }
 
     /// Returns whether a pending change could still alter the durable state of a name.
-    pub(super) fn touches(&self, dir: Ino, name: &Rc<str>) -> bool {
-        self.latest.contains_key(&(dir, Rc::clone(name)))
+    pub(super) fn touches(&self, place: &Place) -> bool {
+        self.latest.contains_key(place)
     }
 
-    /// Records a change that the cached tree has made. `needs` are its dependencies by rule 2.
+    /// Records a change that the cached tree has made. `needs` are its dependencies by rules 2 and 3.
     pub(super) fn record(&mut self, tree: &mut Tree, names: Vec<Renaming>, mut needs: Vec<u64>) {
         let number = self.next;
         self.next += 1;
         for renaming in &names {
-            let key = (renaming.dir, Rc::clone(&renaming.name));
-            needs.extend(self.latest.insert(key, number));
-            tree.pin(renaming.dir);
+            needs.extend(self.latest.insert(renaming.place.clone(), number));
+            tree.pin(renaming.place.dir);
             for ino in [renaming.before, renaming.after].into_iter().flatten() {
                 tree.pin(ino);
             }
-            if let Ok(directory) = tree.dir_mut(renaming.dir) {
+            if let Ok(directory) = tree.dir_mut(renaming.place.dir) {
                 directory.pending.insert(number);
             }
         }
@@ -79,8 +79,24 @@ impl Journal {
 
     /// Returns the pending changes that gave a directory and its ancestors their current names.
     pub(super) fn namings(&self, tree: &Tree, dir: Ino) -> Vec<u64> {
-        let places = tree.upward(dir).filter_map(|ino| tree.node(ino).place.clone());
-        places.filter_map(|place| self.latest.get(&place).copied()).collect()
+        let places = tree.upward(dir).filter_map(|ino| tree.node(ino).places.first());
+        places.filter_map(|place| self.naming(place)).collect()
+    }
+
+    /// Returns the latest pending change of a name.
+    pub(super) fn naming(&self, place: &Place) -> Option<u64> {
+        self.latest.get(place).copied()
+    }
+
+    /// Returns the pending changes that gave a node its current paths.
+    pub(super) fn linkings(&self, tree: &Tree, ino: Ino) -> Vec<u64> {
+        let of_path = |place: &Place| self.namings(tree, place.dir).into_iter().chain(self.naming(place));
+        tree.node(ino).places.iter().flat_map(of_path).collect()
+    }
+
+    /// Returns all pending changes.
+    pub(super) fn all(&self) -> Vec<u64> {
+        self.pending.keys().copied().collect()
     }
 
     /// Makes changes durable, with their dependencies. Returns their number.
@@ -114,13 +130,14 @@ impl Journal {
 
     fn take(&mut self, tree: &mut Tree, number: u64, happened: bool) {
         let Some(pending) = self.pending.remove(&number) else { return };
-        for Renaming { dir, name, before, after } in pending.names {
+        for Renaming { place, before, after } in pending.names {
+            let dir = place.dir;
             if let Ok(directory) = tree.dir_mut(dir) {
                 directory.pending.remove(&number);
                 if happened {
                     match after {
-                        Some(ino) => directory.durable.insert(Rc::clone(&name), ino),
-                        None => directory.durable.remove(&name),
+                        Some(ino) => directory.durable.insert(Rc::clone(&place.name), ino),
+                        None => directory.durable.remove(&place.name),
                     };
                 }
             }
@@ -132,18 +149,15 @@ impl Journal {
             for ino in freed.into_iter().flatten() {
                 tree.unpin(ino);
             }
-            let key = (dir, name);
-            if self.latest.get(&key) == Some(&number) {
-                self.latest.remove(&key);
+            if self.latest.get(&place) == Some(&number) {
+                self.latest.remove(&place);
             }
             tree.unpin(dir);
         }
     }
 
-    pub(super) fn is_certain(&self, tree: &Tree, ino: Ino) -> bool {
-        tree.upward(ino).all(|at| match &tree.node(at).place {
-            Some((dir, name)) => !self.touches(*dir, name),
-            None => at == ROOT,
-        })
+    /// Returns whether no pending change concerns a current name or those of its ancestors.
+    pub(super) fn is_certain(&self, tree: &Tree, place: &Place) -> bool {
+        !self.touches(place) && self.namings(tree, place.dir).is_empty()
     }
 }

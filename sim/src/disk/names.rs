@@ -7,13 +7,13 @@ use super::faults::Fault;
 use super::journal::Renaming;
 use super::options::{DirEntry, Metadata, OpenOptions};
 use super::pages::Pages;
-use super::tree::{Directory, Ino, Kind};
+use super::tree::{Directory, Ino, Kind, Place};
 use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
 impl Disk {
-    /// Opens a file, or a directory in order to sync it.
+    /// Opens a file, or a directory in order to sync it. A handle to any other node only keeps it in existence.
     ///
     /// # Errors
     /// ENOENT, EEXIST, ENOTDIR, EISDIR, EINVAL; EIO from a fault.
@@ -38,7 +38,7 @@ impl Disk {
         options.check()?;
         let slot = self.tree.slot(path)?;
         let found = match &slot {
-            Some((dir, name)) => self.tree.child(*dir, name)?,
+            Some(place) => self.tree.at(place)?,
             None => Some(super::tree::ROOT),
         };
         let ino = match (found, slot) {
@@ -47,16 +47,16 @@ impl Disk {
                 if self.tree.node(ino).is_dir() && (options.writes() || options.create) {
                     return Err(Errno::IsDir.into());
                 }
-                if options.truncate {
+                if options.truncate && !matches!(self.tree.file(ino), Err(Errno::Invalid)) {
                     self.check_metadata(normalized, draw)?;
                     self.resize(ino, 0)?;
                 }
                 ino
             }
-            (None, Some((dir, name))) if options.create || options.create_new => {
+            (None, Some(place)) if options.create || options.create_new => {
                 self.check_metadata(normalized, draw)?;
                 let pages = Pages::new(u64::from(self.config.block_size));
-                self.make(dir, name, Kind::File(pages))
+                self.make(place, Kind::File(pages))
             }
             _ => return Err(Errno::NoEntry.into()),
         };
@@ -74,9 +74,14 @@ impl Disk {
         if open.busy == 0 {
             let ino = open.ino;
             self.handles.remove(&handle);
-            self.tree.node_mut(ino).handles -= 1;
-            self.release_space(ino);
+            self.release(ino);
         }
+    }
+
+    /// Ends one use of an open node.
+    pub(super) fn release(&mut self, ino: Ino) {
+        self.tree.node_mut(ino).handles -= 1;
+        self.release_space(ino);
     }
 
     /// Creates a directory.
@@ -85,24 +90,24 @@ impl Disk {
     /// EEXIST, ENOENT (no parent), ENOTDIR; EIO from a fault.
     pub fn create_dir(&mut self, path: impl AsRef<Path>, draw: &mut dyn Draw) -> io::Result<()> {
         self.named("create_dir", path.as_ref(), draw, |disk| {
-            let (dir, name) = disk.tree.slot(path.as_ref())?.ok_or(Errno::Exists)?;
-            if disk.tree.child(dir, &name)?.is_some() {
-                return Err(Errno::Exists.into());
-            }
-            disk.make(dir, name, Kind::Directory(Directory::default()));
+            let place = disk.free_place(path.as_ref())?;
+            disk.make(place, Kind::Directory(Directory::default()));
             Ok(())
         })
     }
 
-    /// Removes a file. Handles to it remain valid.
+    /// Removes a name of a file. Handles to it remain valid.
     ///
     /// # Errors
     /// ENOENT, ENOTDIR, EISDIR; EIO from a fault.
     pub fn remove_file(&mut self, path: impl AsRef<Path>, draw: &mut dyn Draw) -> io::Result<()> {
         self.named("remove_file", path.as_ref(), draw, |disk| {
-            let ino = disk.tree.lookup(path.as_ref())?;
-            disk.tree.file(ino)?;
-            disk.remove(ino, Vec::new());
+            let place = disk.tree.slot(path.as_ref())?.ok_or(Errno::IsDir)?;
+            let ino = disk.tree.at(&place)?.ok_or(Errno::NoEntry)?;
+            if disk.tree.node(ino).is_dir() {
+                return Err(Errno::IsDir.into());
+            }
+            disk.remove(place, ino, Vec::new());
             Ok(())
         })
     }
@@ -113,12 +118,10 @@ impl Disk {
     /// ENOENT, ENOTDIR, ENOTEMPTY, EINVAL (the root); EIO from a fault.
     pub fn remove_dir(&mut self, path: impl AsRef<Path>, draw: &mut dyn Draw) -> io::Result<()> {
         self.named("remove_dir", path.as_ref(), draw, |disk| {
-            let ino = disk.tree.lookup(path.as_ref())?;
-            if ino == super::tree::ROOT {
-                return Err(Errno::Invalid.into());
-            }
+            let place = disk.tree.slot(path.as_ref())?.ok_or(Errno::Invalid)?;
+            let ino = disk.tree.at(&place)?.ok_or(Errno::NoEntry)?;
             let needs = disk.emptied(ino)?;
-            disk.remove(ino, needs);
+            disk.remove(place, ino, needs);
             Ok(())
         })
     }
@@ -141,18 +144,13 @@ impl Disk {
 
     fn rename_inner(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         let ino = self.tree.lookup(from)?;
-        let (dir, name) = self.tree.slot(to)?.ok_or(Errno::Invalid)?;
-        let Some((old_dir, old_name)) = self.tree.node(ino).place.clone() else {
-            return Err(Errno::Invalid.into());
-        };
-        if self.tree.upward(dir).any(|above| above == ino) {
-            return Err(Errno::Invalid.into());
-        }
-        let target = self.tree.child(dir, &name)?;
+        let new = self.tree.slot(to)?.ok_or(Errno::Invalid)?;
+        let old = self.tree.slot(from)?.ok_or(Errno::Invalid)?;
+        let mut needs = self.moving(ino, &old, &new)?;
+        let target = self.tree.at(&new)?;
         if target == Some(ino) {
             return Ok(());
         }
-        let mut needs = if dir == old_dir { Vec::new() } else { self.journal.namings(&self.tree, dir) };
         if let Some(target) = target {
             match (self.tree.node(ino).is_dir(), self.tree.node(target).is_dir()) {
                 (false, true) => return Err(Errno::IsDir.into()),
@@ -160,17 +158,26 @@ impl Disk {
                 (true, true) => needs.extend(self.emptied(target)?),
                 (false, false) => {}
             }
-            self.tree.detach(target);
+            self.tree.detach(&new, target);
+            needs.extend(self.journal.linkings(&self.tree, target));
         }
-        self.tree.detach(ino);
-        self.tree.attach(dir, &name, ino);
-        let leaves = Renaming { dir: old_dir, name: old_name, before: Some(ino), after: None };
-        let arrives = Renaming { dir, name, before: target, after: Some(ino) };
+        self.tree.detach(&old, ino);
+        self.tree.attach(&new, ino);
+        let leaves = Renaming { place: old, before: Some(ino), after: None };
+        let arrives = Renaming { place: new, before: target, after: Some(ino) };
         self.journal.record(&mut self.tree, vec![leaves, arrives], needs);
         if let Some(target) = target {
             self.release_space(target);
         }
         Ok(())
+    }
+
+    /// Returns the pending changes on which a move depends. A directory cannot move into itself.
+    pub(super) fn moving(&self, ino: Ino, old: &Place, new: &Place) -> Result<Vec<u64>, Errno> {
+        if self.tree.upward(new.dir).any(|above| above == ino) {
+            return Err(Errno::Invalid);
+        }
+        Ok(if new.dir == old.dir { Vec::new() } else { self.journal.namings(&self.tree, new.dir) })
     }
 
     /// Returns the names in a directory, sorted.
@@ -216,12 +223,12 @@ impl Disk {
     }
 
     pub(super) fn metadata_of(&self, ino: Ino) -> Metadata {
-        let len = self.tree.file(ino).map_or(0, Pages::len);
-        Metadata { len, is_dir: self.tree.node(ino).is_dir() }
+        let node = self.tree.node(ino);
+        Metadata { len: node.length(), is_dir: node.is_dir() }
     }
 
     /// Carries out a directory change that can fail by [`Fault::WriteError`], and records it as `op`.
-    fn named(
+    pub(super) fn named(
         &mut self,
         op: &'static str,
         path: &Path,
@@ -237,18 +244,24 @@ impl Disk {
         if self.fault_occurs(Fault::WriteError, path, draw) { Err(Errno::Io.into()) } else { Ok(()) }
     }
 
-    fn make(&mut self, dir: Ino, name: Rc<str>, kind: Kind) -> Ino {
+    /// Returns the place for a new name.
+    pub(super) fn free_place(&self, path: &Path) -> io::Result<Place> {
+        let place = self.tree.slot(path)?.ok_or(Errno::Exists)?;
+        if self.tree.at(&place)?.is_some() { Err(Errno::Exists.into()) } else { Ok(place) }
+    }
+
+    pub(super) fn make(&mut self, place: Place, kind: Kind) -> Ino {
         let ino = self.tree.make(kind);
-        self.tree.attach(dir, &name, ino);
-        let appears = Renaming { dir, name, before: None, after: Some(ino) };
+        self.tree.attach(&place, ino);
+        let appears = Renaming { place, before: None, after: Some(ino) };
         self.journal.record(&mut self.tree, vec![appears], Vec::new());
         ino
     }
 
-    fn remove(&mut self, ino: Ino, needs: Vec<u64>) {
-        let Some((dir, name)) = self.tree.node(ino).place.clone() else { return };
-        self.tree.detach(ino);
-        let vanishes = Renaming { dir, name, before: Some(ino), after: None };
+    fn remove(&mut self, place: Place, ino: Ino, mut needs: Vec<u64>) {
+        self.tree.detach(&place, ino);
+        needs.extend(self.journal.linkings(&self.tree, ino));
+        let vanishes = Renaming { place, before: Some(ino), after: None };
         self.journal.record(&mut self.tree, vec![vanishes], needs);
         self.release_space(ino);
     }

@@ -87,6 +87,22 @@ impl Pages {
         to_usize(end.saturating_sub(offset))
     }
 
+    /// Reads without filling the cache. Returns the number of bytes.
+    pub(super) fn peek(&self, offset: u64, buffer: &mut [u8]) -> usize {
+        let total = buffer.len().min(to_usize(self.len.saturating_sub(offset)));
+        let mut done = 0;
+        while done < total {
+            let at = offset + done as u64;
+            let (index, within) = (at / self.size, to_usize(at % self.size));
+            let count = (total - done).min(to_usize(self.size) - within);
+            let below = || self.platter.get(&index).filter(|_| !self.dirty.contains(&index));
+            let block = self.cache.get(&index).or_else(below).map_or(&[][..], |block| block.as_slice());
+            copy_padded(block, within, &mut buffer[done..done + count]);
+            done += count;
+        }
+        total
+    }
+
     /// Returns a block from the cache, and loads it from the platter if necessary.
     fn fetch(&mut self, index: u64) -> Option<&Block> {
         if !self.cache.contains_key(&index) && !self.dirty.contains(&index) {

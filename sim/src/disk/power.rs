@@ -47,8 +47,7 @@ impl Disk {
     pub fn process_crash(&mut self, now: u64, draw: &mut dyn Draw) {
         self.interrupt_unfinished(now, draw);
         for open in std::mem::take(&mut self.handles).into_values() {
-            self.tree.node_mut(open.ino).handles -= 1;
-            self.release_space(open.ino);
+            self.release(open.ino);
         }
         self.recorder.incident("process_crash", 0);
     }

@@ -17,6 +17,8 @@ pub(super) enum Scope {
     Pages(Ino, u64),
     /// The pending changes of a directory.
     Names(Vec<u64>),
+    /// All unsynced files, which are kept open meanwhile, and all pending changes, with the number of the sync.
+    Everything { files: Vec<Ino>, changes: Vec<u64>, id: u64 },
     /// Nothing: the fsync will return this error.
     Nothing,
 }
@@ -53,7 +55,39 @@ impl Disk {
                 pages.begin_sync(id);
                 Scope::Pages(ino, id)
             }
+            _ => Scope::Nothing,
         }
+    }
+
+    /// Determines what a sync of the whole disk covers.
+    pub(super) fn begin_sync_everything(&mut self) -> Scope {
+        let id = self.unfinished.number();
+        let mut files = Vec::new();
+        for (ino, node) in self.tree.nodes.iter_mut().filter(|(_, node)| node.in_use()) {
+            if let Kind::File(pages) = &mut node.kind
+                && !(pages.is_settled() && pages.syncs.is_empty())
+            {
+                pages.begin_sync(id);
+                node.handles += 1;
+                files.push(*ino);
+            }
+        }
+        Scope::Everything { files, changes: self.journal.all(), id }
+    }
+
+    /// Completes a sync of the whole disk. It continues after an error, and returns the first.
+    pub(super) fn finish_sync_everything(&mut self, scope: Scope, draw: &mut dyn Draw) -> io::Result<()> {
+        let Scope::Everything { files, changes, id } = scope else { return Err(Errno::Invalid.into()) };
+        let root = Rc::from("/");
+        let mut results = Vec::new();
+        for ino in files {
+            let path = Rc::clone(self.tree.path(ino));
+            results.push(self.sync_pages(ino, id, &path, draw));
+            self.release(ino);
+        }
+        results.push(self.sync_names(changes, &root, draw));
+        let result: io::Result<u64> = results.into_iter().sum();
+        self.recorder.note("sync_everything", &root, (0, 0), result, |count| *count).map(|_| ())
     }
 
     /// Determines what an fsync of a directory covers. A file is rejected, because this fsync does not hold
@@ -65,10 +99,18 @@ impl Disk {
 
     /// Abandons an unfinished fsync.
     pub(super) fn abort_sync(&mut self, scope: &Scope) {
-        if let Scope::Pages(ino, id) = scope
-            && let Ok(pages) = self.tree.file_mut(*ino)
-        {
-            pages.abort_sync(*id);
+        let mut abort = |ino: Ino, id: u64| {
+            if let Ok(pages) = self.tree.file_mut(ino) {
+                pages.abort_sync(id);
+            }
+        };
+        match scope {
+            Scope::Pages(ino, id) => abort(*ino, *id),
+            Scope::Everything { files, id, .. } => {
+                files.iter().for_each(|ino| abort(*ino, *id));
+                files.iter().for_each(|ino| self.release(*ino));
+            }
+            Scope::Names(_) | Scope::Nothing => {}
         }
     }
 
@@ -83,7 +125,7 @@ impl Disk {
             (Err(error), _) => Err(error.into()),
             (Ok(_), Scope::Pages(ino, id)) => self.sync_pages(ino, id, &path, draw),
             (Ok(_), Scope::Names(changes)) => self.sync_names(changes, &path, draw),
-            (Ok(_), Scope::Nothing) => Err(Errno::BadHandle.into()),
+            (Ok(_), Scope::Everything { .. } | Scope::Nothing) => Err(Errno::Invalid.into()),
         };
         self.recorder.note("sync_file", &path, (0, 0), result, |count| *count).map(|_| ())
     }

@@ -1,9 +1,11 @@
 //! The file tree: inodes, names and paths. Each directory entry has a cached and a durable version.
 //!
-//! There are no links, so a node has at most one current name. A node exists as long as it has a current
-//! name, an open handle, a name on the platter, or a pending change that refers to it.
+//! A directory has at most one current name, other nodes have any number (hard links). A node exists as long
+//! as it has a current name, an open handle, a name on the platter, or a pending change that refers to it.
+//! Symbolic links are stored, but never followed.
 
 use super::errno::Errno;
+use super::inode::Attributes;
 use super::pages::Pages;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,9 +21,18 @@ pub(super) const ROOT: Ino = Ino(0);
 
 pub(super) type Names = BTreeMap<Rc<str>, Ino>;
 
+/// A name in a directory.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Place {
+    pub(super) dir: Ino,
+    pub(super) name: Rc<str>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Directory {
     pub(super) names: Names,
+    /// The number of directories among `names`.
+    pub(super) subdirectories: u32,
     pub(super) durable: Names,
     /// The changes of this directory that an fsync of it would make durable.
     pub(super) pending: BTreeSet<u64>,
@@ -31,14 +42,18 @@ pub(super) struct Directory {
 pub(super) enum Kind {
     File(Pages),
     Directory(Directory),
+    Symlink(Rc<str>),
+    Socket,
+    Fifo,
 }
 
 #[derive(Debug)]
 pub(super) struct Node {
-    /// The current path, or the last one.
+    /// The path of the first current name, or the last such path.
     pub(super) path: Rc<str>,
-    /// The current directory and name. The root and removed nodes have none.
-    pub(super) place: Option<(Ino, Rc<str>)>,
+    /// The current names. The root and removed nodes have none.
+    pub(super) places: Vec<Place>,
+    pub(super) attributes: Attributes,
     pub(super) handles: u64,
     /// The number of names on the platter and of pending changes that refer to the node.
     pub(super) pins: u64,
@@ -47,7 +62,7 @@ pub(super) struct Node {
 
 impl Node {
     fn new(path: Rc<str>, kind: Kind) -> Node {
-        Node { path, place: None, handles: 0, pins: 0, kind }
+        Node { path, places: Vec::new(), attributes: Attributes::default(), handles: 0, pins: 0, kind }
     }
 
     pub(super) fn is_dir(&self) -> bool {
@@ -56,7 +71,7 @@ impl Node {
 
     /// Returns whether the node can still be read or written.
     pub(super) fn in_use(&self) -> bool {
-        self.place.is_some() || self.handles > 0
+        !self.places.is_empty() || self.handles > 0
     }
 }
 
@@ -91,6 +106,7 @@ impl Tree {
         match &self.node(ino).kind {
             Kind::File(pages) => Ok(pages),
             Kind::Directory(_) => Err(Errno::IsDir),
+            _ => Err(Errno::Invalid),
         }
     }
 
@@ -98,20 +114,21 @@ impl Tree {
         match &mut self.node_mut(ino).kind {
             Kind::File(pages) => Ok(pages),
             Kind::Directory(_) => Err(Errno::IsDir),
+            _ => Err(Errno::Invalid),
         }
     }
 
     pub(super) fn dir(&self, ino: Ino) -> Result<&Directory, Errno> {
         match &self.node(ino).kind {
             Kind::Directory(directory) => Ok(directory),
-            Kind::File(_) => Err(Errno::NotDir),
+            _ => Err(Errno::NotDir),
         }
     }
 
     pub(super) fn dir_mut(&mut self, ino: Ino) -> Result<&mut Directory, Errno> {
         match &mut self.node_mut(ino).kind {
             Kind::Directory(directory) => Ok(directory),
-            Kind::File(_) => Err(Errno::NotDir),
+            _ => Err(Errno::NotDir),
         }
     }
 
@@ -135,7 +152,7 @@ impl Tree {
 
     /// Returns the directory of the last name in a path, and that name, whether or not it exists; `None` for
     /// the root.
-    pub(super) fn slot(&self, path: &Path) -> io::Result<Option<(Ino, Rc<str>)>> {
+    pub(super) fn slot(&self, path: &Path) -> io::Result<Option<Place>> {
         let path = normal_form(path)?;
         let (above, name) = path.rsplit_once('/').unwrap_or(("", &path));
         if name.is_empty() {
@@ -143,7 +160,12 @@ impl Tree {
         }
         let dir = self.walk(above)?;
         self.dir(dir)?;
-        Ok(Some((dir, Rc::from(name))))
+        Ok(Some(Place { dir, name: Rc::from(name) }))
+    }
+
+    /// Returns the node that has a name.
+    pub(super) fn at(&self, place: &Place) -> Result<Option<Ino>, Errno> {
+        self.child(place.dir, &place.name)
     }
 
     /// Creates a node without a name.
@@ -154,26 +176,31 @@ impl Tree {
         ino
     }
 
-    /// Sets the current name of a node.
-    pub(super) fn attach(&mut self, dir: Ino, name: &Rc<str>, ino: Ino) {
-        if let Ok(directory) = self.dir_mut(dir) {
-            directory.names.insert(Rc::clone(name), ino);
+    /// Gives a node a current name that is free.
+    pub(super) fn attach(&mut self, place: &Place, ino: Ino) {
+        let is_dir = self.node(ino).is_dir();
+        if let Ok(directory) = self.dir_mut(place.dir) {
+            directory.names.insert(Rc::clone(&place.name), ino);
+            directory.subdirectories += u32::from(is_dir);
         }
-        self.node_mut(ino).place = Some((dir, Rc::clone(name)));
+        self.node_mut(ino).places.push(place.clone());
         self.spell(ino);
     }
 
-    /// Removes the current name of a node.
-    pub(super) fn detach(&mut self, ino: Ino) {
-        let Some((dir, name)) = self.node_mut(ino).place.take() else { return };
-        if let Ok(directory) = self.dir_mut(dir) {
-            directory.names.remove(&name);
+    /// Removes one current name of a node.
+    pub(super) fn detach(&mut self, place: &Place, ino: Ino) {
+        let is_dir = self.node(ino).is_dir();
+        if let Ok(directory) = self.dir_mut(place.dir) {
+            directory.names.remove(&place.name);
+            directory.subdirectories -= u32::from(is_dir);
         }
+        self.node_mut(ino).places.retain(|other| other != place);
+        self.spell(ino);
     }
 
     /// Updates the stored paths of a node and of everything below it.
     fn spell(&mut self, ino: Ino) {
-        let Some((dir, name)) = self.node(ino).place.clone() else { return };
+        let Some(Place { dir, name }) = self.node(ino).places.first().cloned() else { return };
         let above = self.path(dir);
         let path = [if dir == ROOT { "" } else { above }, "/", &name].concat();
         let node = self.node_mut(ino);
@@ -187,7 +214,7 @@ impl Tree {
 
     /// Returns a directory and its ancestors, nearest first.
     pub(super) fn upward(&self, dir: Ino) -> impl Iterator<Item = Ino> {
-        std::iter::successors(Some(dir), |ino| self.node(*ino).place.as_ref().map(|(above, _)| *above))
+        std::iter::successors(Some(dir), |ino| self.node(*ino).places.first().map(|place| place.dir))
     }
 
     pub(super) fn pin(&mut self, ino: Ino) {
@@ -211,37 +238,31 @@ impl Tree {
     /// removed.
     pub(super) fn restart(&mut self) {
         self.changes += 1;
-        let mut reached = BTreeMap::new();
+        for node in self.nodes.values_mut() {
+            node.handles = 0;
+            node.pins = 0;
+            node.places.clear();
+            if let Kind::Directory(directory) = &mut node.kind {
+                directory.names.clear();
+                directory.subdirectories = 0;
+                directory.pending.clear();
+            }
+        }
         let mut open = vec![ROOT];
         while let Some(dir) = open.pop() {
-            let mut node = self.nodes.remove(&dir).expect("a name on the platter keeps its node");
-            if let Kind::Directory(directory) = &mut node.kind {
-                directory.names = directory.durable.clone();
-                directory.pending.clear();
-                open.extend(directory.names.values());
-            }
-            node.handles = 0;
-            node.pins = u64::from(dir != ROOT);
-            node.place = None;
-            reached.insert(dir, node);
-        }
-        self.nodes = reached;
-        let dirs: Vec<Ino> = self.nodes.keys().copied().filter(|ino| self.node(*ino).is_dir()).collect();
-        for dir in dirs {
-            let names = self.dir(dir).map_or_else(|_| Names::new(), |directory| directory.names.clone());
-            for (name, child) in names {
-                self.node_mut(child).place = Some((dir, name));
+            let Ok(directory) = self.dir(dir) else { continue };
+            for (name, child) in directory.durable.clone() {
+                self.attach(&Place { dir, name }, child);
+                self.pin(child);
+                open.push(child);
             }
         }
-        for child in self.dir(ROOT).map_or_else(|_| Vec::new(), |root| root.names.values().copied().collect())
-        {
-            self.spell(child);
-        }
+        self.nodes.retain(|ino, node| *ino == ROOT || node.in_use());
     }
 }
 
 /// Returns a path relative to the root, without leading, trailing or repeated `/`. `.` and `..` are resolved
-/// textually, which is exact without symbolic links. Relative paths start at the root.
+/// textually, which is exact because symbolic links are not followed. Relative paths start at the root.
 pub(super) fn normal_form(path: &Path) -> Result<Cow<'_, str>, Errno> {
     let path = path.to_str().filter(|path| !path.contains('\0')).ok_or(Errno::Invalid)?;
     if path.is_empty() {

@@ -8,6 +8,7 @@ use super::device::{Disk, Handle};
 use super::draw::Draw;
 use super::errno::Errno;
 use super::options::OpenOptions;
+use super::request::Request;
 use super::sync::Scope;
 use crate::link::{Latency, nanos};
 use crate::random::DiskDetail;
@@ -68,7 +69,7 @@ pub struct Ticket {
 /// An unfinished operation.
 #[derive(Debug)]
 struct Operation {
-    change: Change,
+    request: Request,
     /// Whether the operation keeps its file open.
     holds: bool,
     /// What an fsync will make durable.
@@ -118,38 +119,32 @@ impl UnfinishedOperations {
 impl Disk {
     /// Begins an operation.
     pub fn begin(&mut self, change: Change, now: u64, draw: &mut dyn Draw) -> Ticket {
-        let path = |disk: &Disk| match &change {
-            Change::Write(handle, ..)
-            | Change::WriteAll(handle, ..)
-            | Change::Append(handle, _)
-            | Change::SetLen(handle, _)
-            | Change::SyncFile(handle) => disk.path_of(*handle),
-            Change::Open(path, _)
-            | Change::SyncDir(path)
-            | Change::CreateDir(path)
-            | Change::RemoveFile(path)
-            | Change::RemoveDir(path)
-            | Change::Rename(path, _) => super::names::normalized(path),
-        };
-        let sync = matches!(change, Change::SyncFile(_) | Change::SyncDir(_));
+        self.submit(Request::Change(change), now, draw)
+    }
+
+    /// Begins an operation of any kind.
+    pub(crate) fn submit(&mut self, request: Request, now: u64, draw: &mut dyn Draw) -> Ticket {
+        let path = |disk: &Disk| request.path(disk);
+        let sync = request.syncs();
         let latency = if sync { self.config.sync } else { self.config.write };
         let kind = if sync { DiskDetail::SyncLatency } else { DiskDetail::WriteLatency };
         let due = now.saturating_add(nanos(self.delay(path, kind, &latency, now, draw)));
         let open =
-            change.handle().and_then(|handle| self.handles.get_mut(&handle)).filter(|open| !open.closing);
+            request.handle().and_then(|handle| self.handles.get_mut(&handle)).filter(|open| !open.closing);
         let ino = open.as_ref().map(|open| open.ino);
         let holds = open.is_some();
         if let Some(open) = open {
             open.busy += 1;
         }
-        let scope = match &change {
-            Change::SyncFile(_) => self.begin_sync(ino),
-            Change::SyncDir(path) => self.begin_sync_dir(path),
+        let scope = match &request {
+            Request::Change(Change::SyncFile(_)) => self.begin_sync(ino),
+            Request::Change(Change::SyncDir(path)) => self.begin_sync_dir(path),
+            Request::SyncEverything => self.begin_sync_everything(),
             _ => Scope::Nothing,
         };
         let id = self.unfinished.number();
         let (Ok(at) | Err(at)) = self.unfinished.position(due, id);
-        self.unfinished.waiting.insert(at, ((due, id), Operation { change, holds, scope }));
+        self.unfinished.waiting.insert(at, ((due, id), Operation { request, holds, scope }));
         Ticket { id, due }
     }
 
@@ -227,18 +222,30 @@ impl Disk {
     }
 
     fn carry_out(&mut self, operation: Operation, draw: &mut dyn Draw) -> io::Result<Done> {
-        let Operation { change, holds, scope } = operation;
-        let handle = change.handle().filter(|_| holds);
+        let Operation { request, holds, scope } = operation;
+        let handle = request.handle().filter(|_| holds);
         // A file that was closed during the operation stays open until the operation ends.
         let closing = handle.and_then(|handle| self.handles.get_mut(&handle)).map(|open| {
             open.busy -= 1;
             std::mem::take(&mut open.closing)
         });
-        let result = self.apply(change, scope, draw);
+        let result = self.serve(request, scope, draw);
         if let (Some(handle), Some(true)) = (handle, closing) {
             self.close(handle);
         }
         result
+    }
+
+    fn serve(&mut self, request: Request, scope: Scope, draw: &mut dyn Draw) -> io::Result<Done> {
+        match request {
+            Request::Change(change) => return self.apply(change, scope, draw),
+            Request::HardLink { from, to } => self.hard_link(&from, &to, draw)?,
+            Request::Symlink { target, path } => self.symlink(&target, &path, draw)?,
+            Request::MakeNode { path, file_type } => self.make_node(&path, file_type, draw)?,
+            Request::Exchange { one, other } => self.exchange(&one, &other, draw)?,
+            Request::SyncEverything => self.finish_sync_everything(scope, draw)?,
+        }
+        Ok(Done::Unit)
     }
 
     fn apply(&mut self, change: Change, scope: Scope, draw: &mut dyn Draw) -> io::Result<Done> {
@@ -266,7 +273,7 @@ impl Disk {
     pub(super) fn interrupt_unfinished(&mut self, now: u64, draw: &mut dyn Draw) {
         self.settle(now, draw);
         for (_, mut operation) in std::mem::take(&mut self.unfinished.waiting).into_iter().rev() {
-            let part = match operation.change.data_mut() {
+            let part = match operation.request.data_mut() {
                 Some(data) => {
                     let part = draw.below(DiskDetail::InterruptedWriteBytes.name(), data.len() as u64 + 1);
                     data.truncate(super::pages::to_usize(part));
@@ -282,25 +289,5 @@ impl Disk {
             }
         }
         self.unfinished.clear();
-    }
-}
-
-impl Change {
-    fn handle(&self) -> Option<Handle> {
-        match self {
-            Change::Write(handle, ..)
-            | Change::WriteAll(handle, ..)
-            | Change::Append(handle, _)
-            | Change::SetLen(handle, _)
-            | Change::SyncFile(handle) => Some(*handle),
-            _ => None,
-        }
-    }
-
-    fn data_mut(&mut self) -> Option<&mut Vec<u8>> {
-        match self {
-            Change::Write(_, data, _) | Change::WriteAll(_, data, _) | Change::Append(_, data) => Some(data),
-            _ => None,
-        }
     }
 }

@@ -2,15 +2,16 @@
 
 use super::device::Disk;
 use super::pages::Pages;
-use super::tree::{Ino, Kind, ROOT};
+use super::tree::{Ino, Kind, Place, ROOT};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use std::rc::Rc;
 
 /// A file or directory on the platter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DurableEntry {
-    /// The content of a file; `None` for a directory.
+    /// The content of a file; `None` for a directory, a symbolic link, a socket or a FIFO.
     pub content: Option<Vec<u8>>,
     /// Whether the entry would survive *every* power loss now, and a file with exactly this content. If not,
     /// a pending removal or rename may take effect, or unsynced writes may change the content.
@@ -51,12 +52,12 @@ impl Disk {
         let Ok(directory) = self.tree.dir(dir) else { return };
         for (name, ino) in &directory.durable {
             let path = format!("{above}/{name}");
-            let named = certain && !self.journal.touches(dir, name);
+            let named = certain && !self.journal.touches(&Place { dir, name: Rc::clone(name) });
             let entry = match &self.tree.node(*ino).kind {
                 Kind::File(pages) => {
                     DurableEntry { content: Some(pages.durable()), certain: named && pages.is_settled() }
                 }
-                Kind::Directory(_) => {
+                _ => {
                     self.view_below(*ino, &path, named, view);
                     DurableEntry { content: None, certain: named }
                 }
@@ -72,7 +73,8 @@ impl Disk {
     pub fn is_durable(&self, path: impl AsRef<Path>) -> io::Result<bool> {
         let ino = self.tree.lookup(path.as_ref())?;
         let settled = self.tree.file(ino).map_or(true, Pages::is_settled);
-        Ok(settled && self.journal.is_certain(&self.tree, ino))
+        let place = self.tree.slot(path.as_ref())?;
+        Ok(settled && place.is_none_or(|place| self.journal.is_certain(&self.tree, &place)))
     }
 
     /// Returns a revision number that changes whenever the content of a file or directory may have.

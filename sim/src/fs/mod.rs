@@ -17,7 +17,7 @@
 //!   with zeros where blocks are missing (both occur on ext4 and XFS). A file that was truncated and
 //!   rewritten is either truncated, with any subset of the new blocks, or not truncated, without new blocks
 //!   beyond the truncation.
-//! - Each **directory change** (create, remove, rename) survives or not, in any order that respects
+//! - Each **directory change** (create, link, remove, rename) survives or not, in any order that respects
 //!   dependencies. A rename is atomic: the file has its old name or its new one, never neither and never
 //!   both. The module `journal` explains this set of outcomes.
 //!
@@ -43,6 +43,7 @@
 
 mod file;
 mod ops;
+mod posix;
 mod real;
 mod simulated;
 mod stream;
@@ -53,6 +54,8 @@ pub use ops::{
     create_dir, create_dir_all, metadata, read, read_dir, read_to_string, remove_dir, remove_dir_all,
     remove_file, rename, sync_dir, try_exists, write,
 };
+#[expect(unused_imports, reason = "for the kernel's file calls")]
+pub(crate) use posix::{exchange, hard_link, make_node, symlink, sync_everything};
 
 pub use crate::disk::{
     Calm, Change, DirEntry, Disk, DiskConfig, DiskEvent, Done, Draw, DurableEntry, DurableView, Fault,

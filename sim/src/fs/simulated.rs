@@ -1,6 +1,6 @@
 //! Access of a simulated node to its disk: begin an operation, let virtual time pass, take the result.
 
-use crate::disk::{Change, Disk, Done, Draw, Handle, Ticket};
+use crate::disk::{Change, Disk, Done, Draw, Handle, Request, Ticket};
 use crate::engine::crash_point::{self, CrashPoint};
 use crate::engine::node_disk::with_disk;
 use std::io;
@@ -25,8 +25,12 @@ impl Drop for Begun {
 
 /// Begins an operation. Returns its duration.
 pub(super) fn begin(change: Change) -> io::Result<(Ticket, Duration)> {
+    submit(Request::Change(change))
+}
+
+fn submit(request: Request) -> io::Result<(Ticket, Duration)> {
     on_disk(|disk, draw, now| {
-        let ticket = disk.begin(change, now, draw);
+        let ticket = disk.submit(request, now, draw);
         Ok((ticket, Duration::from_nanos(ticket.due.saturating_sub(now))))
     })
 }
@@ -43,9 +47,14 @@ pub(super) fn finish(ticket: Ticket) -> io::Result<Done> {
 }
 
 /// Carries out an operation from beginning to end.
-pub(super) async fn change(change: Change) -> io::Result<Done> {
-    let syncs = matches!(change, Change::SyncFile(_) | Change::SyncDir(_));
-    let (ticket, time) = begin(change)?;
+pub(super) fn change(change: Change) -> impl Future<Output = io::Result<Done>> {
+    request(Request::Change(change))
+}
+
+/// Carries out an operation of any kind from beginning to end.
+pub(super) async fn request(request: Request) -> io::Result<Done> {
+    let syncs = request.syncs();
+    let (ticket, time) = submit(request)?;
     let mut begun = Begun(Some(ticket));
     wait(time).await;
     begun.0 = None;

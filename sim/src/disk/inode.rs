@@ -1,0 +1,146 @@
+//! Access to the disk by inode number, for a kernel that walks paths itself.
+//!
+//! All of it is immediate: there is no latency, fault, decision or event. The root has the number 0.
+
+#![cfg_attr(not(test), expect(dead_code, reason = "for the kernel's file calls"))]
+
+use super::device::Disk;
+use super::errno::Errno;
+use super::pages::to_usize;
+use super::tree::{Directory, Ino, Kind, Node, ROOT};
+use std::io;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// The type of an inode.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FileType {
+    Regular,
+    Directory,
+    Symlink,
+    Socket,
+    Fifo,
+}
+
+/// What the disk stores for the kernel without interpreting it. It survives a power loss with its inode.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Attributes {
+    pub(crate) mode: Option<u32>,
+    pub(crate) owner: u32,
+    pub(crate) group: u32,
+    pub(crate) accessed: Option<Duration>,
+    pub(crate) modified: Option<Duration>,
+    pub(crate) changed: Option<Duration>,
+    pub(crate) created: Option<Duration>,
+}
+
+/// The current state of an inode.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Inode {
+    pub(crate) number: u64,
+    pub(crate) file_type: FileType,
+    /// The length of a file or of the target of a symbolic link; otherwise 0.
+    pub(crate) length: u64,
+    /// The number of names. A directory that has a name counts 2, and 1 for each subdirectory.
+    pub(crate) links: u32,
+    pub(crate) attributes: Attributes,
+}
+
+impl Node {
+    pub(super) fn length(&self) -> u64 {
+        match &self.kind {
+            Kind::File(pages) => pages.len(),
+            Kind::Symlink(target) => target.len() as u64,
+            Kind::Directory(_) | Kind::Socket | Kind::Fifo => 0,
+        }
+    }
+
+    fn describe(&self, ino: Ino) -> Inode {
+        let file_type = match self.kind {
+            Kind::File(_) => FileType::Regular,
+            Kind::Directory(_) => FileType::Directory,
+            Kind::Symlink(_) => FileType::Symlink,
+            Kind::Socket => FileType::Socket,
+            Kind::Fifo => FileType::Fifo,
+        };
+        let links = match &self.kind {
+            Kind::Directory(directory) if self.is_named(ino) => 2 + directory.subdirectories,
+            _ => u32::try_from(self.places.len()).unwrap_or(u32::MAX),
+        };
+        Inode { number: ino.0, file_type, length: self.length(), links, attributes: self.attributes }
+    }
+
+    fn is_named(&self, ino: Ino) -> bool {
+        ino == ROOT || !self.places.is_empty()
+    }
+}
+
+impl Disk {
+    /// Returns an inode that has a name or is open.
+    pub(crate) fn inode(&self, number: u64) -> Option<Inode> {
+        self.live(number).map(|node| node.describe(Ino(number)))
+    }
+
+    /// Returns the inode that has a name in a directory. Fails with ENOTDIR, or ENOENT if the directory is gone.
+    pub(crate) fn child(&self, directory: u64, name: &str) -> io::Result<Option<Inode>> {
+        Ok(self.directory(directory)?.names.get(name).map(|ino| self.tree.node(*ino).describe(*ino)))
+    }
+
+    /// Returns the names in a directory, sorted, with their inodes. Fails like [`child`](Disk::child).
+    pub(crate) fn entries(&self, directory: u64) -> io::Result<Vec<(Rc<str>, Inode)>> {
+        let names = self.directory(directory)?.names.iter();
+        Ok(names.map(|(name, ino)| (Rc::clone(name), self.tree.node(*ino).describe(*ino))).collect())
+    }
+
+    /// Returns one of the current paths of an inode.
+    pub(crate) fn current_path(&self, number: u64) -> Option<Rc<str>> {
+        self.live(number).filter(|node| node.is_named(Ino(number))).map(|node| Rc::clone(&node.path))
+    }
+
+    /// Returns the target of a symbolic link.
+    pub(crate) fn link_target(&self, number: u64) -> Option<Rc<str>> {
+        match &self.live(number)?.kind {
+            Kind::Symlink(target) => Some(Rc::clone(target)),
+            _ => None,
+        }
+    }
+
+    /// Returns the attributes of an inode. A change of them is no new [`revision`](Disk::revision).
+    pub(crate) fn attributes_mut(&mut self, number: u64) -> Option<&mut Attributes> {
+        self.live(number)?;
+        self.tree.nodes.get_mut(&Ino(number)).map(|node| &mut node.attributes)
+    }
+
+    /// Copies what a read of a file would return. Returns the number of bytes.
+    pub(crate) fn peek(&self, number: u64, offset: u64, buffer: &mut [u8]) -> usize {
+        match self.live(number).map(|node| &node.kind) {
+            Some(Kind::File(pages)) => pages.peek(offset, buffer),
+            _ => 0,
+        }
+    }
+
+    /// Stores bytes in the page cache, as far as they lie within the file.
+    pub(crate) fn poke(&mut self, number: u64, offset: u64, bytes: &[u8]) {
+        if self.live(number).is_some()
+            && let Ok(pages) = self.tree.file_mut(Ino(number))
+            && offset < pages.len()
+        {
+            let count = bytes.len().min(to_usize(pages.len() - offset));
+            pages.write(offset, &bytes[..count]);
+        }
+    }
+
+    /// Returns the number of bytes that still fit; `None` without a capacity.
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        self.config.capacity.map(|capacity| capacity.saturating_sub(self.used))
+    }
+
+    fn live(&self, number: u64) -> Option<&Node> {
+        self.tree.nodes.get(&Ino(number)).filter(|node| Ino(number) == ROOT || node.in_use())
+    }
+
+    fn directory(&self, number: u64) -> Result<&Directory, Errno> {
+        self.live(number).ok_or(Errno::NoEntry)?;
+        self.tree.dir(Ino(number))
+    }
+}

@@ -1,0 +1,75 @@
+//! The operations that take time and change the disk: the public ones, and those of processes only.
+
+use super::device::{Disk, Handle};
+use super::inode::FileType;
+use super::names::normalized;
+use super::unfinished::Change;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+/// An operation that changes the disk.
+#[derive(Debug)]
+pub(crate) enum Request {
+    /// An operation of the public interface.
+    Change(Change),
+    /// link(2)
+    HardLink { from: PathBuf, to: PathBuf },
+    /// symlink(2)
+    Symlink { target: String, path: PathBuf },
+    /// mknod(2) of a socket or a FIFO.
+    MakeNode { path: PathBuf, file_type: FileType },
+    /// renameat2(2) with `RENAME_EXCHANGE`.
+    Exchange { one: PathBuf, other: PathBuf },
+    /// sync(2)
+    SyncEverything,
+}
+
+impl Request {
+    /// Returns whether the operation makes something durable.
+    pub(crate) fn syncs(&self) -> bool {
+        matches!(self, Request::Change(Change::SyncFile(_) | Change::SyncDir(_)) | Request::SyncEverything)
+    }
+
+    /// Returns the path by which fault rules apply.
+    pub(super) fn path(&self, disk: &Disk) -> Rc<str> {
+        match self {
+            Request::Change(
+                Change::Open(path, _)
+                | Change::SyncDir(path)
+                | Change::CreateDir(path)
+                | Change::RemoveFile(path)
+                | Change::RemoveDir(path)
+                | Change::Rename(path, _),
+            )
+            | Request::HardLink { to: path, .. }
+            | Request::Symlink { path, .. }
+            | Request::MakeNode { path, .. }
+            | Request::Exchange { one: path, .. } => normalized(path),
+            _ => self.handle().map_or_else(|| Rc::from("/"), |handle| disk.path_of(handle)),
+        }
+    }
+
+    /// Returns the open file on which the operation acts.
+    pub(super) fn handle(&self) -> Option<Handle> {
+        match self {
+            Request::Change(
+                Change::Write(handle, ..)
+                | Change::WriteAll(handle, ..)
+                | Change::Append(handle, _)
+                | Change::SetLen(handle, _)
+                | Change::SyncFile(handle),
+            ) => Some(*handle),
+            _ => None,
+        }
+    }
+
+    /// Returns the data of a write.
+    pub(super) fn data_mut(&mut self) -> Option<&mut Vec<u8>> {
+        match self {
+            Request::Change(
+                Change::Write(_, data, _) | Change::WriteAll(_, data, _) | Change::Append(_, data),
+            ) => Some(data),
+            _ => None,
+        }
+    }
+}
