@@ -9,6 +9,7 @@ mod draw;
 mod errno;
 mod event;
 mod faults;
+mod history;
 mod inode;
 mod journal;
 mod links;
@@ -19,6 +20,7 @@ mod platter;
 mod power;
 mod recursive;
 mod request;
+mod survivors;
 mod sync;
 #[cfg(test)]
 mod tests;

@@ -281,7 +281,7 @@ impl Disk {
         if !self.tree.node(ino).in_use() {
             if let Ok(pages) = self.tree.file_mut(ino) {
                 self.used -= pages.len();
-                pages.restart();
+                pages.discard();
             }
             self.tree.remove_unreferenced(ino);
         }

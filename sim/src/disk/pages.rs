@@ -4,12 +4,13 @@
 //! an append costs its own bytes, and an fsync costs its dirty blocks. A block may be shorter than the block
 //! size. Missing bytes and missing blocks are zeros.
 
+use super::history::{Earlier, History, Unsynced};
 use super::platter::Syncing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 pub(super) type Block = Rc<Vec<u8>>;
-type Blocks = BTreeMap<u64, Block>;
+pub(super) type Blocks = BTreeMap<u64, Block>;
 
 #[derive(Debug)]
 pub(super) struct Pages {
@@ -25,6 +26,7 @@ pub(super) struct Pages {
     pub(super) floor: u64,
     /// The unfinished fsyncs, in the order in which they began.
     pub(super) syncs: Vec<Syncing>,
+    pub(super) history: History,
 }
 
 impl Pages {
@@ -38,6 +40,7 @@ impl Pages {
             platter_len: 0,
             floor: 0,
             syncs: Vec::new(),
+            history: History::default(),
         }
     }
 
@@ -51,7 +54,16 @@ impl Pages {
 
     /// Returns whether the current content would survive any power loss unchanged.
     pub(super) fn is_settled(&self) -> bool {
-        self.dirty.is_empty() && self.len == self.platter_len && self.floor >= self.platter_len
+        self.dirty.is_empty()
+            && self.len == self.platter_len
+            && !self.cuts()
+            && self.history.truncations() == 0
+    }
+
+    /// Returns all that is unsynced now. The blocks are shared.
+    pub(super) fn unsynced(&self, earlier: &Earlier) -> Unsynced {
+        let blocks = self.dirty_data().map(|index| (index, Rc::clone(&self.cache[&index]))).collect();
+        Unsynced { len: self.len, floor: self.floor, blocks, earlier: earlier.clone() }
     }
 
     pub(super) fn cuts(&self) -> bool {
@@ -120,16 +132,35 @@ impl Pages {
             let (index, within) = (at / self.size, to_usize(at % self.size));
             let (now, later) = rest.split_at(rest.len().min(to_usize(self.size) - within));
             self.fetch(index);
-            overwrite(self.cache.entry(index).or_default(), within, now);
-            self.dirty.insert(index);
+            let block = self.cache.entry(index).or_default();
+            if !self.dirty.insert(index) && !block.is_empty() {
+                self.history.before_write(index, block, within);
+            }
+            overwrite(block, within, now);
             at += now.len() as u64;
             rest = later;
         }
-        self.len = self.len.max(at);
+        self.grow(at);
+    }
+
+    fn grow(&mut self, len: u64) {
+        if len > self.len {
+            if self.len > self.floor {
+                self.history.before_growth(self.len);
+            }
+            self.len = len;
+        }
     }
 
     pub(super) fn set_len(&mut self, len: u64) {
         if len < self.len {
+            let settled = self.is_settled();
+            let mut history = std::mem::take(&mut self.history);
+            if !settled {
+                history.before_discard(|earlier| self.unsynced(earlier));
+            }
+            history.cut(self.size, len);
+            self.history = history;
             let first = len.div_ceil(self.size);
             if !len.is_multiple_of(self.size) && self.fetch(len / self.size).is_some() {
                 self.dirty.insert(len / self.size);
@@ -139,8 +170,9 @@ impl Pages {
             cut(&mut self.cache, self.size, len);
             self.floor = self.floor.min(len);
             self.syncs.iter_mut().for_each(|sync| sync.cut(len));
+            self.len = len;
         }
-        self.len = len;
+        self.grow(len);
     }
 
     /// Drops all clean pages, so that the next read accesses the platter.

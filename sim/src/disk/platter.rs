@@ -1,12 +1,15 @@
-//! The effects of an fsync and of a power loss on the platter of one file.
+//! The effects of an fsync and of write-back on the platter of one file.
 //!
 //! An fsync covers what was written before it *began*. Writes during the fsync are not made durable by it,
 //! which exposes a group commit that relies on them.
 
-use super::pages::{Block, Pages, copy_padded, cut, to_usize};
-use crate::random::DiskDetail;
+use super::history::History;
+use super::pages::{Block, Pages, cut, to_usize};
 use std::collections::BTreeSet;
 use std::rc::Rc;
+
+/// The maximum number of dirty blocks of a removed file that are kept in case the removal is lost.
+const REMOVED_BLOCKS_MAX: usize = 16;
 
 /// An unfinished fsync, with the file as it was when the fsync began. Blocks are shared with the cache until
 /// they are written to.
@@ -14,6 +17,8 @@ use std::rc::Rc;
 pub(super) struct Syncing {
     id: u64,
     len: u64,
+    /// The number of writes that the history had counted when the fsync began.
+    writes: u64,
     /// The length to which the platter had to be truncated when the fsync began.
     cut_to: u64,
     /// The minimum length since the fsync began.
@@ -59,7 +64,8 @@ impl Pages {
             }
         }
         let owed = BTreeSet::new();
-        self.syncs.push(Syncing { id, len: self.len, cut_to: self.floor, floor: self.len, blocks, owed });
+        let (len, writes) = (self.len, self.history.writes);
+        self.syncs.push(Syncing { id, len, writes, cut_to: self.floor, floor: len, blocks, owed });
     }
 
     /// Completes an fsync: makes the content at its start durable. `lands` decides for each block whether the
@@ -82,6 +88,7 @@ impl Pages {
         cut(&mut self.platter, self.size, sync.len);
         self.platter_len = sync.len;
         self.floor = sync.floor;
+        self.history.synced(sync.writes, self.floor);
         sync.blocks.len() as u64
     }
 
@@ -89,7 +96,9 @@ impl Pages {
     /// Holes stay dirty, because they are metadata.
     pub(super) fn fail_sync(&mut self, id: u64) {
         let Some(at) = self.syncs.iter().position(|sync| sync.id == id) else { return };
-        for (index, block) in self.syncs.remove(at).blocks {
+        let failed = self.syncs.remove(at);
+        self.history.synced(failed.writes, self.floor);
+        for (index, block) in failed.blocks {
             if block.is_some() {
                 self.clean(index, block.as_ref());
                 for other in self.syncs.iter_mut().filter(|sync| position(&sync.blocks, index).is_ok()) {
@@ -133,57 +142,31 @@ impl Pages {
         }
         self.platter.insert(index, Rc::clone(&self.cache[&index]));
         self.dirty.remove(&index);
+        self.history.written_back(index);
     }
 
-    /// Applies a power loss. `loses` decides for each unsynced change, by its kind, whether it is lost. If
-    /// the block `torn` is dirty, each of its sectors is decided separately. Afterwards the cache is empty.
-    pub(super) fn power_loss(
-        &mut self,
-        torn: Option<u64>,
-        sector: usize,
-        mut loses: impl FnMut(DiskDetail) -> bool,
-    ) {
-        // If the truncation is lost, the old end of the file is still there, and later writes into the freed
-        // range are not.
-        let forgotten = self.cuts() && loses(DiskDetail::TruncationLost);
-        let short = self.len > self.floor && loses(DiskDetail::LengthLost);
-        if self.cuts() && !forgotten {
-            self.cut_platter(self.floor);
-        }
-        let mut end = self.platter_len;
-        for (index, block) in self.dirty.iter().filter_map(|index| Some((*index, self.cache.get(index)?))) {
-            if forgotten && (index + 1) * self.size > self.floor {
-                continue;
-            }
-            let landed = if torn == Some(index) {
-                let old = self.platter.get(&index).map_or(&[][..], |old| old.as_slice());
-                Rc::new(tear(old, block, sector, || loses(DiskDetail::SectorLost)))
-            } else if loses(DiskDetail::BlockLost) {
-                continue;
-            } else {
-                Rc::clone(block)
-            };
-            self.platter.insert(index, landed);
-            end = end.max(self.len.min((index + 1) * self.size));
-        }
-        if !short && !forgotten {
-            end = end.max(self.len);
-        }
-        self.platter_len = end;
+    /// Empties the cache of a file that has neither a name nor a handle any more. If its removal is lost, what
+    /// was unsynced may have been written back before. To bound memory, that holds for a few blocks only.
+    pub(super) fn discard(&mut self) {
+        let keeps = !self.is_settled() && self.dirty.len() <= REMOVED_BLOCKS_MAX;
+        let state = keeps.then(|| self.unsynced(&self.history.earlier.without_copies()));
         self.restart();
+        if let Some(state) = state {
+            self.history.before_discard(|_| state);
+        }
     }
 
-    /// Resets the file to the content of the platter: after a power loss, or when nothing refers to the file
-    /// any more.
+    /// Resets the file to the content of the platter.
     pub(super) fn restart(&mut self) {
         cut(&mut self.platter, self.size, self.platter_len);
         self.cache.clear();
         self.dirty.clear();
+        self.history = History::default();
         self.len = self.platter_len;
         self.floor = self.len;
     }
 
-    fn cut_platter(&mut self, len: u64) {
+    pub(super) fn cut_platter(&mut self, len: u64) {
         cut(&mut self.platter, self.size, len);
         self.platter_len = self.platter_len.min(len);
         self.floor = len;
@@ -213,16 +196,4 @@ impl Pages {
         block[within] ^= 1 << (bit % 8);
         true
     }
-}
-
-/// Returns a block in which each sector has either the new or the old content.
-fn tear(old: &[u8], new: &[u8], sector: usize, mut loses: impl FnMut() -> bool) -> Vec<u8> {
-    let mut mixed = old.to_vec();
-    mixed.resize(old.len().max(new.len()), 0);
-    for (number, part) in mixed.chunks_mut(sector).enumerate() {
-        if !loses() {
-            copy_padded(new, number * sector, part);
-        }
-    }
-    mixed
 }

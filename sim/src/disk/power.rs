@@ -2,6 +2,7 @@
 
 use super::device::Disk;
 use super::draw::{Draw, happens};
+use super::pages::to_usize;
 use super::tree::{Ino, Tree};
 use crate::random::{DiskDetail, Ratio};
 
@@ -16,12 +17,13 @@ pub enum PowerLoss {
     KeepAll,
     /// Nothing unsynced survives.
     LoseAll,
-    /// Each unsynced block, length and directory change survives or not, independently.
+    /// Each unsynced block, length and directory change survives or not, independently. In place of a lost
+    /// block or length, any of its earlier unsynced versions may survive.
     Mixed,
 }
 
 /// An ongoing power loss.
-struct Outage<'a> {
+pub(super) struct Outage<'a> {
     how: PowerLoss,
     lost_rate: Ratio,
     draw: &'a mut dyn Draw,
@@ -29,7 +31,7 @@ struct Outage<'a> {
 }
 
 impl Outage<'_> {
-    fn loses(&mut self, kind: DiskDetail) -> bool {
+    pub(super) fn loses(&mut self, kind: DiskDetail) -> bool {
         let lost = match self.how {
             PowerLoss::KeepAll => false,
             PowerLoss::LoseAll => true,
@@ -37,6 +39,19 @@ impl Outage<'_> {
         };
         self.lost += u64::from(lost);
         lost
+    }
+
+    /// Returns whether earlier unsynced versions can survive.
+    pub(super) fn keeps_earlier(&self) -> bool {
+        self.how == PowerLoss::Mixed && self.lost_rate != Ratio::ONE
+    }
+
+    /// Returns which of `count` earlier versions survives in place of a lost one. The calm value is none.
+    pub(super) fn earlier(&mut self, kind: DiskDetail, count: usize) -> Option<usize> {
+        if count == 0 || !self.keeps_earlier() {
+            return None;
+        }
+        to_usize(self.draw.below(kind.name(), count as u64 + 1)).checked_sub(1)
     }
 }
 
@@ -74,7 +89,7 @@ impl Disk {
         for ino in files {
             let Ok(pages) = self.tree.file_mut(ino) else { continue };
             let torn = torn.filter(|(file, _)| *file == ino).map(|(_, index)| index);
-            pages.power_loss(torn, sector, |kind| outage.loses(kind));
+            pages.power_loss(torn, sector, &mut outage);
             self.used += pages.len();
         }
         let lost = outage.lost;
@@ -98,7 +113,7 @@ impl Disk {
         if count == 0 || !happens(outage.draw, DiskDetail::BlockTorn.name(), self.config.torn) {
             return None;
         }
-        dirty().nth(super::pages::to_usize(outage.draw.below(DiskDetail::TornBlock.name(), count)))
+        dirty().nth(to_usize(outage.draw.below(DiskDetail::TornBlock.name(), count)))
     }
 
     /// Replaces the disk by an empty one with the same configuration and faults. All handles become invalid.

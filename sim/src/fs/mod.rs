@@ -10,16 +10,22 @@
 //! *A power loss* ([`Disk::power_loss`]) leaves only the platter, with a random subset of the unsynced
 //! changes:
 //! - Each dirty **block** of a file survives or not, independently of the others. So later writes may survive
-//!   earlier ones.
-//! - One dirty block of the disk may be **torn**: each of its sectors has either the new or the old content.
+//!   earlier ones. In place of a lost block, any **earlier version** of it since the last fsync may survive,
+//!   because the page cache writes back whenever it likes: the head of a record may be there without its body.
+//! - One dirty block of the disk may be **torn**: each of its sectors has either the new or an old content.
 //!   Sectors are never torn; drives guarantee that, but nothing for larger units.
-//! - **Lengths** follow the data. A file that grew ends with its last surviving block, or has its full length
-//!   with zeros where blocks are missing (both occur on ext4 and XFS). A file that was truncated and
-//!   rewritten is either truncated, with any subset of the new blocks, or not truncated, without new blocks
-//!   beyond the truncation.
+//! - A file that grew ends with its last surviving block, or has any **length** that it had since the last
+//!   fsync, with zeros where data is missing (both occur on ext4 and XFS).
+//! - A file that was **truncated** and rewritten is either truncated, with any subset of the new blocks, or not
+//!   truncated, without new blocks beyond the truncation, or as a power loss could have left it just before one
+//!   of its truncations.
 //! - Each **directory change** (create, link, remove, rename) survives or not, in any order that respects
 //!   dependencies. A rename is atomic: the file has its old name or its new one, never neither and never
 //!   both. The module `journal` explains this set of outcomes.
+//!
+//! Earlier versions cost bounded memory. A file keeps up to 256 versions of blocks, 256 lengths and 8 states
+//! before truncations; of more, an even sample that is the same for every seed. A file whose removal is lost
+//! can have its unsynced data only if that was at most 16 blocks.
 //!
 //! *Synced data always survives*, unless a destructive fault is enabled. An fsync of a file covers its
 //! content and length, an fsync of a directory covers its names. It covers what was done before the fsync

@@ -135,9 +135,11 @@ recorded_names! {
         RottenBit = "rotten bit",
         /// The block that a misdirected write overwrites.
         MisdirectedTo = "misdirected to",
-        /// Whether the page cache writes a dirty block back after a write.
+        /// Whether the page cache writes a dirty block back after a write. In a power loss: which earlier state of a
+        /// file it had written back in place of a lost length or truncation, counted from 1; 0 for none.
         WriteBack = "write back",
-        /// The block that it writes back.
+        /// The block that it writes back. In a power loss: which earlier version of a lost or torn block it had
+        /// written back, counted from 1; 0 for none.
         BlockWrittenBack = "block written back",
         /// How many bytes of an unfinished write a crash leaves.
         InterruptedWriteBytes = "bytes of a write cut short",

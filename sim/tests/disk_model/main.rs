@@ -8,3 +8,4 @@ mod power;
 mod reference;
 mod support;
 mod unfinished;
+mod versions;

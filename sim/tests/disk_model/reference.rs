@@ -3,7 +3,8 @@
 //!
 //! Without a power loss the disk must equal the map. After a power loss, a name is certain if its directory
 //! was synced since the last change, and so is the content of a file that was synced since its last change.
-//! In other files, each byte must have a value that it had at some time since the sync.
+//! In other files, each sector must have a content that it had at some time since the sync, and the length must
+//! be one that the file had, or lie where written data ended.
 
 use crate::support::*;
 use proptest::prelude::*;
@@ -13,6 +14,8 @@ use stormglass_sim::fs::{Calm, Change, Disk, Fault, FaultRule, OpenOptions, Powe
 use stormglass_sim::net::Latency;
 
 const PATHS: [&str; 5] = ["/a", "/b", "/d/a", "/d/b", "/d/c"];
+const BLOCK: usize = 8;
+const SECTOR: usize = 2;
 const DIRS: [&str; 2] = ["/", "/d"];
 
 #[derive(Debug, Clone)]
@@ -78,10 +81,24 @@ impl Content {
         if !self.history.iter().any(|old| old.len() >= found.len()) {
             return Err("longer than at any time since the sync".to_owned());
         }
-        for (at, byte) in found.iter().enumerate() {
-            let known = self.history.iter().any(|old| old.get(at).copied().unwrap_or(0) == *byte);
-            if !known {
-                return Err(format!("byte {at} never had the value {byte}"));
+        let ends = |old: &Vec<u8>| {
+            old.len() == found.len()
+                || old.get(found.len().wrapping_sub(1)).is_some_and(|byte| *byte != 0)
+                    && old.get(found.len()) == Some(&0)
+        };
+        if !found.len().is_multiple_of(BLOCK) && !self.history.iter().any(ends) {
+            return Err(format!("the length was never {}", found.len()));
+        }
+        for (number, sector) in found.chunks(SECTOR).enumerate() {
+            // A truncation within a sector zeroes its rest, whichever version of it survives.
+            let had = |old: &Vec<u8>, kept: usize| {
+                let byte =
+                    |at: usize| old.get(number * SECTOR + at).copied().filter(|_| at < kept).unwrap_or(0);
+                sector.iter().enumerate().all(|(at, found)| *found == byte(at))
+            };
+            let mut cuts = self.history.iter().map(|old| old.len().saturating_sub(number * SECTOR));
+            if !cuts.any(|kept| self.history.iter().any(|old| had(old, kept))) {
+                return Err(format!("sector {number} never had the content {sector:?}"));
             }
         }
         Ok(())
@@ -232,12 +249,21 @@ fn step(disk: &mut Disk, reference: &mut Reference, op: &Op) -> Result<(), Strin
             disk.process_crash(0, &mut Calm);
             reference.syncing.clear();
         }
-        Op::PowerLoss(seed) => {
-            disk.power_loss(PowerLoss::Drawn, 0, &mut Dice(*seed));
-            reference.adopt(disk)?;
-        }
+        Op::PowerLoss(seed) => power_loss(disk, reference, *seed)?,
     }
     reference.compare(disk)
+}
+
+/// Cuts the power, and checks what is left against the disk's own promise and against the model.
+fn power_loss(disk: &mut Disk, reference: &mut Reference, seed: u64) -> Result<(), String> {
+    let view = disk.durable_view();
+    disk.power_loss(PowerLoss::Drawn, 0, &mut Dice(seed));
+    for path in PATHS {
+        if view.certain(path).is_some_and(|certain| disk.content(path).ok().as_deref() != Some(certain)) {
+            return Err(format!("{path} was certain, and has changed"));
+        }
+    }
+    reference.adopt(disk)
 }
 
 /// Begins or ends an fsync that takes time.
