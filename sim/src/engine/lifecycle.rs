@@ -263,5 +263,6 @@ impl WorldState {
         for port in self.net.ports.of_node(node) {
             self.net.close_port(port, &mut self.wakers);
         }
+        self.net.bindings.remove_node(node);
     }
 }

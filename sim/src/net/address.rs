@@ -1,13 +1,15 @@
 //! Addresses and host names.
 //!
 //! Node number *n* of a world has the address `10.x.y.z`, whose last three bytes are *n* + 1, unless it was
-//! created with another. Its name resolves to this address. `localhost` and 127.0.0.1 are the node itself.
+//! created with another. Its name resolves to this address. Each node also has the loopback addresses, which
+//! only it reaches: 127.0.0.0/8 and `::1`. `localhost` is 127.0.0.1.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState, is_simulated};
+use crate::network::Host;
 
 /// A peer: an address, or a name and a port (`"server:7000"`), which is resolved at each use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +98,7 @@ impl Target {
     /// Resolves the name, in a world or with the system's resolver.
     pub(crate) async fn resolve(&self) -> io::Result<SocketAddr> {
         if is_simulated() {
-            return CONTEXT.with(|context| context.world.borrow().resolve(self, context.node.get()));
+            return CONTEXT.with(|context| context.world.borrow().resolve(self));
         }
         match self {
             Target::Address(address) => Ok(*address),
@@ -131,22 +133,22 @@ pub(crate) fn standard_ip(node: NodeId) -> IpAddr {
 }
 
 impl WorldState {
-    /// Returns the address of a target, for code of the node `asking`.
+    /// Returns the address of a target.
     #[inline]
-    pub(crate) fn resolve(&self, target: &Target, asking: NodeId) -> io::Result<SocketAddr> {
+    pub(crate) fn resolve(&self, target: &Target) -> io::Result<SocketAddr> {
         match target {
             Target::Address(address) => Ok(*address),
-            other => self.look_up(other, asking),
+            other => self.look_up(other),
         }
     }
 
-    fn look_up(&self, target: &Target, asking: NodeId) -> io::Result<SocketAddr> {
+    fn look_up(&self, target: &Target) -> io::Result<SocketAddr> {
         match target {
             Target::Address(address) => Ok(*address),
             Target::Malformed(text) => Err(malformed(text)),
+            Target::Name(host, port) if host == "localhost" => Ok((Ipv4Addr::LOCALHOST, *port).into()),
             Target::Name(host, port) => {
-                let node = if host == "localhost" { Some(&asking) } else { self.names.get(host.as_str()) };
-                let node = node.ok_or_else(|| self.unknown_node(host))?;
+                let node = self.names.get(host.as_str()).ok_or_else(|| self.unknown_node(host))?;
                 Ok(SocketAddr::new(self.nodes[node.index()].ip, *port))
             }
         }
@@ -198,15 +200,13 @@ impl WorldState {
         self.net.addresses.get(&ip).copied()
     }
 
-    /// Returns the local address of a socket bound to `address`: the wildcard address stays, as on Linux; any
-    /// other becomes the node's.
-    pub(crate) fn local_ip(&self, node: NodeId, address: SocketAddr) -> IpAddr {
-        if address.ip().is_unspecified() { address.ip() } else { self.nodes[node.index()].ip }
+    /// Returns one of the addresses of a node, with a port.
+    pub(crate) fn address_of(&self, node: NodeId, host: Host, port: u16) -> SocketAddr {
+        SocketAddr::new(host.ip(self.nodes[node.index()].ip), port)
     }
 
     /// Checks that a node may bind to an address: its own, the unspecified address, or loopback.
-    pub(crate) fn check_bind(&self, node: NodeId, address: SocketAddr) -> io::Result<()> {
-        let ip = address.ip();
+    pub(crate) fn check_bind(&self, node: NodeId, ip: IpAddr) -> io::Result<()> {
         if ip.is_unspecified() || ip.is_loopback() || ip == self.nodes[node.index()].ip {
             return Ok(());
         }

@@ -7,6 +7,7 @@
 
 pub(crate) mod address;
 mod counters;
+mod packets;
 mod ports;
 pub mod rpc;
 pub mod tcp;

@@ -1,12 +1,12 @@
-//! The ports of a node: binding, ephemeral ports, closing, and "port unreachable".
+//! The ports of a node: binding, ephemeral ports and closing.
 
 use std::io;
 use std::net::SocketAddr;
-use std::task::Waker;
 
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState, fenced_error};
-use crate::network::{Content, PortKey, Protocol};
+use crate::network::{Binding, PortKey, PortName, Protocol, Role};
+use crate::random::mix;
 
 /// Opens a port of the running node for datagrams or calls. Returns it with its address.
 pub(super) fn open_port(protocol: Protocol, address: SocketAddr) -> io::Result<(PortKey, SocketAddr)> {
@@ -16,13 +16,13 @@ pub(super) fn open_port(protocol: Protocol, address: SocketAddr) -> io::Result<(
         }
         let world = &mut *context.world.borrow_mut();
         let node = context.node.get();
-        world.check_bind(node, address)?;
-        let number = world.claim_port(protocol, node, address.port())?;
-        let port = world.net.open_port(protocol, node, number);
-        if let Some(port) = world.net.ports.get(port) {
-            port.is_loopback = address.ip().is_loopback();
+        let binding = Binding::exclusive(address.ip(), Role::Reserved);
+        let number = world.claim_port(protocol, node, address.port(), &binding)?;
+        let port = world.net.open_port(protocol, node, number, binding);
+        if let Some(port) = world.net.ports.get(port).filter(|_| !address.ip().is_loopback()) {
+            port.name = PortName::new(protocol, node, number);
         }
-        Ok((port, SocketAddr::new(world.local_ip(node, address), number)))
+        Ok((port, SocketAddr::new(address.ip(), number)))
     })
 }
 
@@ -35,18 +35,17 @@ pub(super) fn close_port(port: PortKey) {
 }
 
 impl WorldState {
-    /// Returns a free port of a node: `wanted`, or an ephemeral port if `wanted` is 0.
-    pub(crate) fn claim_port(&mut self, protocol: Protocol, node: NodeId, wanted: u16) -> io::Result<u16> {
-        // Outside of a world calls use TCP, so the two share their port numbers.
-        let protocols: &[Protocol] = match protocol {
-            Protocol::Datagram => &[Protocol::Datagram],
-            Protocol::Stream | Protocol::Call => &[Protocol::Stream, Protocol::Call],
-        };
-        let taken = |world: &WorldState, port| {
-            protocols.iter().any(|protocol| world.net.bound(*protocol, node, port).is_some())
-        };
+    /// Returns a port of a node that a socket may bind: `wanted`, or an ephemeral port if `wanted` is 0.
+    pub(crate) fn claim_port(
+        &mut self,
+        protocol: Protocol,
+        node: NodeId,
+        wanted: u16,
+        new: &Binding,
+    ) -> io::Result<u16> {
+        self.check_bind(node, new.scope.ip)?;
         if wanted != 0 {
-            if taken(self, wanted) {
+            if self.net.bindings.of(protocol.port(node, wanted)).any(|held| held.excludes(new)) {
                 let message = format!("port {wanted} of node '{}' is taken", self.node_name(node));
                 return Err(io::Error::new(io::ErrorKind::AddrInUse, message));
             }
@@ -57,7 +56,7 @@ impl WorldState {
             let next = &mut self.nodes[node.index()].next_port;
             let port = FIRST + *next % (u16::MAX - FIRST + 1);
             *next = next.wrapping_add(1);
-            if !taken(self, port) {
+            if !self.net.bindings.is_bound(protocol.port(node, port)) {
                 return Ok(port);
             }
         }
@@ -65,23 +64,8 @@ impl WorldState {
         Err(io::Error::new(io::ErrorKind::AddrInUse, message))
     }
 
-    /// Answers a datagram for which there is no socket, as a kernel does with ICMP. Only a connected socket learns of it.
-    #[cold]
-    pub(super) fn report_closed_port(&mut self, (from, source): (NodeId, u16), (to, target): (NodeId, u16)) {
-        let Some(sender) = self.net.bound(Protocol::Datagram, from, source) else { return };
-        if self.net.ports.at(sender).peer == Some(SocketAddr::new(self.nodes[to.index()].ip, target)) {
-            let label = self.net.label("icmp", false);
-            self.transmit(to, from, label, Content::Unreachable { port: source }, Vec::new());
-        }
-    }
-
-    /// Delivers "port unreachable" for a datagram that this port sent.
-    #[cold]
-    pub(crate) fn refusal_arrives(&mut self, index: u32, node: NodeId, port: u16) -> Option<Waker> {
-        self.net.messages.release(index);
-        let port = self.net.bound(Protocol::Datagram, node, port)?;
-        let port = self.net.ports.at(port);
-        port.is_refused = true;
-        port.waiters.take(&mut self.wakers)
+    /// Returns a hash of a message's source, which chooses among the sockets that share a port. It depends on the seed.
+    pub(super) fn flow(&self, from: NodeId, source: u16) -> u64 {
+        mix(self.chance.hash_key() ^ mix(self.nodes[from.index()].key ^ u64::from(source)))
     }
 }

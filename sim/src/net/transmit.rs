@@ -1,5 +1,6 @@
 //! The transmission of a message: sending, link faults, delivery.
 
+use std::collections::VecDeque;
 use std::task::Waker;
 
 use crate::NodeId;
@@ -91,6 +92,9 @@ impl WorldState {
             return self.drop_message(index, Loss::Partition);
         }
         if from == to {
+            if let Some(immediate) = &mut self.net.immediate {
+                return immediate.push_back(index);
+            }
             return self.plan(index, self.now.saturating_add(LOOPBACK));
         }
         if link.stream == StreamId::NONE {
@@ -254,14 +258,34 @@ impl WorldState {
             Content::Datagram { source, target } => {
                 self.datagram_arrives(index, last_port, (from, source), (to, target))
             }
-            Content::Call { port, .. } => self.call_arrives(index, last_port, from, (to, port)),
+            Content::Packet(packet) => self.packet_arrives(index, from, to, packet),
+            Content::Call { host, port, .. } => self.call_arrives(index, last_port, from, host, (to, port)),
             Content::Reply { call, status } => self.reply_arrives(index, call, status),
-            Content::Segment => {
-                self.segment_arrives(index);
+            Content::Segment(route) => {
+                self.segment_arrives(index, route);
                 None
             }
-            Content::Unreachable { port } => self.refusal_arrives(index, to, port),
+            Content::Unreachable(packet) => self.refusal_arrives(index, to, from, packet),
         }
+    }
+
+    /// Calls `f`, and delivers at once what it sends from a node to itself, and the answers. On Linux the loopback
+    /// interface has done so when a system call returns.
+    pub(crate) fn with_immediate_loopback<R>(
+        &mut self,
+        context: &ThreadContext,
+        f: impl FnOnce(&mut WorldState) -> R,
+    ) -> R {
+        self.net.immediate = Some(VecDeque::new());
+        let result = f(self);
+        let cause = context.cause.get();
+        while let Some(index) = self.net.immediate.as_mut().and_then(VecDeque::pop_front) {
+            let waker = self.arrive(context, index);
+            self.wakers.extend(waker);
+        }
+        context.cause.set(cause);
+        self.net.immediate = None;
+        result
     }
 
     /// Adds the delivery of a message to the trace and the coverage.

@@ -12,13 +12,13 @@ use super::transmit::Loss;
 use crate::NodeId;
 use crate::engine::executor::Wait;
 use crate::engine::{CONTEXT, ThreadContext, WorldState, fenced_error, is_simulated, with_world};
-use crate::network::{Content, Message, PortKey, PortName, Protocol};
+use crate::network::{Content, Host, Message, Packet, PortKey, PortName, Protocol, Route};
 
 /// The maximum size of a datagram.
 const LARGEST: usize = 65_507;
 /// The receive queue's capacity in datagrams; further ones are dropped. Linux holds about 256 small ones by
 /// default. This is larger because sending takes no virtual time, so a burst arrives at one instant.
-const INBOX: usize = 4096;
+pub(super) const INBOX: usize = 4096;
 
 /// A UDP socket, with tokio's interface. In a world datagrams may be lost, reordered, duplicated or
 /// corrupted, according to the link's [`LinkConfig`](super::LinkConfig).
@@ -39,6 +39,7 @@ struct Bound {
     port: PortKey,
     ip: IpAddr,
     number: u16,
+    is_loopback: bool,
 }
 
 impl UdpSocket {
@@ -53,7 +54,8 @@ impl UdpSocket {
             return Ok(UdpSocket { inner: Inner::Real(tokio::net::UdpSocket::bind(address).await?) });
         }
         let (port, local) = open_port(Protocol::Datagram, address)?;
-        Ok(UdpSocket { inner: Inner::Simulated(Bound { port, ip: local.ip(), number: local.port() }) })
+        let (ip, number) = (local.ip(), local.port());
+        Ok(UdpSocket { inner: Inner::Simulated(Bound { port, ip, number, is_loopback: ip.is_loopback() }) })
     }
 
     /// Returns the local address.
@@ -63,12 +65,15 @@ impl UdpSocket {
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         match &self.inner {
             // A connected socket reports its actual source address.
-            Inner::Simulated(Bound { port, ip, number }) if ip.is_unspecified() => CONTEXT.with(|context| {
-                let world = &mut *context.world.borrow_mut();
-                let is_connected = world.net.ports.get(*port).is_some_and(|port| port.peer.is_some());
-                let ip = if is_connected { world.nodes[context.node.get().index()].ip } else { *ip };
-                Ok(SocketAddr::new(ip, *number))
-            }),
+            Inner::Simulated(Bound { port, ip, number, .. }) if ip.is_unspecified() => {
+                CONTEXT.with(|context| {
+                    let world = &mut *context.world.borrow_mut();
+                    let Some(peer) = world.net.ports.get(*port).and_then(|port| port.peer) else {
+                        return Ok(SocketAddr::new(*ip, *number));
+                    };
+                    Ok(world.address_of(context.node.get(), Host::of(peer.ip()).source(), *number))
+                })
+            }
             Inner::Simulated(Bound { ip, number, .. }) => Ok(SocketAddr::new(*ip, *number)),
             Inner::Real(socket) => socket.local_addr(),
         }
@@ -81,11 +86,11 @@ impl UdpSocket {
     pub async fn connect(&self, peer: impl Into<Target>) -> io::Result<()> {
         let mut peer = peer.into().resolve().await?;
         match &self.inner {
-            Inner::Simulated(Bound { port, .. }) => CONTEXT.with(|context| {
+            Inner::Simulated(Bound { port, ip, .. }) => CONTEXT.with(|context| {
                 let world = &mut *context.world.borrow_mut();
-                if peer.ip().is_loopback() || peer.ip().is_unspecified() {
-                    // Datagrams of a node to itself come from its address.
-                    peer.set_ip(world.nodes[context.node.get().index()].ip);
+                if peer.ip().is_unspecified() {
+                    peer =
+                        world.address_of(context.node.get(), Route::between(*ip, peer.ip()).to, peer.port());
                 }
                 let port = world.net.ports.get(*port).ok_or_else(fenced_error)?;
                 port.peer = Some(peer);
@@ -99,17 +104,15 @@ impl UdpSocket {
     ///
     /// # Errors
     /// EMSGSIZE if it is larger than 65,507 bytes, `PermissionDenied` for a broadcast: worlds have neither
-    /// broadcast nor multicast. A lost datagram is not an error.
+    /// broadcast nor multicast. EINVAL from a loopback address to another node. A lost datagram is not an error.
     pub fn send_to<'a>(
         &'a self,
         bytes: &'a [u8],
         target: impl Into<Target>,
     ) -> impl Future<Output = io::Result<usize>> {
         match (&self.inner, target.into()) {
-            (Inner::Simulated(bound), Target::Address(target)) => {
-                Sending::To { bytes, source: bound.number, target }
-            }
-            (Inner::Simulated(bound), target) => Sending::ToName { bytes, source: bound.number, target },
+            (Inner::Simulated(bound), Target::Address(target)) => Sending::To { bytes, bound, target },
+            (Inner::Simulated(bound), target) => Sending::ToName { bytes, bound, target },
             (Inner::Real(socket), target) => Sending::Real(Box::pin(async move {
                 let target = target.resolve().await?;
                 socket.send_to(bytes, target).await
@@ -124,7 +127,7 @@ impl UdpSocket {
     /// [`send_to`](Self::send_to).
     pub async fn send(&self, bytes: &[u8]) -> io::Result<usize> {
         match &self.inner {
-            Inner::Simulated(Bound { port, number, .. }) => {
+            Inner::Simulated(bound @ Bound { port, .. }) => {
                 let state = with_world(|world| {
                     world.net.ports.get(*port).map(|port| (port.peer, std::mem::take(&mut port.is_refused)))
                 });
@@ -133,7 +136,7 @@ impl UdpSocket {
                     return Err(refused());
                 }
                 let peer = peer.ok_or_else(|| errno(DESTINATION_REQUIRED))?;
-                send(bytes, *number, &peer)
+                send(bytes, bound, &peer)
             }
             Inner::Real(socket) => socket.send(bytes).await,
         }
@@ -201,8 +204,8 @@ type Real<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// The future of [`UdpSocket::send_to`].
 enum Sending<'a> {
-    To { bytes: &'a [u8], source: u16, target: SocketAddr },
-    ToName { bytes: &'a [u8], source: u16, target: Target },
+    To { bytes: &'a [u8], bound: &'a Bound, target: SocketAddr },
+    ToName { bytes: &'a [u8], bound: &'a Bound, target: Target },
     Real(Real<'a, usize>),
 }
 
@@ -212,11 +215,10 @@ impl Future for Sending<'_> {
     #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match self.get_mut() {
-            Sending::To { bytes, source, target } => Poll::Ready(send(bytes, *source, target)),
-            Sending::ToName { bytes, source, target } => {
-                let resolve =
-                    |context: &ThreadContext| context.world.borrow().resolve(target, context.node.get());
-                Poll::Ready(CONTEXT.with(resolve).and_then(|target| send(bytes, *source, &target)))
+            Sending::To { bytes, bound, target } => Poll::Ready(send(bytes, bound, target)),
+            Sending::ToName { bytes, bound, target } => {
+                let resolve = |context: &ThreadContext| context.world.borrow().resolve(target);
+                Poll::Ready(CONTEXT.with(resolve).and_then(|target| send(bytes, bound, &target)))
             }
             Sending::Real(sending) => sending.as_mut().poll(cx),
         }
@@ -250,7 +252,7 @@ impl Future for Receiving<'_> {
 
 /// Sends a datagram from a port of the running node.
 #[inline]
-fn send(bytes: &[u8], source: u16, target: &SocketAddr) -> io::Result<usize> {
+fn send(bytes: &[u8], bound: &Bound, target: &SocketAddr) -> io::Result<usize> {
     if bytes.len() > LARGEST {
         return Err(errno(TOO_LARGE));
     }
@@ -266,8 +268,11 @@ fn send(bytes: &[u8], source: u16, target: &SocketAddr) -> io::Result<usize> {
             return Err(for_all(*target));
         }
         if let Some(to) = to {
+            if to == from || bound.is_loopback {
+                return send_within_node(world, from, bytes, bound, target);
+            }
             let label = world.net.datagram_label();
-            let content = Content::Datagram { source, target: target.port() };
+            let content = Content::Datagram { source: bound.number, target: target.port() };
             let size = bytes.len() as u64;
             world.transmit_with(from, to, label, content, size, |buffer| buffer.extend_from_slice(bytes));
         }
@@ -275,7 +280,25 @@ fn send(bytes: &[u8], source: u16, target: &SocketAddr) -> io::Result<usize> {
     })
 }
 
-/// Linux error numbers that have no `ErrorKind`.
+/// Sends a datagram that cannot leave its node.
+#[cold]
+fn send_within_node(
+    world: &mut WorldState,
+    node: NodeId,
+    bytes: &[u8],
+    bound: &Bound,
+    target: &SocketAddr,
+) -> io::Result<usize> {
+    if world.node_at(target.ip(), node) != Some(node) {
+        return Err(errno(INVALID));
+    }
+    let packet = Packet::plain(Route::between(bound.ip, target.ip()), bound.number, target.port());
+    world.send_packet(node, node, packet, bytes);
+    Ok(bytes.len())
+}
+
+/// Linux error numbers.
+const INVALID: i32 = 22;
 const TOO_LARGE: i32 = 90;
 const DESTINATION_REQUIRED: i32 = 89;
 
@@ -310,9 +333,10 @@ fn poll_receive<T>(
         |context| {
             let world = &mut *context.world.borrow_mut();
             let Some(port) = world.net.ports.get(bound.port) else { return Poll::Ready(Err(fenced_error())) };
-            let read = |message: &Message| (message.header.from, message.source(), f(&message.payload));
-            if let Some((from, source, result)) = world.net.messages.consume(&mut port.inbox, read) {
-                return Poll::Ready(Ok((result, SocketAddr::new(world.ip_of(from), source))));
+            let read = |message: &Message| (message.header.from, message.packet(), f(&message.payload));
+            if let Some((from, packet, result)) = world.net.messages.consume(&mut port.inbox, read) {
+                let ip = packet.route.from.ip(world.ip_of(from));
+                return Poll::Ready(Ok((result, SocketAddr::new(ip, packet.source))));
             }
             port.waiters.add(cx.waker());
             if port.is_refused {
@@ -345,10 +369,8 @@ impl WorldState {
     ) -> Option<Waker> {
         let name = PortName::new(Protocol::Datagram, to, target);
         let port = self.net.listener(last_port, from, to, name);
-        let Some(port) = self.net.ports.reachable(port, from == to) else {
-            self.report_closed_port((from, source), (to, target));
-            self.drop_message(index, Loss::NoListener);
-            return None;
+        let Some(port) = self.net.ports.in_slot(port) else {
+            return self.packet_arrives(index, from, to, Packet::plain(Route::PUBLIC, source, target));
         };
         let nodes = &self.nodes;
         let is_other = |peer: SocketAddr| peer != SocketAddr::new(nodes[from.index()].ip, source);

@@ -2,21 +2,43 @@
 
 use std::fmt;
 
+use super::{Host, Route};
 use crate::NodeId;
 
 /// The purpose of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
-    /// A datagram from one port to another.
+    /// A datagram between the public addresses of nodes, without options. It takes the fast path.
     Datagram { source: u16, target: u16 },
-    /// The request of a call: the call that waits for the reply, the port, and the type of the request.
-    Call { call: CallKey, port: u16, method: u64 },
+    /// Any other datagram.
+    Packet(Packet),
+    /// The request of a call: the call that waits for the reply, the address, and the type of the request.
+    Call { call: CallKey, host: Host, port: u16, method: u64 },
     /// The reply of a call.
     Reply { call: CallKey, status: Status },
     /// A TCP segment. Its header is in the payload.
-    Segment,
-    /// "Port unreachable" for a datagram that this port sent.
-    Unreachable { port: u16 },
+    Segment(Route),
+    /// "Port unreachable" for a datagram that the receiver sent.
+    Unreachable(Packet),
+}
+
+/// The IP and UDP headers of a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Packet {
+    pub(crate) route: Route,
+    pub(crate) source: u16,
+    pub(crate) target: u16,
+    /// The type of service or traffic class, with the ECN bits.
+    pub(crate) class: u8,
+    /// The time to live or hop limit.
+    pub(crate) hops: u8,
+}
+
+impl Packet {
+    /// Returns the headers of a socket without options.
+    pub(crate) fn plain(route: Route, source: u16, target: u16) -> Packet {
+        Packet { route, source, target, class: 0, hops: 64 }
+    }
 }
 
 /// The slot of a call and the generation of the slot.
@@ -82,7 +104,7 @@ impl Header {
         label: Label(0),
         epoch: 0,
         sent: 0,
-        content: Content::Segment,
+        content: Content::Segment(Route::PUBLIC),
     };
 }
 
@@ -96,12 +118,13 @@ pub(crate) struct Message {
 }
 
 impl Message {
-    /// Returns the port from which a datagram was sent.
+    /// Returns the headers of a datagram.
     #[inline]
-    pub(crate) fn source(&self) -> u16 {
+    pub(crate) fn packet(&self) -> Packet {
         match self.header.content {
-            Content::Datagram { source, .. } => source,
-            _ => 0,
+            Content::Datagram { source, target } => Packet::plain(Route::PUBLIC, source, target),
+            Content::Packet(packet) => packet,
+            _ => Packet::plain(Route::PUBLIC, 0, 0),
         }
     }
 

@@ -145,6 +145,11 @@ impl Messages {
         inbox.length += 1;
     }
 
+    /// Returns the first message of an inbox.
+    pub(crate) fn first(&self, inbox: &Inbox) -> Option<&Message> {
+        self.slots.get(inbox.first as usize).map(|slot| &slot.message)
+    }
+
     /// Removes the first message of an inbox. The caller releases it.
     #[inline]
     pub(crate) fn dequeue(&mut self, inbox: &mut Inbox) -> Option<u32> {

@@ -3,26 +3,33 @@
 //! Nothing here depends on the engine. The module `net` has the users' interface and the engine's part: it sends
 //! and delivers messages.
 
+mod bindings;
 mod calls;
 mod counters;
+mod host;
 mod message;
 mod messages;
 mod ports;
 mod rules;
 pub(crate) mod tcp;
 mod waiters;
+mod watch;
 
 pub use counters::{Counters, Tally};
 pub use message::Envelope;
 pub use rules::{Fate, Rule, RuleId};
 
+pub(crate) use bindings::{Binding, BindingKey, Bindings, Reuse, Role, Scope};
 pub(crate) use calls::Calls;
-pub(crate) use message::{Buffer, CallKey, Content, Header, Label, Message, Status};
+pub(crate) use host::{Host, Route};
+pub(crate) use message::{Buffer, CallKey, Content, Header, Label, Message, Packet, Status};
 pub(crate) use messages::{Messages, POOLED_BYTES};
-pub(crate) use ports::{Closed, PortKey, PortName, Ports};
+pub(crate) use ports::{Closed, PortKey, PortName, Ports, ReceiveBuffer};
 pub(crate) use rules::Rules;
 pub(crate) use waiters::Waiters;
+pub(crate) use watch::Watch;
 
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::task::Waker;
 
@@ -39,6 +46,14 @@ pub(crate) enum Protocol {
     Datagram,
     Stream,
     Call,
+}
+
+impl Protocol {
+    /// Returns the name under which a port is in the table of bindings. Outside of a world calls use TCP, so the two
+    /// share their port numbers.
+    pub(crate) fn port(self, node: NodeId, number: u16) -> PortName {
+        PortName::new(if self == Protocol::Call { Protocol::Stream } else { self }, node, number)
+    }
 }
 
 /// The state of the network of a world.
@@ -64,8 +79,9 @@ pub(crate) struct Net {
     /// The nodes with an address other than the default.
     pub(crate) addresses: FxHashMap<IpAddr, NodeId>,
     pub(crate) ports: Ports,
-    /// The slot of each port in use: in `ports`, or for a stream in `streams`.
-    bound: FxHashMap<PortName, u32>,
+    pub(crate) bindings: Bindings,
+    /// While a system call runs: its messages to its own node, which arrive before it returns.
+    pub(crate) immediate: Option<VecDeque<u32>>,
     pub(crate) calls: Calls,
     pub(crate) streams: Streams,
 }
@@ -86,7 +102,8 @@ impl Net {
             rules: Rules::new(),
             addresses: FxHashMap::with_hasher(FxBuildHasher),
             ports: Ports::new(),
-            bound: FxHashMap::with_hasher(FxBuildHasher),
+            bindings: Bindings::new(),
+            immediate: None,
             calls: Calls::new(),
             streams: Streams::new(),
         }
@@ -112,7 +129,8 @@ impl Net {
         self.tallies.clear();
         self.datagram_kind = None;
         self.addresses.clear();
-        self.bound.clear();
+        self.bindings.clear();
+        self.immediate = None;
     }
 
     /// Makes space for the links of another node.
@@ -190,26 +208,18 @@ impl Net {
         self.link_mut(from, to).config = self.wires.len() as u32 - 1;
     }
 
-    /// Returns the slot that is bound to a port.
-    #[inline]
-    pub(crate) fn bound(&self, protocol: Protocol, node: NodeId, port: u16) -> Option<u32> {
-        self.bound.get(&PortName::new(protocol, node, port)).copied()
-    }
-
-    pub(crate) fn bind(&mut self, protocol: Protocol, node: NodeId, port: u16, index: u32) {
-        self.bound.insert(PortName::new(protocol, node, port), index);
-    }
-
-    pub(crate) fn unbind(&mut self, protocol: Protocol, node: NodeId, port: u16) {
-        self.bound.remove(&PortName::new(protocol, node, port));
-    }
-
-    /// Opens a port for datagrams or calls.
-    pub(crate) fn open_port(&mut self, protocol: Protocol, node: NodeId, port: u16) -> PortKey {
-        let name = PortName::new(protocol, node, port);
-        let key = self.ports.open(name);
-        self.bound.insert(name, key.index);
-        key
+    /// Opens a port for datagrams or calls. The role of `binding` is replaced.
+    pub(crate) fn open_port(
+        &mut self,
+        protocol: Protocol,
+        node: NodeId,
+        port: u16,
+        binding: Binding,
+    ) -> PortKey {
+        let index = self.ports.next_slot();
+        let role = if protocol == Protocol::Call { Role::Calls(index) } else { Role::Datagrams(index) };
+        let key = self.bindings.add(protocol.port(node, port), Binding { role, ..binding });
+        self.ports.open(key)
     }
 
     /// Closes a port for datagrams or calls, unless it is closed already, and releases its messages.
@@ -218,13 +228,14 @@ impl Net {
         while let Some(message) = self.messages.dequeue(&mut port.inbox) {
             self.messages.release(message);
         }
-        port.waiters.drain_into(wakers);
-        self.bound.remove(&port.name);
-        self.ports.close(key);
+        if let Some(binding) = port.binding {
+            self.bindings.remove(binding);
+        }
+        self.ports.close(key, wakers);
     }
 
-    /// Returns the slot of the open port to which a node sends a message; [`NO_PORT`] if nothing listens.
-    /// `last` is the link's cached slot, which saves most look-ups.
+    /// Returns the slot of the port that alone receives at the public address of a node, without options; [`NO_PORT`]
+    /// if there is none. `last` is the link's cached slot, which saves most look-ups.
     #[inline(always)]
     pub(crate) fn listener(&mut self, last: u32, from: NodeId, to: NodeId, name: PortName) -> u32 {
         if self.ports.has_name(last, name) { last } else { self.find_listener(from, to, name) }
@@ -232,7 +243,13 @@ impl Net {
 
     #[cold]
     fn find_listener(&mut self, from: NodeId, to: NodeId, name: PortName) -> u32 {
-        let Some(&port) = self.bound.get(&name) else { return NO_PORT };
+        let found = self.bindings.of(name.as_bound()).find_map(|binding| match binding.role {
+            Role::Calls(slot) | Role::Datagrams(slot) => {
+                Some(slot).filter(|&it| self.ports.has_name(it, name))
+            }
+            Role::Reserved | Role::Listener(_) => None,
+        });
+        let Some(port) = found else { return NO_PORT };
         self.link_mut(from, to).port = port;
         port
     }

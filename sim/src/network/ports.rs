@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::task::Waker;
 
 use super::messages::Inbox;
-use super::{Protocol, Waiters};
+use super::{BindingKey, Protocol, Waiters, Watch};
 use crate::NodeId;
 
 /// The slot of a port and the generation of the slot.
@@ -30,7 +30,17 @@ impl PortName {
         PortName((protocol as u64) << 48 | (node.index() as u64) << 16 | u64::from(number))
     }
 
-    fn node(self) -> NodeId {
+    /// Returns the name of this port in the table of bindings.
+    pub(super) fn as_bound(self) -> PortName {
+        let is_call = self.0 >> 48 == Protocol::Call as u64;
+        if is_call { Protocol::Call.port(self.node(), self.number()) } else { self }
+    }
+
+    pub(crate) fn number(self) -> u16 {
+        self.0 as u16
+    }
+
+    pub(super) fn node(self) -> NodeId {
         NodeId::at((self.0 >> 16) as u32 as usize)
     }
 }
@@ -40,16 +50,47 @@ pub(super) const NO_PORT: u32 = u32::MAX;
 
 /// An open port, or a free slot.
 pub(crate) struct Port {
+    /// The name under which messages find the port without the table of bindings, if they may.
     pub(crate) name: PortName,
+    /// `None` for a free slot.
+    pub(crate) binding: Option<BindingKey>,
     generation: u32,
     /// The only address from which datagrams are accepted, if the socket is connected.
     pub(crate) peer: Option<SocketAddr>,
-    /// Whether the port is at a loopback address, which only its own node reaches.
-    pub(crate) is_loopback: bool,
+    /// The limit and the observers of a process's socket.
+    pub(crate) buffer: Option<Box<ReceiveBuffer>>,
     /// Whether "port unreachable" has arrived from the peer. The next operation returns that error.
     pub(crate) is_refused: bool,
     pub(crate) inbox: Inbox,
     pub(crate) waiters: Waiters,
+}
+
+impl Port {
+    fn vacate(&mut self, wakers: &mut Vec<Waker>) {
+        self.generation = self.generation.wrapping_add(1);
+        (self.name, self.binding) = (PortName::NONE, None);
+        self.waiters.drain_into(wakers);
+        self.buffer = None;
+    }
+}
+
+/// The memory that the unread datagrams of a socket may take.
+#[derive(Debug)]
+pub(crate) struct ReceiveBuffer {
+    pub(crate) capacity: usize,
+    pub(crate) used: usize,
+    pub(crate) watch: Watch,
+}
+
+impl ReceiveBuffer {
+    /// Returns about what Linux charges for a datagram: its allocation, with headers, and the control block.
+    pub(crate) fn cost(length: usize) -> usize {
+        match length + 380 {
+            ..=576 => 832,
+            size @ ..=16_384 => size.next_power_of_two() + 256,
+            _ => length + 832,
+        }
+    }
 }
 
 pub(crate) struct Ports {
@@ -62,24 +103,27 @@ impl Ports {
         Ports { slots: Vec::new(), free: Vec::new() }
     }
 
-    pub(crate) fn open(&mut self, name: PortName) -> PortKey {
+    /// Returns the slot that the next port gets.
+    pub(super) fn next_slot(&self) -> u32 {
+        self.free.last().copied().unwrap_or(self.slots.len() as u32)
+    }
+
+    pub(super) fn open(&mut self, binding: BindingKey) -> PortKey {
         let index = self.free.pop().unwrap_or_else(|| {
-            let (inbox, waiters) = (Inbox::EMPTY, Waiters::default());
-            let (is_loopback, is_refused) = (false, false);
             self.slots.push(Port {
-                name,
+                name: PortName::NONE,
+                binding: None,
                 generation: 0,
                 peer: None,
-                is_loopback,
-                is_refused,
-                inbox,
-                waiters,
+                buffer: None,
+                is_refused: false,
+                inbox: Inbox::EMPTY,
+                waiters: Waiters::default(),
             });
             self.slots.len() as u32 - 1
         });
         let port = &mut self.slots[index as usize];
-        (port.name, port.peer) = (name, None);
-        (port.is_loopback, port.is_refused) = (false, false);
+        (port.binding, port.peer, port.is_refused) = (Some(binding), None, false);
         PortKey { index, generation: port.generation }
     }
 
@@ -95,11 +139,15 @@ impl Ports {
         &mut self.slots[index as usize]
     }
 
-    /// Returns the port in a slot, if it can be reached from its own node or from another one. There is none in
-    /// [`NO_PORT`].
+    /// Returns the port in a slot. There is none in [`NO_PORT`].
     #[inline(always)]
-    pub(crate) fn reachable(&mut self, index: u32, is_own_node: bool) -> Option<&mut Port> {
-        self.slots.get_mut(index as usize).filter(|port| is_own_node || !port.is_loopback)
+    pub(crate) fn in_slot(&mut self, index: u32) -> Option<&mut Port> {
+        self.slots.get_mut(index as usize)
+    }
+
+    /// Returns the peer of the port in a slot.
+    pub(crate) fn peer(&self, index: u32) -> Option<SocketAddr> {
+        self.slots[index as usize].peer
     }
 
     /// Returns whether the port in a slot is open and has this name.
@@ -114,15 +162,13 @@ impl Ports {
             .slots
             .iter()
             .enumerate()
-            .filter(|(_, port)| port.name != PortName::NONE && port.name.node() == node);
+            .filter(|(_, port)| port.binding.is_some_and(|it| it.name.node() == node));
         ports.map(|(index, port)| PortKey { index: index as u32, generation: port.generation }).collect()
     }
 
     /// Frees the slot of a port whose inbox is empty.
-    pub(super) fn close(&mut self, key: PortKey) {
-        let port = self.at(key.index);
-        port.generation = port.generation.wrapping_add(1);
-        port.name = PortName::NONE;
+    pub(super) fn close(&mut self, key: PortKey, wakers: &mut Vec<Waker>) {
+        self.at(key.index).vacate(wakers);
         self.free.push(key.index);
     }
 
@@ -131,10 +177,8 @@ impl Ports {
     pub(crate) fn clear(&mut self, wakers: &mut Vec<Waker>) {
         self.free.clear();
         for (index, port) in self.slots.iter_mut().enumerate().rev() {
-            port.generation = port.generation.wrapping_add(1);
-            port.name = PortName::NONE;
+            port.vacate(wakers);
             port.inbox = Inbox::EMPTY;
-            port.waiters.drain_into(wakers);
             self.free.push(index as u32);
         }
     }

@@ -101,6 +101,11 @@ impl Chance {
         self.keep(0);
     }
 
+    /// Returns bits that depend only on the seed, for hashes that must not change during a run.
+    pub(crate) fn hash_key(&self) -> u64 {
+        u64::from(self.root[0]) << 32 | u64::from(self.root[1])
+    }
+
     /// Performs the redraws that are due after `done` decisions, and updates the countdown to the next.
     fn keep(&mut self, done: u64) {
         self.kept = u64::MAX;

@@ -12,7 +12,7 @@ use crate::engine::executor::Wait;
 use crate::engine::{CONTEXT, ThreadContext, WorldState};
 use crate::link::nanos;
 use crate::net::address::Target;
-use crate::network::{Buffer, CallKey, Content, Status};
+use crate::network::{Buffer, CallKey, Content, Host, Status};
 use crate::timers::TimerKey;
 
 /// Sends `request` and waits for the reply. `timeout` is measured on the clock of the running node.
@@ -144,7 +144,8 @@ impl Exchange {
             }
             let call = world.net.calls.open(cx.waker());
             let label = world.net.label(self.method.name, false);
-            let content = Content::Call { call, port, method: self.method.number };
+            let host = if server == node { self.own_host() } else { Host::PUBLIC };
+            let content = Content::Call { call, host, port, method: self.method.number };
             let size = payload.len() as u64;
             world.transmit_with(node, server, label, content, size, |buffer| {
                 std::mem::swap(buffer, &mut payload)
@@ -158,6 +159,12 @@ impl Exchange {
         })
     }
 
+    /// Returns the address at which a node calls itself. The target has been resolved.
+    #[cold]
+    fn own_host(&self) -> Host {
+        if let Target::Address(address) = self.to { Host::of(address.ip()) } else { Host::PUBLIC }
+    }
+
     /// Returns the node and the port to which the request goes.
     #[inline(never)]
     fn resolve(&mut self, context: &ThreadContext, world: &WorldState) -> Result<(NodeId, u16), Box<Error>> {
@@ -166,7 +173,7 @@ impl Exchange {
             return Err(refused("the caller's node has crashed".to_owned()));
         }
         let node = context.node.get();
-        let address = world.resolve(&self.to, node).map_err(|error| refused(error.to_string()))?;
+        let address = world.resolve(&self.to).map_err(|error| refused(error.to_string()))?;
         // Errors name the address.
         self.to = Target::Address(address);
         let server = world.node_at(address.ip(), node);

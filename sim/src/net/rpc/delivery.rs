@@ -4,7 +4,7 @@ use std::task::Waker;
 
 use crate::NodeId;
 use crate::engine::WorldState;
-use crate::network::{CallKey, Content, Header, PortName, Protocol, Status};
+use crate::network::{CallKey, Content, Header, Host, PortName, Protocol, Role, Status};
 
 impl WorldState {
     /// Puts a request into the inbox of its server.
@@ -14,14 +14,30 @@ impl WorldState {
         index: u32,
         last_port: u32,
         from: NodeId,
+        host: Host,
         (to, port): (NodeId, u16),
     ) -> Option<Waker> {
         let name = PortName::new(Protocol::Call, to, port);
-        let port = self.net.listener(last_port, from, to, name);
-        let Some(port) = self.net.ports.reachable(port, from == to) else {
+        let slot = self.net.listener(last_port, from, to, name);
+        let Some(port) = self.net.ports.in_slot(slot).filter(|_| host == Host::PUBLIC) else {
+            return self.call_arrives_by_address(index, to, host, port);
+        };
+        self.net.messages.enqueue(&mut port.inbox, index);
+        port.waiters.take(&mut self.wakers)
+    }
+
+    /// Delivers a request by the table of bindings: one to a loopback address, or one that is refused.
+    #[cold]
+    fn call_arrives_by_address(&mut self, index: u32, node: NodeId, host: Host, port: u16) -> Option<Waker> {
+        let ip = self.address_of(node, host, port).ip();
+        let rank = |role| matches!(role, Role::Calls(_)).then_some(0);
+        let Some(Role::Calls(slot)) =
+            self.net.bindings.receiver(Protocol::Call.port(node, port), ip, 0, rank)
+        else {
             self.refuse_call(index);
             return None;
         };
+        let port = self.net.ports.at(slot);
         self.net.messages.enqueue(&mut port.inbox, index);
         port.waiters.take(&mut self.wakers)
     }

@@ -16,7 +16,7 @@ use crate::engine::executor::{Wait, spawn};
 use crate::engine::{CONTEXT, WorldState, fenced_error, with_world};
 use crate::net::address::{Target, standard_ip};
 use crate::net::ports::{close_port, open_port};
-use crate::network::{Buffer, CallKey, Content, Header, Label, PortKey, Protocol, Status};
+use crate::network::{Buffer, CallKey, Content, Header, Host, Label, PortKey, Protocol, Status};
 
 /// Opens a port for requests of one type, which are received one by one. Unlike [`Server`], this needs no
 /// task per request.
@@ -175,6 +175,8 @@ pub(crate) enum ReplyTo {
     Message {
         server: NodeId,
         client: NodeId,
+        /// The address to which the request was sent.
+        host: Host,
         call: CallKey,
         label: Label,
     },
@@ -186,9 +188,9 @@ impl ReplyTo {
     /// Returns the address of the client.
     fn client(&self) -> SocketAddr {
         match self {
-            ReplyTo::Message { client, .. } => {
+            ReplyTo::Message { client, host, .. } => {
                 let ip = with_world(|world| world.nodes.get(client.index()).map(|node| node.ip));
-                SocketAddr::new(ip.unwrap_or_else(|| standard_ip(*client)), 0)
+                SocketAddr::new(host.source().ip(ip.unwrap_or_else(|| standard_ip(*client))), 0)
             }
             ReplyTo::Stream(frame) => frame.peer,
         }
@@ -217,7 +219,7 @@ impl ReplyTo {
 
     fn send(self, status: Status, mut payload: Buffer, describe: Describe<'_>) {
         let (server, client, call, label) = match self {
-            ReplyTo::Message { server, client, call, label } => (server, client, call, label),
+            ReplyTo::Message { server, client, call, label, .. } => (server, client, call, label),
             ReplyTo::Stream(frame) => return frame.send(status, &payload),
         };
         CONTEXT.with(|context| {
@@ -289,10 +291,10 @@ impl WorldState {
     #[inline]
     fn take_call(&mut self, index: u32, buffer: Buffer) -> RawCall {
         let Header { from: client, to: server, label, content, .. } = self.net.messages.get(index).header;
-        let Content::Call { call, method, .. } = content else {
+        let Content::Call { call, host, method, .. } = content else {
             unreachable!("the inbox of a server only has requests");
         };
-        let reply = ReplyTo::Message { server, client, call, label };
+        let reply = ReplyTo::Message { server, client, host, call, label };
         RawCall { method, payload: self.net.messages.exchange_payload(index, buffer), reply }
     }
 }

@@ -1,32 +1,53 @@
 //! The kernel's part of TCP: delivers segments to connections, sends theirs, and keeps their timers.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use crate::NodeId;
 use crate::engine::lifecycle::StopKind;
 use crate::engine::trace::code;
 use crate::engine::{CONTEXT, WorldState};
 use crate::net::transmit::Loss;
-use crate::network::tcp::{ACK, Connection, Endpoint, Ends, FIN, HEADER, Header, Key, NO_LISTENER, RST, SYN};
-use crate::network::{self, Content, Protocol};
+use crate::network::tcp::{
+    ACK, Connection, Endpoint, Ends, FIN, HEADER, Header, Key, RST, SYN, Settings, TimeWait,
+};
+use crate::network::{self, Binding, BindingKey, Content, Protocol, Role, Route};
 use crate::timers::{Kind, Planned};
 
+/// For how long a connection that this side has closed keeps its port, in nanoseconds.
+const TIME_WAIT: u64 = 60_000_000_000;
+
+/// What an endpoint has its local port from.
+pub(crate) enum Origin {
+    Listener(u32),
+    /// A binding that ends with the connection.
+    Ephemeral(BindingKey),
+    /// The socket of a process.
+    Socket,
+}
+
 impl WorldState {
-    /// Creates an endpoint.
-    fn add_endpoint(&mut self, connection: Connection, ends: Ends, parent: Option<u32>) -> Key {
-        let (node, port, peer, peer_port) = ends;
-        let address = |node: NodeId, port| SocketAddr::new(self.nodes[node.index()].ip, port);
+    /// Creates an endpoint. One with settings belongs to the socket of a process.
+    fn add_endpoint(
+        &mut self,
+        mut connection: Connection,
+        ends: Ends,
+        origin: Origin,
+        settings: Option<Settings>,
+    ) -> Key {
+        if let Some(settings) = settings {
+            connection.configure(settings, self.now);
+        }
         let endpoint = Endpoint {
-            node,
-            peer,
-            local: address(node, port),
-            remote: address(peer, peer_port),
+            ends,
+            local: self.address_of(ends.node, ends.route.from, ends.port),
+            remote: self.address_of(ends.peer, ends.route.to, ends.peer_port),
             connection,
             is_reported: false,
             handles: 1,
-            parent,
-            owns_port: parent.is_none(),
+            parent: if let Origin::Listener(index) = origin { Some(index) } else { None },
+            binding: if let Origin::Ephemeral(key) = origin { Some(key) } else { None },
+            observed: settings.map(|_| Box::default()),
             readers: Default::default(),
             writers: Default::default(),
             queued: None,
@@ -38,29 +59,45 @@ impl WorldState {
         key
     }
 
-    /// Begins a connection.
+    /// Begins a connection from an ephemeral port.
     pub(super) fn connect(&mut self, node: NodeId, address: SocketAddr) -> io::Result<Key> {
         let Some(peer) = self.node_at(address.ip(), node) else {
             let message = format!("no node has the address {}", address.ip());
             return Err(io::Error::new(io::ErrorKind::HostUnreachable, message));
         };
-        let mut port = self.claim_port(Protocol::Stream, node, 0)?;
-        if (node, port) == (peer, address.port()) {
-            // Avoid a self-connection.
-            port = self.claim_port(Protocol::Stream, node, 0)?;
+        let route = Route::between(Ipv4Addr::UNSPECIFIED.into(), address.ip());
+        let binding = Binding::exclusive(self.address_of(node, route.from, 0).ip(), Role::Reserved);
+        let ends =
+            self.free_ends(Ends { node, port: 0, peer, peer_port: address.port(), route }, &binding)?;
+        let binding = self.net.bindings.add(Protocol::Stream.port(node, ends.port), binding);
+        Ok(self.send_syn(ends, Origin::Ephemeral(binding), None))
+    }
+
+    /// Completes a four-tuple with an ephemeral port, so that it is not in use and does not connect to itself.
+    pub(crate) fn free_ends(&mut self, mut ends: Ends, binding: &Binding) -> io::Result<Ends> {
+        for _ in 0..=u16::MAX {
+            ends.port = self.claim_port(Protocol::Stream, ends.node, 0, binding)?;
+            if (ends.node, ends.port) != (ends.peer, ends.peer_port)
+                && !self.net.streams.ends.contains_key(&ends)
+            {
+                return Ok(ends);
+            }
         }
-        self.net.bind(Protocol::Stream, node, port, NO_LISTENER);
+        Err(io::ErrorKind::AddrNotAvailable.into())
+    }
+
+    /// Begins a connection with a four-tuple that is not in use.
+    pub(crate) fn send_syn(&mut self, ends: Ends, origin: Origin, settings: Option<Settings>) -> Key {
         let syn = self.net.streams.first_number();
-        let connection = Connection::connect(syn, self.now);
-        Ok(self.add_endpoint(connection, (node, port, peer, address.port()), None))
+        self.add_endpoint(Connection::connect(syn, self.now), ends, origin, settings)
     }
 
     /// Delivers a segment to its connection.
-    pub(crate) fn segment_arrives(&mut self, index: u32) {
+    pub(crate) fn segment_arrives(&mut self, index: u32, route: Route) {
         let message = self.net.messages.get_mut(index);
         let (network::Header { from, to, .. }, payload) =
             (message.header, std::mem::take(&mut *message.payload));
-        let lost = self.accept_segment(from, to, &payload);
+        let lost = self.accept_segment(from, to, route, &payload);
         *self.net.messages.get_mut(index).payload = payload;
         match lost {
             Some(why) => self.drop_message(index, why),
@@ -69,30 +106,34 @@ impl WorldState {
     }
 
     /// Handles a received segment. Returns the reason if it is dropped.
-    fn accept_segment(&mut self, from: NodeId, to: NodeId, payload: &[u8]) -> Option<Loss> {
+    fn accept_segment(&mut self, from: NodeId, to: NodeId, route: Route, payload: &[u8]) -> Option<Loss> {
         let Some(header) = Header::decode(payload) else { return Some(Loss::Checksum) };
-        let ends = (to, header.target, from, header.source);
+        let ends = Ends {
+            node: to,
+            port: header.target,
+            peer: from,
+            peer_port: header.source,
+            route: route.reversed(),
+        };
         if let Some(&index) = self.net.streams.ends.get(&ends) {
             let now = self.now;
             let endpoint = self.net.streams.endpoints.get(index)?;
             let known = endpoint.connection.receive(&header, &payload[HEADER..], now);
-            if endpoint.connection.is_open()
-                && let Some(parent) = endpoint.parent.take()
-            {
-                self.complete(parent, index);
+            if endpoint.parent.is_some() {
+                self.complete(index);
             }
             if !known {
                 self.reject(ends, &header, payload.len());
             }
             self.settle(index);
         } else if header.flags == SYN {
-            let listener = self.net.bound(Protocol::Stream, to, header.target);
-            match listener.filter(|&index| index != NO_LISTENER && self.is_reachable(index, from)) {
+            match self.listener_for(ends) {
                 None => self.reject(ends, &header, payload.len()),
                 Some(index) if self.take_backlog(index) => {
                     let syn = self.net.streams.first_number();
                     let connection = Connection::answer(syn, &header, self.now);
-                    self.add_endpoint(connection, ends, Some(index));
+                    let settings = self.net.streams.listeners.peek(index).and_then(|it| it.settings);
+                    self.add_endpoint(connection, ends, Origin::Listener(index), settings);
                 }
                 Some(_) => return Some(Loss::BacklogFull),
             }
@@ -102,14 +143,24 @@ impl WorldState {
         None
     }
 
-    /// Returns whether a node can reach a listener. One on a loopback address is reachable only from its own
-    /// node.
-    fn is_reachable(&mut self, listener: u32, from: NodeId) -> bool {
-        self.net.streams.listeners.get(listener).is_some_and(|it| !it.is_loopback || it.node == from)
+    /// Returns the listener that gets a new connection.
+    fn listener_for(&self, ends: Ends) -> Option<u32> {
+        let (name, flow) =
+            (Protocol::Stream.port(ends.node, ends.port), self.flow(ends.peer, ends.peer_port));
+        let ip = self.address_of(ends.node, ends.route.from, 0).ip();
+        match self
+            .net
+            .bindings
+            .receiver(name, ip, flow, |role| matches!(role, Role::Listener(_)).then_some(0))?
+        {
+            Role::Listener(index) => Some(index),
+            _ => None,
+        }
     }
 
     /// Answers a segment that belongs to no connection with RST.
-    fn reject(&mut self, (node, source, peer, target): Ends, header: &Header, size: usize) {
+    fn reject(&mut self, ends: Ends, header: &Header, size: usize) {
+        let Ends { node, port: source, peer, peer_port: target, route } = ends;
         let length = (size - HEADER) as u64 + u64::from(header.has(SYN)) + u64::from(header.has(FIN));
         let seq = if header.has(ACK) { header.ack } else { 0 };
         let ack = header.seq + length;
@@ -117,12 +168,12 @@ impl WorldState {
         let mut payload = self.net.messages.buffer();
         answer.encode(&mut payload, []);
         let label = self.net.label(answer.kind(0), false);
-        self.transmit(node, peer, label, Content::Segment, payload);
+        self.transmit(node, peer, label, Content::Segment(route), payload);
     }
 
     /// Updates an endpoint after any change: sends its segments, wakes waiting tasks, sets its timer, and
     /// removes it if it is closed.
-    pub(super) fn settle(&mut self, index: u32) {
+    pub(crate) fn settle(&mut self, index: u32) {
         let now = self.now;
         loop {
             let net = &mut self.net;
@@ -135,17 +186,17 @@ impl WorldState {
             };
             let length = outgoing.bytes.len() as u64;
             let header = Header {
-                source: endpoint.local.port(),
-                target: endpoint.remote.port(),
+                source: endpoint.ends.port,
+                target: endpoint.ends.peer_port,
                 flags: outgoing.flags,
                 window: connection.receiving.advertise(),
                 seq: outgoing.seq,
                 ack: connection.receiving.next(),
             };
             header.encode(&mut payload, connection.sending.bytes(outgoing.bytes));
-            let (node, peer) = (endpoint.node, endpoint.peer);
+            let Ends { node, peer, route, .. } = endpoint.ends;
             let label = net.label(header.kind(length), false);
-            self.transmit(node, peer, label, Content::Segment, payload);
+            self.transmit(node, peer, label, Content::Segment(route), payload);
         }
         let Some(endpoint) = self.net.streams.endpoints.get(index) else { return };
         if endpoint.connection.is_readable() {
@@ -153,6 +204,9 @@ impl WorldState {
         }
         if endpoint.connection.is_writable() {
             endpoint.writers.drain_into(&mut self.wakers);
+        }
+        if let Some(observed) = &mut endpoint.observed {
+            observed.update(&endpoint.connection, &mut self.wakers);
         }
         let broken = endpoint.connection.broken().is_some();
         let over = endpoint.connection.is_over() || (broken && endpoint.parent.is_some());
@@ -165,23 +219,29 @@ impl WorldState {
     /// Stops routing the connection's segments to this endpoint.
     fn forget_connection(&mut self, index: u32) {
         let Some(endpoint) = self.net.streams.endpoints.get(index) else { return };
-        let ends = endpoint.ends();
-        let owns_port = std::mem::take(&mut endpoint.owns_port);
+        let ends = endpoint.ends;
         if self.net.streams.ends.get(&ends) != Some(&index) {
             return;
         }
         self.net.streams.ends.remove(&ends);
-        if owns_port {
-            self.net.unbind(Protocol::Stream, ends.0, ends.1);
+        if let Some(binding) = endpoint.binding.take() {
+            self.net.bindings.remove(binding);
+        }
+        if let (Some(observed), Some(settings)) = (&endpoint.observed, endpoint.connection.settings())
+            && observed.closed_first
+            && endpoint.connection.broken().is_none()
+        {
+            let time_wait = TimeWait { until: self.now + TIME_WAIT, reuse: settings.reuse };
+            self.net.streams.time_wait.insert((ends.node, endpoint.local), time_wait);
         }
         self.nudge(ends);
     }
 
     /// Restarts the timer of a stalled peer, because something has changed that it may be waiting for.
-    pub(super) fn nudge(&mut self, (node, port, peer, peer_port): Ends) {
+    pub(crate) fn nudge(&mut self, ends: Ends) {
         let now = self.now;
         let streams = &mut self.net.streams;
-        let Some(&other) = streams.ends.get(&(peer, peer_port, node, port)) else { return };
+        let Some(&other) = streams.ends.get(&ends.reversed()) else { return };
         let Some(endpoint) = streams.endpoints.get(other) else { return };
         endpoint.connection.sending.nudge(now);
         self.set_timer(other);
@@ -205,7 +265,8 @@ impl WorldState {
         else {
             return;
         };
-        let Some(at) = endpoint.connection.deadline() else { return };
+        // An option may set a deadline that has passed.
+        let Some(at) = endpoint.connection.deadline().map(|at| at.max(self.now)) else { return };
         endpoint.cause = CONTEXT.with(|context| context.cause.get());
         if endpoint.queued.is_none_or(|queued| at < queued) {
             endpoint.queued = Some(at);
@@ -227,8 +288,7 @@ impl WorldState {
             self.set_timer(index);
             return false;
         }
-        let stalled = endpoint.connection.is_open() && endpoint.connection.sending.is_stalled();
-        if stalled && !self.probe_has_effect(index) {
+        if endpoint.connection.only_probes() && !self.probe_has_effect(index) {
             if let Some(endpoint) = self.net.streams.endpoints.get(index) {
                 endpoint.connection.sending.rest();
             }
@@ -237,12 +297,13 @@ impl WorldState {
         self.now = at;
         CONTEXT.with(|context| context.cause.set(cause));
         let Some(endpoint) = self.net.streams.endpoints.get(index) else { return false };
-        let (node, peer, port) = (endpoint.node, endpoint.peer, endpoint.remote.port());
+        let Ends { node, peer, peer_port: port, .. } = endpoint.ends;
         let what = endpoint.connection.expire(at);
         let event = self.record(code::STREAM, node, peer.index() as u64, u64::from(port), |line, world| {
             line.text("to", world.node_name(peer)).field("port", u64::from(port)).text("what", what);
         });
         CONTEXT.with(|context| context.cause.set(event));
+        self.complete(index);
         self.settle(index);
         true
     }
@@ -251,8 +312,8 @@ impl WorldState {
     fn probe_has_effect(&mut self, index: u32) -> bool {
         let streams = &mut self.net.streams;
         let Some(endpoint) = streams.endpoints.get(index) else { return false };
-        let (edge, (node, port, peer, peer_port)) = (endpoint.connection.sending.edge(), endpoint.ends());
-        let other = streams.ends.get(&(peer, peer_port, node, port)).copied();
+        let (edge, ends) = (endpoint.connection.sending.edge(), endpoint.ends);
+        let other = streams.ends.get(&ends.reversed()).copied();
         match other.and_then(|other| streams.endpoints.get(other)) {
             Some(other) => other.connection.receiving.edge() > edge,
             None => true,
@@ -266,14 +327,17 @@ impl WorldState {
             self.close_listener(index, death != StopKind::PowerLoss);
         }
         let crash = death != StopKind::PowerLoss;
-        let mine = |it: &Endpoint| it.node == node && !(crash && it.connection.is_abandoned());
+        let mine = |it: &Endpoint| it.ends.node == node && !(crash && it.connection.is_abandoned());
         for index in self.net.streams.endpoints.indices(mine) {
             self.end_stream(index, crash);
+        }
+        if !crash {
+            self.net.streams.time_wait.retain(|(owner, _), _| *owner != node);
         }
     }
 
     /// Removes an endpoint immediately. If `reset_peer` is set, the peer receives RST.
-    pub(super) fn end_stream(&mut self, index: u32, reset_peer: bool) {
+    pub(crate) fn end_stream(&mut self, index: u32, reset_peer: bool) {
         if reset_peer && let Some(endpoint) = self.net.streams.endpoints.get(index) {
             endpoint.connection.reset();
             self.settle(index);

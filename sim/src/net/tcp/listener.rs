@@ -1,6 +1,5 @@
 //! TCP listeners, simulated and real.
 
-use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll, ready};
@@ -10,8 +9,8 @@ use super::{BACKLOG, TcpStream};
 use crate::engine::executor::Wait;
 use crate::engine::{CONTEXT, WorldState, fenced_error, is_simulated};
 use crate::net::address::Target;
-use crate::network::Protocol;
 use crate::network::tcp::{Key, Listening};
+use crate::network::{Binding, Protocol, Role};
 
 /// A port that accepts connections, with tokio's interface. Dropping it closes the port and resets the
 /// connections that were not accepted.
@@ -60,14 +59,11 @@ impl TcpListener {
             }
             let world = &mut *context.world.borrow_mut();
             let node = context.node.get();
-            world.check_bind(node, address)?;
-            let port = world.claim_port(Protocol::Stream, node, address.port())?;
-            let (complete, waiters) = (VecDeque::new(), Default::default());
-            let is_loopback = address.ip().is_loopback();
-            let listening = Listening { node, port, is_loopback, backlog, handshakes: 0, complete, waiters };
-            let key = world.net.streams.listeners.insert(listening);
-            world.net.bind(Protocol::Stream, node, port, key.index);
-            let local = SocketAddr::new(world.local_ip(node, address), port);
+            let binding = Binding::exclusive(address.ip(), Role::Reserved);
+            let port = world.claim_port(Protocol::Stream, node, address.port(), &binding)?;
+            let binding = world.net.bindings.add(Protocol::Stream.port(node, port), binding);
+            let key = world.open_listener(Listening::new(node, binding, backlog, None));
+            let local = SocketAddr::new(address.ip(), port);
             Ok(TcpListener { inner: Inner::Simulated { key, local } })
         })
     }
@@ -137,6 +133,16 @@ impl Drop for TcpListener {
 }
 
 impl WorldState {
+    /// Begins to listen on a port that is bound.
+    pub(crate) fn open_listener(&mut self, listening: Listening) -> Key {
+        let binding = listening.binding;
+        let key = self.net.streams.listeners.insert(listening);
+        if let Some(binding) = self.net.bindings.get(binding) {
+            binding.role = Role::Listener(key.index);
+        }
+        key
+    }
+
     /// Reserves a backlog slot for a new handshake. Returns `false` if the backlog is full.
     pub(super) fn take_backlog(&mut self, listener: u32) -> bool {
         self.net.streams.listeners.get(listener).is_some_and(|listening| {
@@ -148,12 +154,15 @@ impl WorldState {
         })
     }
 
-    /// Records that a handshake is complete, so that the connection can be accepted.
-    pub(super) fn complete(&mut self, listener: u32, index: u32) {
+    /// Hands an endpoint to its listener, if its handshake is complete.
+    pub(super) fn complete(&mut self, index: u32) {
+        let endpoint = self.net.streams.endpoints.get(index).filter(|it| it.connection.can_be_accepted());
+        let Some(listener) = endpoint.and_then(|it| it.parent.take()) else { return };
         if let Some(listening) = self.net.streams.listeners.get(listener) {
             listening.handshakes -= 1;
             listening.complete.push_back(index);
             listening.waiters.drain_into(&mut self.wakers);
+            self.wakers.extend(listening.notifier.clone());
         }
     }
 
@@ -166,7 +175,7 @@ impl WorldState {
 
     /// Closes a port and removes the connections that were not accepted. If `reset_peers` is set, their peers
     /// receive RST.
-    pub(super) fn close_listener(&mut self, index: u32, reset_peers: bool) {
+    pub(crate) fn close_listener(&mut self, index: u32, reset_peers: bool) {
         let handshakes = self.net.streams.endpoints.indices(|endpoint| endpoint.parent == Some(index));
         let complete = match self.net.streams.listeners.get(index) {
             Some(listening) => std::mem::take(&mut listening.complete),
@@ -176,7 +185,11 @@ impl WorldState {
             self.end_stream(end, reset_peers);
         }
         let Some(mut listening) = self.net.streams.listeners.remove(index) else { return };
-        self.net.unbind(Protocol::Stream, listening.node, listening.port);
+        if listening.settings.is_none() {
+            self.net.bindings.remove(listening.binding);
+        } else if let Some(binding) = self.net.bindings.get(listening.binding) {
+            binding.role = Role::Reserved;
+        }
         listening.waiters.drain_into(&mut self.wakers);
     }
 }

@@ -20,7 +20,7 @@
 //! * Some reads and writes are short, by decisions of the stream `a>b/tcp`, where `a` is the writing side.
 //!
 //! Differences from TCP: sequence numbers have 64 bits and do not wrap, so no TIME-WAIT is needed. There are
-//! no fast retransmits, delayed acknowledgements or keep-alives. A writer that waits for space at its peer
+//! no fast retransmits or delayed acknowledgements, and only the sockets of processes have keep-alives. A writer that waits for space at its peer
 //! only sends a probe when something has changed, so that an idle or stuck stream causes no events and
 //! deadlocks are detected.
 
@@ -38,6 +38,7 @@ mod split;
 mod stream;
 mod transfer;
 
+pub(crate) use host::Origin;
 pub use listener::TcpListener;
 #[cfg(all(
     target_os = "linux",

@@ -8,10 +8,8 @@ use tokio::io::ReadBuf;
 
 use super::handle::Handle;
 use super::{TcpListener, TcpStream, listener, stream};
-use crate::NodeId;
 use crate::engine::{CONTEXT, with_world};
-use crate::network::Protocol;
-use crate::network::tcp::NO_LISTENER;
+use crate::network::{Binding, BindingKey, Protocol, Role};
 
 /// The state of a stream.
 #[derive(Clone, Copy, Debug)]
@@ -130,8 +128,7 @@ impl TcpListener {
 /// A TCP port that is bound but not yet listening.
 #[derive(Debug)]
 pub(crate) struct ReservedPort {
-    node: NodeId,
-    number: u16,
+    binding: BindingKey,
 }
 
 impl ReservedPort {
@@ -139,15 +136,14 @@ impl ReservedPort {
     pub(crate) fn new(address: SocketAddr) -> io::Result<ReservedPort> {
         let node = CONTEXT.with(|context| context.node.get());
         with_world(|world| {
-            world.check_bind(node, address)?;
-            let number = world.claim_port(Protocol::Stream, node, address.port())?;
-            world.net.bind(Protocol::Stream, node, number, NO_LISTENER);
-            Ok(ReservedPort { node, number })
+            let binding = Binding::exclusive(address.ip(), Role::Reserved);
+            let number = world.claim_port(Protocol::Stream, node, address.port(), &binding)?;
+            Ok(ReservedPort { binding: world.net.bindings.add(Protocol::Stream.port(node, number), binding) })
         })
     }
 
     pub(crate) fn number(&self) -> u16 {
-        self.number
+        self.binding.name.number()
     }
 }
 
@@ -155,7 +151,7 @@ impl Drop for ReservedPort {
     fn drop(&mut self) {
         let _ = CONTEXT.try_with(|context| {
             let world = &mut *context.world.borrow_mut();
-            world.net.unbind(Protocol::Stream, self.node, self.number);
+            world.net.bindings.remove(self.binding);
         });
     }
 }

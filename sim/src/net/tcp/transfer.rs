@@ -36,7 +36,7 @@ impl WorldState {
         out: impl FnOnce(&[u8], &[u8]),
     ) -> Option<usize> {
         let endpoint = self.net.streams.endpoints.get(index)?;
-        let (node, peer, ends) = (endpoint.node, endpoint.peer, endpoint.ends());
+        let (node, peer, ends) = (endpoint.ends.node, endpoint.ends.peer, endpoint.ends);
         let count = endpoint.connection.receiving.available().min(room);
         if count == 0 {
             return None;
@@ -56,7 +56,7 @@ impl WorldState {
     /// Writes as much as fits. Returns `None` if nothing fits.
     pub(super) fn write_stream(&mut self, index: u32, bytes: &[u8]) -> Option<usize> {
         let endpoint = self.net.streams.endpoints.get(index)?;
-        let (node, peer) = (endpoint.node, endpoint.peer);
+        let (node, peer) = (endpoint.ends.node, endpoint.ends.peer);
         let count = endpoint.connection.sending.room().min(bytes.len());
         if count == 0 {
             return None;
@@ -68,7 +68,7 @@ impl WorldState {
     }
 
     /// Releases a handle. The endpoint is closed with its last handle.
-    pub(super) fn release_stream(&mut self, index: u32) {
+    pub(crate) fn release_stream(&mut self, index: u32) {
         let Some(endpoint) = self.net.streams.endpoints.get(index) else { return };
         endpoint.handles -= 1;
         if endpoint.handles == 0 {
@@ -82,7 +82,7 @@ impl WorldState {
         let Some(endpoint) = self.net.streams.endpoints.peek(index) else {
             return "on a stream that has ended".to_owned();
         };
-        let (peer, port) = (self.node_name(endpoint.peer), endpoint.remote.port());
+        let (peer, port) = (self.node_name(endpoint.ends.peer), endpoint.remote.port());
         match wait_for {
             StreamWait::Connecting => format!("to connect to node '{peer}', port {port}"),
             StreamWait::Reading => format!("for bytes of the stream from node '{peer}', port {port}"),

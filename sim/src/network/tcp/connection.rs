@@ -7,10 +7,10 @@ use std::ops::Range;
 use super::receiving::Receiving;
 use super::segment::{ACK, FIN, Header, PROBE, RST, SYN};
 use super::sending::Sending;
+use super::settings::{LINUX_TIMEOUT, Settings, Tuned};
 use super::{Break, SECOND};
 
-/// The maximum number of retransmissions of a SYN and of a SYN-ACK, as on Linux.
-const SYN_RETRIES: u32 = 6;
+/// The maximum number of retransmissions of a SYN-ACK, as on Linux.
 const SYN_ACK_RETRIES: u32 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,10 +34,15 @@ pub(crate) struct Connection {
     /// The number of retransmissions of the SYN or SYN-ACK, and the time of the last one.
     tries: u32,
     tried: u64,
+    /// The time of the first SYN.
+    began: u64,
     /// The flags of a segment that must be sent as soon as possible.
     due_flags: u8,
     /// Whether no handle refers to this endpoint any more.
     abandoned: bool,
+    /// Whether new data is answered with RST, because nothing will read it.
+    refuses_data: bool,
+    tuned: Option<Box<Tuned>>,
 }
 
 /// A segment to send: the part of the header that the connection determines, and the range of its data in the
@@ -57,8 +62,11 @@ impl Connection {
             syn,
             tries: 0,
             tried: now,
+            began: now,
             due_flags: SYN,
             abandoned: false,
+            refuses_data: false,
+            tuned: None,
         }
     }
 
@@ -70,6 +78,41 @@ impl Connection {
     /// Creates the endpoint of a passive open, from a SYN.
     pub(crate) fn answer(syn: u64, header: &Header, now: u64) -> Connection {
         Connection::new(State::Accepting, syn, header.seq + 1, now)
+    }
+
+    /// Applies the options of a socket. With them the connection has the limits of Linux.
+    pub(crate) fn configure(&mut self, settings: Settings, now: u64) {
+        let defers = self.state == State::Accepting && settings.defer_accept > 0;
+        let deferred_until = defers.then_some(now + settings.defer_accept);
+        let tuned = self
+            .tuned
+            .get_or_insert_with(|| Box::new(Tuned { settings, heard: now, probes: 0, deferred_until }));
+        if tuned.settings.keepalive.is_none() {
+            (tuned.heard, tuned.probes) = (now, 0);
+        }
+        tuned.settings = settings;
+        self.receiving.capacity = settings.receive_buffer;
+        self.sending.capacity = settings.send_buffer;
+        self.sending.nodelay = settings.nodelay;
+        self.sending.needs_progress = settings.user_timeout.is_some();
+        self.sending.timer.limit = settings.user_timeout.unwrap_or(LINUX_TIMEOUT);
+    }
+
+    pub(crate) fn settings(&self) -> Option<&Settings> {
+        self.tuned.as_ref().map(|tuned| &tuned.settings)
+    }
+
+    /// Returns whether a listener may hand the connection out.
+    pub(crate) fn can_be_accepted(&self) -> bool {
+        self.is_open()
+            && (self.tuned.as_ref().is_none_or(|it| it.deferred_until.is_none()) || self.is_readable())
+    }
+
+    /// Returns whether a zero-window probe is all that the next deadline would bring, and no option asks for it.
+    pub(crate) fn only_probes(&self) -> bool {
+        let watches_peer =
+            self.settings().is_some_and(|it| it.keepalive.is_some() || it.user_timeout.is_some());
+        self.is_open() && self.sending.is_stalled() && !watches_peer && self.sending.corked_until.is_none()
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -149,14 +192,16 @@ impl Connection {
             return true;
         }
         self.sending.acknowledge(header.ack, header.ack + u64::from(header.window), now);
+        if let Some(tuned) = &mut self.tuned {
+            (tuned.heard, tuned.probes) = (now, 0);
+        }
         if header.has(PROBE) {
             self.due_flags |= ACK;
         }
         if data.is_empty() && !header.has(FIN) {
             return true;
         }
-        if self.abandoned && header.seq + data.len() as u64 > self.receiving.next() && !data.is_empty() {
-            // No handle is left that could read the data.
+        if self.refuses_data && header.seq + data.len() as u64 > self.receiving.next() && !data.is_empty() {
             self.reset();
             return true;
         }
@@ -170,7 +215,9 @@ impl Connection {
         match (header.has(RST), header.has(SYN)) {
             (true, _) if answers => self.state = State::Broken(Break::Refused),
             (false, true) if answers => {
+                let capacity = self.receiving.capacity;
                 self.receiving = Receiving::new(header.seq + 1);
+                self.receiving.capacity = capacity;
                 self.open(header, now);
                 self.due_flags |= ACK;
             }
@@ -183,6 +230,9 @@ impl Connection {
     fn open(&mut self, header: &Header, now: u64) {
         self.state = State::Open;
         self.due_flags = 0;
+        if let Some(tuned) = &mut self.tuned {
+            tuned.heard = now;
+        }
         if self.tries == 0 {
             self.sending.timer.measure(now - self.tried);
         }
@@ -218,18 +268,69 @@ impl Connection {
 
     /// Returns the time at which [`expire`](Self::expire) must be called.
     pub(crate) fn deadline(&self) -> Option<u64> {
-        match self.state {
-            State::Connecting | State::Accepting => Some(self.tried + (SECOND << self.tries)),
+        let own = match self.state {
+            State::Connecting | State::Accepting => {
+                Some(self.tried + (SECOND << self.tries.min(7)).min(120 * SECOND))
+            }
             State::Open => self.sending.timer.deadline(),
-            State::Broken(_) => None,
+            State::Broken(_) => return None,
+        };
+        let Some(tuned) = &self.tuned else { return own };
+        let others = match self.state {
+            State::Open => [self.sending.corked_until, tuned.deferred_until, self.keepalive_deadline()],
+            _ => [self.handshake_limit(), None, None],
+        };
+        others.into_iter().flatten().chain(own).min()
+    }
+
+    /// Returns when `TCP_USER_TIMEOUT` ends the attempt to connect.
+    fn handshake_limit(&self) -> Option<u64> {
+        let limit = self.settings()?.user_timeout.filter(|_| self.state == State::Connecting)?;
+        Some(self.began + limit)
+    }
+
+    /// Returns when the next keepalive probe is due. Only a connection with nothing to send has them.
+    fn keepalive_deadline(&self) -> Option<u64> {
+        let is_closed = self.sending.is_finished() && self.receiving.is_at_end();
+        self.tuned.as_ref()?.keepalive_deadline().filter(|_| !self.sending.timer.is_running() && !is_closed)
+    }
+
+    /// Handles a deadline that an option has set, if one is due.
+    fn expire_option(&mut self, now: u64) -> Option<&'static str> {
+        let is_due = |at: Option<u64>| at.is_some_and(|at| at <= now);
+        let (is_open, keepalive, handshake) =
+            (self.is_open(), self.keepalive_deadline(), self.handshake_limit());
+        let tuned = self.tuned.as_mut()?;
+        if self.sending.corked_until.take_if(|at| *at <= now).is_some() {
+            return Some("uncork");
         }
+        if is_open && tuned.deferred_until.take_if(|at| *at <= now).is_some() {
+            return Some("accept without data");
+        }
+        if is_open && is_due(keepalive) {
+            if tuned.probe(now) {
+                self.due_flags |= PROBE;
+                return Some("keepalive");
+            }
+            self.due_flags = RST;
+        } else if is_due(handshake) {
+            self.due_flags = 0;
+        } else {
+            return None;
+        }
+        self.state = State::Broken(Break::TimedOut);
+        Some("timed out")
     }
 
     /// Handles the deadline. Returns a description for the trace.
     pub(crate) fn expire(&mut self, now: u64) -> &'static str {
+        if let Some(what) = self.expire_option(now) {
+            return what;
+        }
         let (continues, what) = match self.state {
             State::Connecting | State::Accepting => {
-                let limit = if self.state == State::Connecting { SYN_RETRIES } else { SYN_ACK_RETRIES };
+                let retries = self.settings().unwrap_or(&Settings::PLAIN).syn_retries;
+                let limit = if self.state == State::Connecting { retries } else { SYN_ACK_RETRIES };
                 self.tries += 1;
                 self.tried = now;
                 self.due_flags |= SYN;
@@ -262,13 +363,18 @@ impl Connection {
     /// Handles the loss of the last handle: data that was written is still sent, and data that arrives is
     /// answered with RST.
     pub(crate) fn abandon(&mut self) {
-        self.abandoned = true;
+        (self.abandoned, self.refuses_data) = (true, true);
         match self.state {
             State::Connecting => self.state = State::Broken(Break::Reset),
             State::Open if !self.receiving.has_unread() => self.sending.close(),
             State::Accepting | State::Open => self.reset(),
             State::Broken(_) => {}
         }
+    }
+
+    /// Answers further data with RST.
+    pub(crate) fn refuse_data(&mut self) {
+        self.refuses_data = true;
     }
 
     /// Ends the connection immediately, with RST.

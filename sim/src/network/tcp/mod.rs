@@ -5,13 +5,15 @@ mod receiving;
 mod retransmission;
 mod segment;
 mod sending;
+mod settings;
 mod table;
 
 use std::io;
 
 pub(crate) use connection::Connection;
 pub(crate) use segment::{ACK, FIN, HEADER, Header, RST, SYN};
-pub(crate) use table::{Endpoint, Ends, Key, Listening, NO_LISTENER, Streams};
+pub(crate) use settings::{Keepalive, Settings};
+pub(crate) use table::{Endpoint, Ends, Key, Listening, Observed, Streams, TimeWait};
 
 /// The reason why a connection is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +46,6 @@ pub(crate) enum StreamWait {
 
 /// The most data in a segment: what fits into an Ethernet frame.
 const SEGMENT: u64 = 1460;
-/// The size of the buffer on each side, for unacknowledged data and for unread data.
+/// The size of the buffer on each side, unless an option sets it: for unacknowledged data and for unread data.
 const BUFFER: u64 = 65_536;
 const SECOND: u64 = 1_000_000_000;

@@ -18,12 +18,14 @@ pub(crate) struct Receiving {
     fin: Option<u64>,
     /// The end of the window that was last advertised to the peer.
     advertised: u64,
+    /// The size of the buffer.
+    pub(super) capacity: u64,
 }
 
 impl Receiving {
     pub(crate) fn new(start: u64) -> Receiving {
         let (ready, early) = (VecDeque::new(), BTreeMap::new());
-        Receiving { start, next: start, ready, early, fin: None, advertised: start }
+        Receiving { start, next: start, ready, early, fin: None, advertised: start, capacity: BUFFER }
     }
 
     pub(crate) fn next(&self) -> u64 {
@@ -32,7 +34,7 @@ impl Receiving {
 
     /// Returns the right edge of the window. It never decreases.
     pub(crate) fn edge(&self) -> u64 {
-        self.next + (BUFFER - self.ready.len() as u64)
+        self.advertised.max(self.next + self.capacity.saturating_sub(self.ready.len() as u64))
     }
 
     /// Returns the window to advertise, and records that it is sent to the peer.
@@ -44,7 +46,7 @@ impl Receiving {
     /// Returns whether a sequence number can belong to this connection, and not to an earlier one on the same
     /// port.
     pub(crate) fn is_plausible(&self, seq: u64) -> bool {
-        (self.start..=self.next + BUFFER + 1).contains(&seq)
+        (self.start..=self.advertised.max(self.next + self.capacity) + 1).contains(&seq)
     }
 
     /// Returns whether all data and the FIN have arrived.
@@ -103,7 +105,7 @@ impl Receiving {
     /// half the buffer, which avoids the silly window syndrome (RFC 1122 §4.2.3.3).
     pub(crate) fn consume(&mut self, count: usize) -> bool {
         self.ready.drain(..count);
-        !self.is_at_end() && self.edge() - self.advertised >= BUFFER / 2
+        !self.is_at_end() && self.edge() - self.advertised >= self.capacity / 2
     }
 }
 

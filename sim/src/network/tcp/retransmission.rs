@@ -6,7 +6,7 @@ use super::SECOND;
 pub(crate) const INITIAL: u64 = SECOND;
 const SHORTEST: u64 = SECOND / 5;
 const LONGEST: u64 = 60 * SECOND;
-/// The time without progress after which the connection breaks.
+/// The time without progress after which a connection without options breaks.
 const USER_TIMEOUT: u64 = 120 * SECOND;
 
 #[derive(Debug)]
@@ -21,11 +21,20 @@ pub(crate) struct RetransmissionTimer {
     progress: u64,
     /// A sequence number whose round trip is being measured, and the time at which it was sent.
     timed: Option<(u64, u64)>,
+    /// The time without progress after which the connection breaks.
+    pub(super) limit: u64,
 }
 
 impl RetransmissionTimer {
     pub(crate) const fn new() -> RetransmissionTimer {
-        RetransmissionTimer { measured: None, backoff: 0, started: None, progress: 0, timed: None }
+        RetransmissionTimer {
+            measured: None,
+            backoff: 0,
+            started: None,
+            progress: 0,
+            timed: None,
+            limit: USER_TIMEOUT,
+        }
     }
 
     /// Updates the interval with a measured round trip.
@@ -81,7 +90,7 @@ impl RetransmissionTimer {
 
     /// Returns the time at which the timer expires.
     pub(crate) fn deadline(&self) -> Option<u64> {
-        self.started.map(|started| (started + self.interval()).min(self.progress + USER_TIMEOUT))
+        self.started.map(|started| (started + self.interval()).min(self.progress + self.limit))
     }
 
     /// Handles the expiry: restarts the timer with twice the interval. Returns `false` if the connection must
@@ -92,7 +101,7 @@ impl RetransmissionTimer {
         // Karn's algorithm: do not time a retransmitted segment, since the acknowledgement could be for
         // either copy.
         self.timed = None;
-        now < self.progress + USER_TIMEOUT
+        now < self.progress + self.limit
     }
 }
 

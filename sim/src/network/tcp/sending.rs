@@ -30,6 +30,12 @@ pub(crate) struct Sending {
     pub(crate) nodelay: bool,
     /// Whether the peer's window is zero and probes would have no effect.
     probing_stopped: bool,
+    /// Whether the answers to zero-window probes do not count as progress.
+    pub(super) needs_progress: bool,
+    /// Until when a segment that is not full is held back (`TCP_CORK`, `MSG_MORE`).
+    pub(crate) corked_until: Option<u64>,
+    /// The size of the buffer.
+    pub(super) capacity: u64,
 }
 
 /// A segment to send.
@@ -54,11 +60,24 @@ impl Sending {
             timer: RetransmissionTimer::new(),
             nodelay: false,
             probing_stopped: false,
+            needs_progress: false,
+            corked_until: None,
+            capacity: BUFFER,
         }
     }
 
     pub(crate) fn room(&self) -> usize {
-        BUFFER as usize - self.buffer.len()
+        (self.capacity as usize).saturating_sub(self.buffer.len())
+    }
+
+    /// Returns the number of bytes that were written and not acknowledged.
+    pub(crate) fn queued(&self) -> usize {
+        self.buffer.len()
+    }
+
+    /// Returns the number of bytes that were written and never sent.
+    pub(crate) fn unsent(&self) -> usize {
+        self.end().saturating_sub(self.top) as usize
     }
 
     pub(crate) fn push(&mut self, bytes: &[u8]) {
@@ -108,12 +127,17 @@ impl Sending {
         ]
     }
 
+    /// Returns whether what is left to send is less than a segment, and waits for more.
+    fn is_held(&self) -> bool {
+        self.corked_until.is_some() && self.end() < self.next + SEGMENT
+    }
+
     /// Returns the next segment to send, if any.
     pub(crate) fn piece(&mut self, now: u64) -> Option<Piece> {
         let limit = self.edge.min(self.acknowledged + self.congestion);
         let length = self.end().min(limit).saturating_sub(self.next).min(SEGMENT);
         let under_way = self.next > self.acknowledged;
-        let waits = length < SEGMENT && under_way && !self.nodelay && self.fin.is_none();
+        let waits = length < SEGMENT && self.fin.is_none() && (under_way && !self.nodelay || self.is_held());
         let (seq, from) = (self.next, (self.next - self.acknowledged) as usize);
         let fin = if length > 0 && (!waits || self.next < self.top) {
             self.next += length;
@@ -142,7 +166,9 @@ impl Sending {
     pub(crate) fn acknowledge(&mut self, ack: u64, edge: u64, now: u64) {
         self.edge = self.edge.max(edge);
         if self.acknowledged == self.next {
-            self.timer.heard(now);
+            if !self.needs_progress {
+                self.timer.heard(now);
+            }
             if self.timer.is_running() && !self.is_stalled() {
                 self.timer.acknowledged(ack, false, now);
             }
