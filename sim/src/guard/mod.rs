@@ -68,7 +68,7 @@ mod error_texts;
     any(target_env = "gnu", target_env = "musl"),
     not(target_feature = "crt-static")
 ))]
-mod fork;
+pub(crate) mod fork;
 #[cfg(not(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64"),

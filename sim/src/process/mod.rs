@@ -19,9 +19,7 @@
 //! world with processes needs an operating system process of its own, which [`guard::in_fork`]
 //! provides. The harness `stormglass` does this by itself.
 //!
-//! Static variables that own memory, such as a `Mutex<Vec<_>>`, must be empty when the first process is created: each
-//! process gets a copy, and all copies would own the same memory. That includes a panic hook that captures values, if the test
-//! sets it after the program's first world has begun. The standard output has no buffer.
+//! [`World::process`] says with which static variables a process starts. The standard output has no buffer.
 //!
 //! Crates that call the kernel directly are not simulated. They read real files, and a change is [refused](guard#this-machine):
 //! let `rustix`, which `tempfile` uses, go through libc with its feature `use-libc`.
@@ -43,6 +41,9 @@ mod linked;
 )))]
 #[path = "not_linked.rs"]
 mod linked;
+mod options;
+
+pub use options::Options;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -174,17 +175,88 @@ impl World {
     /// assert_eq!(greeting.unwrap(), b"hello");
     /// ```
     ///
+    /// Its only argument is its name: see [`process_with`](World::process_with).
+    ///
+    /// # Static variables
+    /// Each start of a process has its own, with the values that the test had when it created its first process. A copy of
+    /// a variable that owned memory then would own it too. The run finds these by the symbols of the executable, and names
+    /// them on the standard error:
+    ///
+    /// | variable that owned memory | in a process |
+    /// | --- | --- |
+    /// | a `OnceLock` of the test's own crate; one that the closure `main` borrows from; one of C code | is shared with the test |
+    /// | any other: a logger, a `LazyLock`, a `Mutex<Vec<_>>`, a panic hook | starts as in a new program. In a library, so do the variables of its module |
+    ///
+    /// With mimalloc, jemalloc, snmalloc or tcmalloc as the global allocator, processes share the variables of C code. With
+    /// an unknown allocator they share all. The run says so.
+    ///
+    /// # Limits of one address space
+    /// A program that these affect needs an executable of its own.
+    ///
+    /// - A reference into a static variable means the variable of the process that uses it. Sent to the test or to another process,
+    ///   it may point to a value that does not exist there, and reading it is undefined behaviour. Send a clone.
+    /// - In an executable without symbols, no static variable may own memory when the first process is created.
+    /// - The variables of shared libraries are common to all processes.
+    ///
     /// # Panics
     /// If a node with this name exists. On platforms where [`guard::COVERED`] is false.
     #[track_caller]
     pub fn process<Kind>(self, name: &str, main: impl Main<Kind>) -> NodeId {
+        self.process_with(name, Options::new(), main)
+    }
+
+    /// Does the same as [`process`](World::process), for a program with arguments, environment variables or files.
+    ///
+    /// ```standalone_crate
+    /// use std::time::Duration;
+    /// use stormglass_sim::process::Options;
+    /// use stormglass_sim::{Seed, Sim, guard, time};
+    ///
+    /// fn server() -> std::io::Result<()> {
+    ///     let path = std::env::args().nth(2).unwrap();
+    ///     assert_eq!(std::fs::read_to_string(path)?, "port = 80");
+    ///     assert_eq!(std::env::var("ZONE").unwrap(), "west");
+    ///     Ok(())
+    /// }
+    ///
+    /// guard::in_fork(Duration::from_secs(10), || {
+    ///     let outcome = Sim::new(Seed(1)).run(|world| async move {
+    ///         let options = Options::new()
+    ///             .args(["--config", "/srv/server.toml"])
+    ///             .env("ZONE", "west")
+    ///             .file("/srv/server.toml", "port = 80");
+    ///         world.process_with("server", options, server);
+    ///         time::sleep(Duration::from_secs(1)).await;
+    ///         assert_eq!(world.errors(), [""; 0]);
+    ///         Vec::new()
+    ///     });
+    ///     outcome.unwrap()
+    /// })
+    /// .unwrap();
+    /// ```
+    ///
+    /// # Panics
+    /// As [`process`](World::process), and if a file cannot be written to the node's disk.
+    #[track_caller]
+    pub fn process_with<Kind>(self, name: &str, mut options: Options, main: impl Main<Kind>) -> NodeId {
         if !guard::COVERED {
             panic!("processes need Linux on x86-64 or aarch64, and a libc that is linked dynamically");
         }
         if !guard::is_fork() {
             std::panic::panic_any(NEEDS_FORK);
         }
-        let main: AnyMain = Arc::new(move || main.run());
-        linked::add_process(name, main)
+        let (program, files) = (name.to_owned(), std::mem::take(&mut options.files));
+        let main: AnyMain = Arc::new(move || {
+            linked::space::begin(&program, &options);
+            main.run()
+        });
+        // The process runs once the caller waits.
+        let node = linked::add_process(name, main);
+        for file in files {
+            if let Err(error) = self.disk(node, |disk| file.write(disk)) {
+                panic!("cannot write {} to the disk of '{name}': {error}", file.path.display());
+            }
+        }
+        node
     }
 }

@@ -9,6 +9,10 @@ pub(super) fn add_process(name: &str, _: AnyMain) -> NodeId {
     unreachable!("process '{name}' on a platform where `guard::COVERED` is false")
 }
 
+pub(super) mod space {
+    pub(in crate::process) fn begin(_: &str, _: &crate::process::Options) {}
+}
+
 pub(super) fn on_threads<F: Future>(test: F) -> F {
     test
 }

@@ -11,6 +11,7 @@ mod files;
 mod life;
 mod machine;
 mod network;
+mod options;
 mod same_code;
 mod statics;
 mod threads;

@@ -4,7 +4,10 @@
 //! fork of this process starts each world with the same memory, and ends with all of it.
 #![expect(unsafe_code, reason = "forks are created and watched with system calls")]
 
+mod demangle;
+pub(crate) mod executable;
 mod meter;
+pub(crate) mod notes;
 pub(crate) mod progress;
 mod watch;
 
@@ -40,6 +43,8 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
     backtraces::exclude_forks_in_panics();
     // Before the fork, so that a missing trap is reported once.
     super::interpose::trap::is_available();
+    notes::given();
+    executable::variables();
     let page = Page::new()?;
     // Held while forking, so that the fork does not inherit them locked by another thread. Buffered output
     // would be written twice.

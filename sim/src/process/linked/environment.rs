@@ -4,7 +4,6 @@
 //! instead, so that each process can have another one. Old arrays are leaked, since pointers from `getenv`
 //! may still refer to them.
 
-use std::cell::Cell;
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::ptr::null;
 
@@ -19,27 +18,9 @@ unsafe extern "C" {
     static mut environ: Variables;
 }
 
-/// The environment variables of a process; while it has its turn, those of the test.
-#[derive(Clone)]
-pub(super) struct Environment(Cell<Variables>);
-
-impl Environment {
-    /// Returns the active environment.
-    pub(super) fn in_place() -> Environment {
-        // SAFETY: no other thread runs.
-        Environment(Cell::new(unsafe { environ }))
-    }
-
-    /// Returns the address of `environ`.
-    pub(super) fn address() -> usize {
-        (&raw const environ) as usize
-    }
-
-    /// Swaps this environment with the active one.
-    pub(super) fn exchange(&self) {
-        // SAFETY: no other thread runs, and arrays stay as they are.
-        unsafe { environ = self.0.replace(environ) };
-    }
+/// Returns the address of `environ`.
+pub(super) fn address() -> usize {
+    (&raw const environ) as usize
 }
 
 /// Returns the entries of the active environment.

@@ -35,7 +35,7 @@ pub(in crate::process) fn add_process(name: &str, main: AnyMain) -> NodeId {
 /// Starts a process. It runs when its task is polled.
 fn start(node: NodeId, main: AnyMain) -> Pin<Box<dyn Runnable>> {
     KERNEL.signals.reset(node);
-    let statics = Arc::new(Shared::new(KERNEL.initial_statics.get_or_init(Initial::new).start()));
+    let statics = Arc::new(Shared::new(KERNEL.initial_statics.get_or_init(Initial::new).start(&main)));
     KERNEL.statics.borrow_mut().insert(node, statics);
     let thread = Thread::new();
     let started = guard::suspend(|| {

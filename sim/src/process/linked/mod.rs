@@ -21,6 +21,7 @@ mod pipe;
 mod shared;
 mod signals;
 mod socket;
+pub(super) mod space;
 mod statics;
 mod switch;
 mod thread;

@@ -5,58 +5,93 @@
 
 use std::cell::RefCell;
 use std::ffi::{c_int, c_void};
-use std::hint::black_box;
+use std::ops::Range;
 
 use libc::{dl_phdr_info, size_t};
 
-use super::environment::Environment;
+use super::environment;
+use super::space::inheritance::Inheritance;
+use super::space::{allocator, arguments};
+use crate::process::AnyMain;
 
 /// Memory ranges: start and length.
 type Parts = Vec<(usize, usize)>;
 
-/// The memory of this program's static variables, and its content when the first process was created.
+/// Static variables that are next to each other, and another content for them.
+#[derive(Clone)]
+struct Part {
+    start: usize,
+    content: Vec<u8>,
+}
+
+/// The static variables with which processes start.
 pub(super) struct Initial {
-    parts: Parts,
-    content: Vec<Vec<u8>>,
-    /// `None` if `environ` is itself among the program's statics.
-    environment: Option<Environment>,
+    parts: Vec<Part>,
+    inheritance: Inheritance,
 }
 
 /// The static variables of a process; while it has its turn, those of the test.
 #[derive(Default)]
 pub(super) struct Statics {
-    parts: Parts,
-    content: RefCell<Vec<Vec<u8>>>,
-    environment: Option<Environment>,
+    parts: RefCell<Vec<Part>>,
+}
+
+impl Part {
+    fn in_place(memory: Range<usize>) -> Part {
+        // SAFETY: callers name static variables, and no other thread runs.
+        let content = unsafe { std::slice::from_raw_parts(memory.start as *const u8, memory.len()) };
+        Part { start: memory.start, content: content.to_vec() }
+    }
+
+    fn memory(&self) -> Range<usize> {
+        self.start..self.start + self.content.len()
+    }
+}
+
+/// Takes a variable out of the parts, so that it is not swapped.
+fn leave_out(parts: &mut Vec<Part>, memory: &Range<usize>) {
+    let Some(part) = parts.iter_mut().find(|part| part.memory().contains(&memory.start)) else { return };
+    let content = part.content.split_off((memory.end - part.start).min(part.content.len()));
+    part.content.truncate(memory.start - part.start);
+    parts.push(Part { start: memory.end, content });
 }
 
 impl Initial {
     pub(super) fn new() -> Initial {
-        let parts = if is_heap_of_libc() { writable_parts(Objects::Program) } else { Vec::new() };
-        let copy = |&(start, length): &(usize, usize)| {
-            // SAFETY: the parts are memory of this program, and no other thread runs.
-            unsafe { std::slice::from_raw_parts(start as *const u8, length) }.to_vec()
-        };
-        let content = parts.iter().map(copy).collect();
-        let mut initial = Initial { parts, content, environment: None };
-        if !initial.contain(Environment::address()) {
-            initial.environment = Some(Environment::in_place());
+        let memory = allocator::without_its_state(writable_parts(Objects::Program));
+        let inheritance = Inheritance::of(&memory);
+        let mut parts: Vec<_> = memory.into_iter().map(Part::in_place).collect();
+        for variable in &inheritance.fresh {
+            let start = variable.memory.start;
+            let Some(part) = parts.iter_mut().find(|part| part.memory().contains(&start)) else { continue };
+            let content = &mut part.content[start - part.start..][..variable.memory.len()];
+            content.fill(0);
+            content[..variable.first.len()].copy_from_slice(&variable.first);
+        }
+        inheritance.shared.iter().for_each(|variable| leave_out(&mut parts, &variable.memory));
+        let mut initial = Initial { parts, inheritance };
+        // These may be variables of a library.
+        for word in arguments::addresses().into_iter().flatten().chain([environment::address()]) {
+            if !initial.contain(word) {
+                initial.parts.push(Part::in_place(word..word + size_of::<usize>()));
+            }
         }
         initial
     }
 
-    /// Returns whether an address is that of a static variable.
+    /// Returns whether an address is that of a static variable of which each process has its own.
     pub(super) fn contain(&self, address: usize) -> bool {
-        self.parts.iter().any(|(start, length)| (*start..start + length).contains(&address))
+        self.parts.iter().any(|part| part.memory().contains(&address))
     }
 
     /// Returns the variables for a process that starts.
-    pub(super) fn start(&self) -> Statics {
-        Statics {
-            parts: self.parts.clone(),
-            content: RefCell::new(self.content.clone()),
-            environment: self.environment.clone(),
-        }
+    pub(super) fn start(&self, main: &AnyMain) -> Statics {
+        let mut parts = self.parts.clone();
+        self.inheritance
+            .borrowed_by(main)
+            .iter()
+            .for_each(|variable| leave_out(&mut parts, &variable.memory));
+        Statics { parts: RefCell::new(parts) }
     }
 }
 
@@ -65,13 +100,10 @@ impl Statics {
     /// swapping.
     pub(super) fn exchange(&self) {
         const BLOCK: usize = 1024;
-        if let Some(environment) = &self.environment {
-            environment.exchange();
-        }
-        for ((start, length), content) in self.parts.iter().zip(&mut *self.content.borrow_mut()) {
+        for Part { start, content } in &mut *self.parts.borrow_mut() {
             // SAFETY: the part is writable memory of this program. No other thread runs, and this function uses no static
             // variable.
-            let in_place = unsafe { std::slice::from_raw_parts_mut(*start as *mut u8, *length) };
+            let in_place = unsafe { std::slice::from_raw_parts_mut(*start as *mut u8, content.len()) };
             for (one, other) in in_place.chunks_mut(BLOCK).zip(content.chunks_mut(BLOCK)) {
                 if one != other {
                     one.swap_with_slice(other);
@@ -79,24 +111,6 @@ impl Statics {
             }
         }
     }
-}
-
-/// Returns whether memory comes from libc. Another allocator may keep its state in static variables, which then cannot
-/// be exchanged.
-fn is_heap_of_libc() -> bool {
-    #[cfg(target_env = "gnu")]
-    {
-        const SIZE: usize = 1 << 20;
-        // SAFETY: only returns numbers.
-        let used = || unsafe { libc::mallinfo2() };
-        let before = used();
-        let block = black_box(vec![1_u8; SIZE]);
-        let after = used();
-        drop(block);
-        after.uordblks + after.hblkhd >= before.uordblks + before.hblkhd + SIZE
-    }
-    #[cfg(not(target_env = "gnu"))]
-    true
 }
 
 /// Files that are loaded into memory.

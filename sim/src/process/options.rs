@@ -1,0 +1,125 @@
+//! What a program finds at its start: arguments, environment variables and files.
+
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::disk::Disk;
+use crate::fs::{Calm, OpenOptions};
+
+/// The arguments, environment variables and files of a process, for [`World::process_with`](crate::World::process_with).
+///
+/// By default its only argument is its name, and it has the environment of the test.
+#[derive(Clone, Debug, Default)]
+#[must_use]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "other platforms have no processes"))]
+pub struct Options {
+    pub(super) arguments: Vec<OsString>,
+    /// Changes of the environment, in their order.
+    pub(super) environment: Vec<Change>,
+    pub(super) files: Vec<File>,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "other platforms have no processes"))]
+pub(super) enum Change {
+    Set { name: OsString, value: OsString },
+    Remove(OsString),
+    Clear,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct File {
+    pub(super) path: PathBuf,
+    content: Vec<u8>,
+}
+
+impl Options {
+    /// Returns the default options.
+    pub fn new() -> Options {
+        Options::default()
+    }
+
+    /// Adds an argument.
+    ///
+    /// # Panics
+    /// If it contains a zero byte.
+    #[track_caller]
+    pub fn arg(mut self, argument: impl AsRef<OsStr>) -> Options {
+        self.arguments.push(text(argument.as_ref()));
+        self
+    }
+
+    /// Adds arguments.
+    ///
+    /// # Panics
+    /// If one contains a zero byte.
+    #[track_caller]
+    pub fn args(mut self, arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Options {
+        for argument in arguments {
+            self = self.arg(argument);
+        }
+        self
+    }
+
+    /// Sets an environment variable.
+    ///
+    /// # Panics
+    /// If the name is empty or contains `=`, or either contains a zero byte.
+    #[track_caller]
+    pub fn env(mut self, name: impl AsRef<OsStr>, value: impl AsRef<OsStr>) -> Options {
+        self.environment.push(Change::Set { name: variable(name.as_ref()), value: text(value.as_ref()) });
+        self
+    }
+
+    /// Removes an environment variable.
+    ///
+    /// # Panics
+    /// If the name is empty, or contains `=` or a zero byte.
+    #[track_caller]
+    pub fn env_remove(mut self, name: impl AsRef<OsStr>) -> Options {
+        self.environment.push(Change::Remove(variable(name.as_ref())));
+        self
+    }
+
+    /// Removes all environment variables: those of the test, and those that were set so far.
+    pub fn env_clear(mut self) -> Options {
+        self.environment.push(Change::Clear);
+        self
+    }
+
+    /// Puts a file and its folders on the node's disk, synced, before the first start. A restart finds what the program has
+    /// left of it. A relative path begins at `/`.
+    pub fn file(mut self, path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> Options {
+        self.files.push(File { path: Path::new("/").join(path), content: content.as_ref().to_vec() });
+        self
+    }
+}
+
+#[track_caller]
+fn text(text: &OsStr) -> OsString {
+    assert!(!text.as_encoded_bytes().contains(&0), "{text:?} contains a zero byte");
+    text.to_owned()
+}
+
+#[track_caller]
+fn variable(name: &OsStr) -> OsString {
+    let is_valid = !name.is_empty() && !name.as_encoded_bytes().contains(&b'=');
+    assert!(is_valid, "{name:?} cannot be the name of an environment variable");
+    text(name)
+}
+
+impl File {
+    /// Writes the file so that it survives a power loss.
+    pub(super) fn write(&self, disk: &mut Disk) -> io::Result<()> {
+        disk.create_dir_all(self.path.parent().unwrap_or(&self.path), &mut Calm)?;
+        let file =
+            disk.open(&self.path, OpenOptions::new().write(true).create(true).truncate(true), &mut Calm)?;
+        let written = disk
+            .write_all_at(file, &self.content, 0, &mut Calm)
+            .and_then(|()| disk.sync_file(file, &mut Calm));
+        disk.close(file);
+        written?;
+        self.path.ancestors().skip(1).try_for_each(|folder| disk.sync_dir(folder, &mut Calm))
+    }
+}
