@@ -7,6 +7,8 @@
 )]
 
 mod calls;
+#[cfg(target_arch = "x86_64")]
+mod counter;
 mod files;
 mod life;
 mod machine;

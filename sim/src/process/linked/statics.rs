@@ -58,6 +58,7 @@ fn leave_out(parts: &mut Vec<Part>, memory: &Range<usize>) {
 
 impl Initial {
     pub(super) fn new() -> Initial {
+        super::space::install();
         let memory = allocator::without_its_state(writable_parts(Objects::Program));
         let inheritance = Inheritance::of(&memory);
         let mut parts: Vec<_> = memory.into_iter().map(Part::in_place).collect();

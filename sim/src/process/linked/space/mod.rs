@@ -1,11 +1,15 @@
 //! The address space that processes share with each other and with the test.
 //!
 //! [`inheritance`] and [`allocator`] decide which static variables a process gets, and with which values. [`arguments`] gives it
-//! its own command line.
+//! its own command line. `vdso` and `counter` close the two ways to read the machine's clock without a system call.
 
 pub(super) mod allocator;
 pub(super) mod arguments;
+#[cfg(target_arch = "x86_64")]
+pub(crate) mod counter;
 pub(super) mod inheritance;
+#[cfg(target_arch = "x86_64")]
+mod vdso;
 
 use std::ops::Range;
 
@@ -14,6 +18,20 @@ use crate::process::Options;
 use crate::process::options::Change;
 
 const WORD: usize = size_of::<usize>();
+
+/// Prepares this fork, before the static variables for its first process are copied.
+pub(super) fn install() {
+    // Without the trap, which has said so, a system call tells the machine's time too.
+    #[cfg(target_arch = "x86_64")]
+    if guard::interpose::trap::is_available() {
+        // The functions of the vDSO read the counter themselves.
+        if let Err(why) = guard::suspend(|| vdso::redirect().and_then(|()| counter::trap())) {
+            guard::fork::notes::note_once(&format!(
+                "this host does not let a program {why}, so processes that bypass libc can read the machine's clock"
+            ));
+        }
+    }
+}
 
 /// Gives the running process its arguments and its environment. It has only one thread yet.
 pub(in crate::process) fn begin(name: &str, options: &Options) {
