@@ -127,6 +127,13 @@ mod disk;
 mod engine;
 pub mod fs;
 pub mod guard;
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
+    any(target_env = "gnu", target_env = "musl"),
+    not(target_feature = "crt-static")
+))]
+mod kernel;
 mod link;
 #[doc(hidden)]
 pub mod mutant;
@@ -144,6 +151,13 @@ mod select;
 pub mod signal;
 mod sim;
 mod strategy;
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
+    any(target_env = "gnu", target_env = "musl"),
+    not(target_feature = "crt-static")
+))]
+mod syscall;
 pub mod time;
 mod timers;
 mod world;

@@ -33,7 +33,6 @@ pub use draw::{Calm, Draw};
 pub(crate) use errno::Errno;
 pub use event::DiskEvent;
 pub use faults::{Fault, FaultId, FaultRule};
-#[expect(unused_imports, reason = "for the kernel's file calls")]
 pub(crate) use inode::{Attributes, FileType, Inode};
 pub(crate) use names::normalized;
 pub use options::{DirEntry, Metadata, OpenOptions};

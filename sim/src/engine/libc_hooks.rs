@@ -48,7 +48,7 @@ fn wall_now() -> u64 {
     })
 }
 
-fn fill_random(bytes: &mut [u8]) {
+pub(crate) fn fill_random(bytes: &mut [u8]) {
     in_world((), |context| {
         let world = &mut *context.world.borrow_mut();
         let stream = world.node_rand(context.node.get());

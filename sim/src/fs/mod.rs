@@ -60,7 +60,6 @@ pub use ops::{
     create_dir, create_dir_all, metadata, read, read_dir, read_to_string, remove_dir, remove_dir_all,
     remove_file, rename, sync_dir, try_exists, write,
 };
-#[expect(unused_imports, reason = "for the kernel's file calls")]
 pub(crate) use posix::{exchange, hard_link, make_node, symlink, sync_everything};
 
 pub use crate::disk::{

@@ -1,8 +1,6 @@
 //! The operations that only processes have, through their system calls. They act on the simulated disk only,
 //! and follow no symbolic link.
 
-#![expect(dead_code, reason = "for the kernel's file calls")]
-
 use super::simulated::request;
 use crate::disk::{FileType, Request};
 use std::io;

@@ -165,40 +165,6 @@ impl UdpSocket {
     }
 }
 
-#[cfg(all(
-    target_os = "linux",
-    any(target_arch = "x86_64", target_arch = "aarch64"),
-    any(target_env = "gnu", target_env = "musl"),
-    not(target_feature = "crt-static")
-))]
-impl UdpSocket {
-    /// Returns whether a datagram can be received. If not, `waker` is woken when one can.
-    pub(crate) fn is_ready(&self, waker: &Waker) -> bool {
-        let Inner::Simulated(Bound { port, .. }) = &self.inner else { return true };
-        with_world(|world| {
-            // A closed port has an error to report.
-            let Some(port) = world.net.ports.get(*port) else { return true };
-            let is_ready = port.inbox.len() > 0 || port.is_refused;
-            if !is_ready {
-                port.waiters.add(waker);
-            }
-            is_ready
-        })
-    }
-
-    /// Receives a datagram and passes its content to `f`.
-    pub(crate) fn poll_datagram<T>(
-        &self,
-        cx: &mut Context<'_>,
-        f: impl FnOnce(&[u8]) -> T,
-    ) -> Poll<io::Result<(T, SocketAddr)>> {
-        match &self.inner {
-            Inner::Simulated(bound) => poll_receive(bound, f, cx),
-            Inner::Real(_) => Poll::Ready(Err(fenced_error())),
-        }
-    }
-}
-
 /// The future of a real socket. It is boxed, so that those in a world are small.
 type Real<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 

@@ -1,6 +1,5 @@
 //! The table of bound ports: which sockets may share a port, and which of them receives a message.
 
-use std::collections::hash_map::Entry;
 use std::net::IpAddr;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
@@ -136,9 +135,9 @@ impl Bindings {
     pub(crate) fn add(&mut self, name: PortName, binding: Binding) -> BindingKey {
         self.made += 1;
         let holder = Holder { serial: self.made, binding };
-        match self.ports.entry(name) {
-            Entry::Occupied(mut entry) => entry.get_mut().others.push(holder),
-            Entry::Vacant(entry) => _ = entry.insert(Holders { first: holder, others: Vec::new() }),
+        match self.ports.get_mut(&name) {
+            Some(holders) => holders.others.push(holder),
+            None => _ = self.ports.insert(name, Holders { first: holder, others: Vec::new() }),
         }
         BindingKey { name, serial: self.made }
     }
@@ -155,12 +154,11 @@ impl Bindings {
     }
 
     pub(crate) fn remove(&mut self, key: BindingKey) {
-        let Entry::Occupied(mut entry) = self.ports.entry(key.name) else { return };
-        let holders = entry.get_mut();
+        let Some(holders) = self.ports.get_mut(&key.name) else { return };
         if holders.first.serial != key.serial {
             holders.others.retain(|it| it.serial != key.serial);
         } else if holders.others.is_empty() {
-            entry.remove();
+            self.ports.remove(&key.name);
         } else {
             holders.first = holders.others.remove(0);
         }

@@ -127,6 +127,7 @@ pub fn needs_threads(message: &str) -> bool {
         "std::fs",
         "std::process::exit",
         "epoll_create1",
+        "it would change this machine; create the node",
     ];
     guard::COVERED && calls.iter().any(|call| message.contains(call))
 }
@@ -245,13 +246,14 @@ impl World {
         if !guard::is_fork() {
             std::panic::panic_any(NEEDS_FORK);
         }
+        let command_line = options.command_line(name);
         let (program, files) = (name.to_owned(), std::mem::take(&mut options.files));
         let main: AnyMain = Arc::new(move || {
             linked::space::begin(&program, &options);
             main.run()
         });
         // The process runs once the caller waits.
-        let node = linked::add_process(name, main);
+        let node = linked::add_process(name, command_line, main);
         for file in files {
             if let Err(error) = self.disk(node, |disk| file.write(disk)) {
                 panic!("cannot write {} to the disk of '{name}': {error}", file.path.display());

@@ -10,7 +10,7 @@ pub(super) fn add_process(name: &str, _: AnyMain) -> NodeId {
 }
 
 pub(super) mod space {
-    pub(in crate::process) fn begin(_: &str, _: &crate::process::Options) {}
+    pub(in crate::process) fn begin(_: &str, _: Vec<u8>, _: &crate::process::Options) {}
 }
 
 pub(super) fn on_threads<F: Future>(test: F) -> F {

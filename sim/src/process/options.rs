@@ -40,6 +40,12 @@ impl Options {
         Options::default()
     }
 
+    /// Returns the name and the arguments, each followed by a zero byte.
+    pub(super) fn command_line(&self, name: &str) -> Vec<u8> {
+        let arguments = self.arguments.iter().map(|argument| argument.as_encoded_bytes());
+        [name.as_bytes()].into_iter().chain(arguments).flat_map(|bytes| [bytes, &[0]].concat()).collect()
+    }
+
     /// Adds an argument.
     ///
     /// # Panics

@@ -115,22 +115,23 @@ fn c_code_uses_the_disk_and_the_clock_of_the_node() {
     assert!(result.is_ok(), "{result:?}");
 }
 
-/// Opens a stream of C, and returns whether that succeeds.
-fn opens(path: &CStr, mode: &CStr) -> bool {
-    // SAFETY: a valid path and mode.
-    !unsafe { libc::fopen(path.as_ptr(), mode.as_ptr()) }.is_null()
-}
-
 #[test]
-fn streams_of_c_are_refused_for_files_of_the_node() {
-    let once = |path: &'static CStr, mode: &'static CStr| {
-        run(1, move |world| async move {
-            world.process("node", move || assert!(!opens(path, mode)));
-            time::sleep(Duration::from_secs(1)).await;
-        })
-    };
-    assert!(once(c"missing", c"r").is_ok());
-    assert!(once(c"log", c"w").unwrap_err().contains("fopen"));
+fn streams_of_c_are_on_the_disk_of_the_node() {
+    if !cfg!(target_arch = "x86_64") {
+        return;
+    }
+    let result = run(1, |world| async move {
+        // SAFETY: valid texts, and a stream that is open.
+        let node = world.process("node", || unsafe {
+            assert!(libc::fopen(c"missing".as_ptr(), c"r".as_ptr()).is_null());
+            let stream = libc::fopen(c"log".as_ptr(), c"w".as_ptr());
+            libc::fputs(c"line".as_ptr(), stream);
+            assert_eq!(libc::fclose(stream), 0);
+        });
+        time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(world.disk(node, |disk| disk.content("log").unwrap().to_vec()), b"line");
+    });
+    assert!(result.is_ok(), "{result:?}");
 }
 
 /// Returns the first number of `drand48`. Compares later ones with those of libc, from a state of the caller.

@@ -125,25 +125,30 @@ fn tokio_fs_writes_to_the_disk_of_the_node() {
 }
 
 #[test]
-fn files_of_this_machine_cannot_be_changed() {
+fn the_files_of_a_node_lie_over_those_of_this_machine() {
     const FILE: &str = "/etc/stormglass-test";
     let changes: [fn() -> io::Result<()>; 4] = [
         || fs::write(FILE, "x"),
         || fs::create_dir(FILE),
         || fs::write("new", "x").and_then(|()| fs::rename("/new", FILE)),
-        || fs::remove_file("/etc/hosts"),
+        || {
+            fs::OpenOptions::new()
+                .append(true)
+                .open("/etc/hosts")
+                .and_then(|mut file| io::Write::write_all(&mut file, b"\n"))
+        },
     ];
+    let hosts = fs::read("/etc/hosts").unwrap();
     for change in changes {
         let result = run(1, |world| async move {
             world.process("node", change);
             time::sleep(Duration::from_secs(1)).await;
+            assert_eq!(world.errors(), [""; 0]);
         });
-        assert!(
-            result.as_ref().is_err_and(|message| message.contains("this machine's own files")),
-            "{result:?}"
-        );
+        assert!(result.is_ok(), "{result:?}");
     }
-    assert!(!fs::exists(FILE).unwrap() && fs::exists("/etc/hosts").unwrap());
+    assert!(!fs::exists(FILE).unwrap());
+    assert_eq!(fs::read("/etc/hosts").unwrap(), hosts);
 }
 
 #[test]

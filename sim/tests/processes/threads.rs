@@ -116,8 +116,10 @@ fn the_seed_decides_whether_an_update_is_lost() {
 
 /// Returns the number that the running thread has in the kernel.
 fn kernel_thread() -> String {
-    let status = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
-    status.split(' ').next().unwrap().to_owned()
+    stormglass_sim::guard::suspend(|| {
+        let status = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
+        status.split(' ').next().unwrap().to_owned()
+    })
 }
 
 /// Computes, waits and panics on four threads, and returns on how many of the kernel they have run.

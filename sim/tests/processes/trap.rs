@@ -35,8 +35,7 @@ fn change(folder: &Path) -> usize {
     let (kept, new) = (text(folder.join("kept")), text(folder.join("new")));
     let template = text(folder.join("XXXXXX")).into_raw();
     let command = CString::new(format!("rm '{}'", folder.join("kept").display())).unwrap();
-    // Processes, too, can read this machine's files in this way.
-    let opened = fs::File::open(format!("/proc/self/root{}/kept", folder.display())).unwrap();
+    let opened = fs::File::open(folder.join("kept")).unwrap();
     // SAFETY: valid texts and times.
     let failed = unsafe {
         [
@@ -53,26 +52,35 @@ fn change(folder: &Path) -> usize {
     failed.into_iter().filter(|failed| *failed).count()
 }
 
-const NAMES: [&str; 8] = ["creat", "mkdir", "symlinkat", "utimes", "fchmod", "rename", "clone", "unlink"];
+/// The calls that no function of the simulator sees.
+const NAMES: [&str; 4] = ["mkdir", "symlinkat", "clone", "unlink"];
 
 async fn on_a_node(world: World, folder: PathBuf) {
     let node = world.node("node", pending::<()>);
-    _ = world.spawn_on(node, async move { assert_eq!(change(&folder), NAMES.len()) }).await;
+    _ = world.spawn_on(node, async move { assert_eq!(change(&folder), 8) }).await;
 }
 
 #[test]
-fn a_change_is_refused_by_name_on_each_kind_of_node() {
-    let in_a_process = |world: World, folder: PathBuf| async move {
-        world.process("node", move || std::thread::scope(|scope| drop(scope.spawn(|| change(&folder)))));
-        time::sleep(SECOND).await;
-    };
-    let on_threads = |world, folder| process::on_threads(on_a_node(world, folder));
-    for findings in [leaves_folder(on_a_node), leaves_folder(on_threads), leaves_folder(in_a_process)] {
-        for name in NAMES {
-            assert!(findings.contains(&format!("the system call SYS_{name}")), "{name}: {findings}");
-        }
-        assert!(!findings.contains("assertion"), "{findings}");
+fn a_change_by_an_ordinary_node_is_refused_by_name() {
+    let findings = leaves_folder(on_a_node);
+    for name in NAMES {
+        assert!(findings.contains(&format!("the system call {name}")), "{name}: {findings}");
     }
+    assert!(!findings.contains("assertion"), "{findings}");
+}
+
+#[test]
+fn a_process_changes_its_own_disk_and_starts_no_program() {
+    let findings = leaves_folder(|world: World, folder: PathBuf| async move {
+        let options = process::Options::new().file(folder.join("kept"), "simulated");
+        world.process_with("node", options, move || {
+            // `system` fails, and so does `unlink` of the file that was renamed.
+            assert_eq!(change(&folder), 2);
+            assert_eq!(fs::read(folder.join("new")).unwrap(), b"");
+        });
+        time::sleep(SECOND).await;
+    });
+    assert!(findings.contains("the system call clone") && !findings.contains("assertion"), "{findings}");
 }
 
 #[test]

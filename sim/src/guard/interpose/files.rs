@@ -5,11 +5,12 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use super::{STANDING, Standing, refuse_confined, suspend};
+use super::{STANDING, Standing, suspend};
 use crate::guard::changes::{self, Change, Permission, RealFile};
 
-const FILES: &str = "std::fs (a change of a file or folder): it would be on this machine's disk; use sim::fs";
-const FACTORY: &str = "a change of a file or folder before the main future of a node runs: it would be on this machine's \
+pub(super) const FILES: &str =
+    "std::fs (a change of a file or folder): it would be on this machine's disk; use sim::fs";
+pub(super) const FACTORY: &str = "a change of a file or folder before the main future of a node runs: it would be on this machine's \
      disk; move the call into the async block";
 
 /// Devices of the machine to which nodes may write.
@@ -20,7 +21,7 @@ const WRITABLE: [&CStr; 6] =
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.
-pub(crate) unsafe fn change_by_open(path: *const c_char, flags: c_int) -> Option<Change> {
+pub(super) unsafe fn change_by_open(path: *const c_char, flags: c_int) -> Option<Change> {
     let has = |flag| flags & flag == flag;
     let writes = flags & libc::O_ACCMODE != libc::O_RDONLY;
     let changes = writes || has(libc::O_CREAT) || has(libc::O_TRUNC);
@@ -46,21 +47,6 @@ pub(super) unsafe fn permission(folder: c_int, path: *const c_char, change: Chan
             changes::decide(change, &|| locate(folder, Path::new(OsStr::from_bytes(path.to_bytes()))))
         }),
     }
-}
-
-/// Returns whether the running code may not change a file of this machine, and reports a refusal.
-///
-/// # Safety
-/// `path` must be null or end in a zero byte.
-pub(crate) unsafe fn refuses_change(folder: c_int, path: *const c_char, change: Change) -> bool {
-    // SAFETY: by this function's contract.
-    let permission = unsafe { permission(folder, path, change) };
-    match permission {
-        Permission::Refused => refuse_confined(FILES),
-        Permission::RefusedOnThreads => refuse_confined(FACTORY),
-        Permission::Granted | Permission::Denied => {}
-    }
-    permission != Permission::Granted
 }
 
 fn locate(folder: c_int, given: &Path) -> RealFile {

@@ -6,13 +6,11 @@ use std::slice;
 use libc::{cpu_set_t, pid_t, size_t, utsname};
 
 use super::{fail, interpose, suspend, world};
+use crate::syscall::RELEASE;
 
 /// The number of processors that nodes see. A larger one would be capped by the host's cgroup limits, which
 /// std reads, and so differ between machines.
 const PROCESSORS: c_long = 1;
-
-/// The kernel version that nodes see. The host's would make runs differ between machines.
-const RELEASE: &[u8] = b"6.1.0";
 
 interpose! {
     fn sched_getaffinity(process: pid_t, size: size_t, set: *mut cpu_set_t) -> c_int, absent fail(libc::ENOSYS);
@@ -61,7 +59,7 @@ interpose! {
             &mut *names
         };
         set(&mut names.sysname, b"Linux");
-        set(&mut names.release, RELEASE);
+        set(&mut names.release, RELEASE.as_bytes());
         set(&mut names.version, b"#1 SMP");
         set(&mut names.machine, std::env::consts::ARCH.as_bytes());
         set(&mut names.domainname, b"(none)");

@@ -9,15 +9,18 @@
 //! signal handlers and libraries that start before `main` may call these functions.
 #![expect(unsafe_code, reason = "defining functions of libc is foreign code")]
 
-pub(crate) mod files;
+mod effects;
+pub(crate) mod entrance;
+mod files;
+mod functions;
 mod machine;
 mod network;
+mod ordinary;
 pub(crate) mod process;
-pub(crate) mod random;
+mod random;
 mod sequence;
 pub(crate) mod signal_stack;
-mod spawn;
-mod syscall;
+pub(crate) mod spawn;
 pub(crate) mod time;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod trap;

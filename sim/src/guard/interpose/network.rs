@@ -6,18 +6,9 @@ use std::ffi::{c_char, c_int, c_void};
 use libc::addrinfo;
 
 use super::process::process;
-use super::{confined, fail, interpose, refuse_confined};
+use super::{confined, interpose, refuse_confined};
 
 interpose! {
-    fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_code) = confined() => {
-        if let Some(calls) = process() {
-            return (calls.socket)(domain, kind, protocol);
-        }
-        refuse_confined("std::net (socket): reaches the real network; use sim::net");
-        fail(libc::EACCES)
-    };
-
     // It would query the real network. Rust programs do not call it.
     fn gethostbyname(name: *const c_char) -> *mut c_void, absent std::ptr::null_mut();
     if let Some(_code) = confined() => {

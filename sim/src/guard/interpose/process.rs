@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use libc::{addrinfo, pthread_attr_t, pthread_t};
 
 use crate::guard::standing::{self, STANDING, Standing};
+use crate::syscall::Call;
 
 /// The main function of a thread, in C.
 pub(crate) type ThreadMain = extern "C" fn(*mut c_void) -> *mut c_void;
@@ -15,30 +16,21 @@ pub(crate) type ThreadMain = extern "C" fn(*mut c_void) -> *mut c_void;
 pub(crate) type CreateThread =
     unsafe extern "C" fn(*mut pthread_t, *const pthread_attr_t, ThreadMain, *mut c_void) -> c_int;
 
-/// The answers to calls by the code of a process. Each returns what the function of libc would.
+/// The answers to calls by the code of a process.
 ///
 /// Arguments that are pointers must be valid for the function of libc to which they were passed.
 pub(crate) struct ProcessCalls {
-    /// Waits for a number of nanoseconds.
-    pub(crate) sleep: fn(u64),
+    /// Answers a system call of a process: returns its result, or a negated error number. `None` passes it to Linux.
+    pub(crate) system_call: unsafe fn(Call) -> Option<c_long>,
+    /// Does the same for other code, which may wake the threads of a process and may have its descriptors.
+    pub(crate) from_outside: unsafe fn(Call) -> Option<c_long>,
     /// Called before a clock is read. May advance virtual time.
     pub(crate) before_clock: fn(),
-    /// `socket`
-    pub(crate) socket: fn(c_int, c_int, c_int) -> c_int,
-    /// `open`, with its path and flags. Returns `None` for a file of the machine.
-    pub(crate) open: unsafe fn(*const c_char, c_int) -> Option<c_int>,
     /// `getaddrinfo`
     pub(crate) look_up: unsafe fn(*const c_char, *const c_char, *const addrinfo, *mut *mut addrinfo) -> c_int,
     /// `pthread_create`, which is the first argument.
     pub(crate) create_thread:
         unsafe fn(CreateThread, *mut pthread_t, *const pthread_attr_t, ThreadMain, *mut c_void) -> c_int,
-    /// The system call `futex`, except for waking.
-    pub(crate) futex: unsafe fn([c_long; 6]) -> c_long,
-    /// Any other system call, by number. Returns `None` to pass it to the real kernel.
-    pub(crate) system_call: unsafe fn(c_long, [c_long; 6]) -> Option<c_long>,
-    /// Wakes up to this many threads of processes that wait at an address. Returns their number. Code outside of
-    /// processes calls this, too.
-    pub(crate) wake: fn(usize, c_long) -> c_long,
 }
 
 static CALLS: OnceLock<ProcessCalls> = OnceLock::new();

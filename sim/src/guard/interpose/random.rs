@@ -1,18 +1,14 @@
-//! Random bytes come from the node's own stream. Opening a random device is refused.
+//! Random bytes come from the node's own stream.
 
-use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
+use std::ffi::{c_int, c_uint, c_void};
 use std::slice;
 
-use libc::{mode_t, size_t, ssize_t};
+use libc::{size_t, ssize_t};
 
-use super::files::{change_by_open, refuses_change};
-use super::process::process;
-use super::{HASH_SEED, HOOKS, Hooks, STANDING, Standing, fail, interpose, refuse, suspend, world};
+use super::{HASH_SEED, HOOKS, Hooks, STANDING, Standing, fail, interpose, suspend};
 
 /// The most bytes that one `getentropy` returns.
 const ENTROPY_LIMIT: size_t = 256;
-
-const DEVICES: [&CStr; 3] = [c"/dev/urandom", c"/dev/random", c"/dev/hwrng"];
 
 interpose! {
     fn getrandom(buffer: *mut c_void, length: size_t, flags: c_uint) -> ssize_t, absent fail(libc::ENOSYS) as ssize_t;
@@ -31,18 +27,6 @@ interpose! {
         unsafe { source.fill(buffer, length) };
         0
     };
-
-    // Variadic in C: `mode` is only present if the call may create a file. Both calling conventions pass it
-    // like a named argument. If it is absent, the value of its register is passed on, and the original
-    // function ignores it.
-    fn open(path: *const c_char, flags: c_int, mode: mode_t) -> c_int, absent fail(libc::ENOSYS);
-    // SAFETY: the caller's path is null or ends in a zero byte.
-    if let Some(number) = unsafe { answer_open(libc::AT_FDCWD, path, flags) } => number;
-
-    #[cfg(target_env = "gnu")]
-    fn open64(path: *const c_char, flags: c_int, mode: mode_t) -> c_int, absent fail(libc::ENOSYS);
-    // SAFETY: the caller's path is null or ends in a zero byte.
-    if let Some(number) = unsafe { answer_open(libc::AT_FDCWD, path, flags) } => number;
 }
 
 /// Returns a random number from `getrandom`, which a world answers. libc's own version would bypass it.
@@ -122,39 +106,6 @@ pub(super) fn split_mix(seed: u64, bytes: &mut [u8]) {
         word ^= word >> 31;
         chunk.copy_from_slice(&word.to_le_bytes()[..chunk.len()]);
     }
-}
-
-/// Opens a file for a process. For ordinary nodes, refuses random devices and writes to the host's files.
-/// Returns `None` to pass the call to libc.
-///
-/// # Safety
-/// `path` must be null or end in a zero byte.
-pub(crate) unsafe fn answer_open(folder: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
-    if let Some(calls) = process() {
-        // SAFETY: the caller's own path.
-        return unsafe { (calls.open)(path, flags) };
-    }
-    // SAFETY: by this function's contract.
-    if let Some(hooks) = world().filter(|_| unsafe { is_device(path) }) {
-        return Some(refuse_device(hooks));
-    }
-    // SAFETY: by this function's contract.
-    unsafe { refuses_change(folder, path, change_by_open(path, flags)?) }.then(|| fail(libc::EACCES))
-}
-
-/// # Safety
-/// `path` must be null or end in a zero byte.
-unsafe fn is_device(path: *const c_char) -> bool {
-    if path.is_null() {
-        return false;
-    }
-    // SAFETY: not null, so it ends in a zero byte by this function's contract.
-    DEVICES.contains(&unsafe { CStr::from_ptr(path) })
-}
-
-fn refuse_device(hooks: &Hooks) -> c_int {
-    refuse(hooks, "open of a random device: its output differs between runs; use sim::rand");
-    fail(libc::ENOENT)
 }
 
 #[cfg(test)]

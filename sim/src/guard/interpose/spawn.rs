@@ -1,12 +1,12 @@
 //! Threads and processes: a process may start threads, which take turns. Other nodes have one thread. None may start
 //! another program.
 
-use std::ffi::{c_char, c_int, c_void};
+use std::ffi::{c_char, c_int, c_ulong, c_void};
 
-use libc::{pid_t, posix_spawn_file_actions_t, posix_spawnattr_t, pthread_attr_t, pthread_t};
+use libc::{pid_t, pthread_attr_t, pthread_t};
 
 use super::process::{ThreadMain, process};
-use super::{confined, fail, interpose, refuse_confined};
+use super::{confined, fail, interpose, refuse_confined, suspend};
 use crate::guard::is_fork;
 
 const THREAD: &str = "std::thread::spawn (pthread_create): a world has one thread; use sim::task::spawn";
@@ -36,40 +36,57 @@ interpose! {
         refuse_confined(PROCESS);
         fail(libc::EAGAIN)
     };
+}
 
+/// Defines functions that start a program. After `=>` is the result for code of a world.
+macro_rules! starting {
+    ($(fn $name:ident($($argument:ident: $type:ty),*) => $refused:expr;)+) => {$(
+        interpose! {
+            fn $name($($argument: $type),*) -> c_int, absent $refused;
+            if let Some(_code) = confined().or(is_fork().then_some(())) => {
+                match NEXT.get().filter(|_| confined().is_none()) {
+                    // SAFETY: the caller's own arguments.
+                    Some(next) => with_counter(|| unsafe { next($($argument),*) }),
+                    None => {
+                        refuse_confined(PROCESS);
+                        $refused
+                    }
+                }
+            };
+        }
+    )+};
+}
+
+type Texts = *const *const c_char;
+
+starting! {
     fn posix_spawn(
-        pid: *mut pid_t, path: *const c_char, actions: *const posix_spawn_file_actions_t,
-        attributes: *const posix_spawnattr_t, arguments: *const *mut c_char, environment: *const *mut c_char
-    ) -> c_int, absent libc::ENOSYS;
-    if let Some(_code) = confined() => {
-        refuse_confined(PROCESS);
-        libc::EAGAIN
-    };
-
+        pid: *mut pid_t, path: *const c_char, actions: *const c_void, attributes: *const c_void, arguments: Texts, environment: Texts
+    ) => libc::EAGAIN;
     fn posix_spawnp(
-        pid: *mut pid_t, file: *const c_char, actions: *const posix_spawn_file_actions_t,
-        attributes: *const posix_spawnattr_t, arguments: *const *mut c_char, environment: *const *mut c_char
-    ) -> c_int, absent libc::ENOSYS;
-    if let Some(_code) = confined() => {
-        refuse_confined(PROCESS);
-        libc::EAGAIN
-    };
+        pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, arguments: Texts, environment: Texts
+    ) => libc::EAGAIN;
+    fn execve(path: *const c_char, arguments: Texts, environment: Texts) => fail(libc::EACCES);
+    fn execv(path: *const c_char, arguments: Texts) => fail(libc::EACCES);
+    fn execvp(file: *const c_char, arguments: Texts) => fail(libc::EACCES);
+}
 
-    fn execve(path: *const c_char, arguments: *const *const c_char, environment: *const *const c_char) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_code) = confined() => {
-        refuse_confined(PROCESS);
-        fail(libc::EACCES)
-    };
+/// Calls `f` while `rdtsc` works. It faults in a fork with processes. A program that is started would inherit that, and its
+/// loader would die of it.
+pub(crate) fn with_counter<R>(f: impl FnOnce() -> R) -> R {
+    let mut mode = libc::PR_TSC_ENABLE;
+    // SAFETY: writes a number.
+    suspend(|| unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) });
+    if mode == libc::PR_TSC_ENABLE {
+        return f();
+    }
+    set_counter_mode(libc::PR_TSC_ENABLE);
+    let result = f();
+    set_counter_mode(mode);
+    result
+}
 
-    fn execv(path: *const c_char, arguments: *const *const c_char) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_code) = confined() => {
-        refuse_confined(PROCESS);
-        fail(libc::EACCES)
-    };
-
-    fn execvp(file: *const c_char, arguments: *const *const c_char) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_code) = confined() => {
-        refuse_confined(PROCESS);
-        fail(libc::EACCES)
-    };
+pub(crate) fn set_counter_mode(mode: c_int) -> bool {
+    // SAFETY: changes only whether the instructions fault.
+    suspend(|| unsafe { libc::prctl(libc::PR_SET_TSC, mode as c_ulong) == 0 })
 }

@@ -4,12 +4,12 @@ use std::ffi::{c_int, c_void};
 
 use libc::{clockid_t, timespec, timeval};
 
+use super::entrance::{Origin, answer};
 use super::process::process;
-use super::{Hooks, SKIPPED, fail, interpose, refuse, refuse_wait, suspend, world};
+use super::{Hooks, SKIPPED, fail, interpose, refuse, suspend, world};
+use crate::syscall::Call;
 
 const NANOS: u64 = 1_000_000_000;
-
-const SLEEP: &str = "std::thread::sleep (clock_nanosleep): blocks the whole world; use sim::time::sleep";
 
 interpose! {
     fn clock_gettime(clock: clockid_t, out: *mut timespec) -> c_int, absent fail(libc::ENOSYS);
@@ -44,36 +44,24 @@ interpose! {
         seconds
     };
 
-    fn nanosleep(duration: *const timespec, rest: *mut timespec) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(hooks) = world() => {
-        // SAFETY: the caller's pointer is valid for a read.
-        pause(hooks, unsafe { as_nanos(duration) });
-        0
-    };
-
-    // This function returns its error instead of setting `errno`. An error would make std's `sleep` panic or
-    // retry endlessly, so it returns at once as if the time had passed. The finding is recorded.
+    // This function returns its error instead of setting `errno`.
     fn clock_nanosleep(clock: clockid_t, flags: c_int, time: *const timespec, rest: *mut timespec) -> c_int, absent libc::ENOSYS;
-    if let Some(hooks) = world() => {
-        // SAFETY: the caller's pointer is valid for a read.
-        let mut nanos = unsafe { as_nanos(time) };
-        if flags & libc::TIMER_ABSTIME != 0 {
-            nanos = nanos.saturating_sub(read(hooks, clock).unwrap_or(nanos));
-        }
-        pause(hooks, nanos);
-        0
-    };
+    if let Some(result) = {
+        let call = Call::new(libc::SYS_clock_nanosleep, [clock as u64, flags as u64, time as u64, rest as u64]);
+        // SAFETY: the caller's own arguments.
+        unsafe { answer(call, Origin::Function) }
+    } => -result as c_int;
 
     fn usleep(micros: libc::c_uint) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(hooks) = world() => {
-        pause(hooks, u64::from(micros) * 1000);
-        0
-    };
+    // SAFETY: a valid time.
+    if let Some(_hooks) = world() => unsafe { libc::nanosleep(&as_timespec(u64::from(micros) * 1000), std::ptr::null_mut()) };
 
     fn sleep(seconds: libc::c_uint) -> libc::c_uint, absent seconds;
-    if let Some(hooks) = world() => {
-        pause(hooks, u64::from(seconds) * NANOS);
-        0
+    if let Some(_hooks) = world() => {
+        let mut rest = as_timespec(0);
+        // SAFETY: valid times.
+        unsafe { libc::nanosleep(&as_timespec(u64::from(seconds) * NANOS), &raw mut rest) };
+        rest.tv_sec as libc::c_uint
     };
 
     // Used processor time in microseconds.
@@ -94,14 +82,6 @@ interpose! {
         // SAFETY: the caller's pointer is null or valid for a write.
         unsafe { put(usage, used) }
     };
-}
-
-/// Blocks the code of a process. Refused for other code.
-pub(crate) fn pause(hooks: &'static Hooks, nanos: u64) {
-    match process() {
-        Some(calls) => (calls.sleep)(nanos),
-        None => refuse_wait(hooks, SLEEP, nanos),
-    }
 }
 
 /// Returns the clock's time in nanoseconds, or an `errno`.
@@ -126,6 +106,8 @@ pub(super) fn read(hooks: &Hooks, clock: clockid_t) -> Result<u64, c_int> {
             refuse(hooks, "clock_gettime of used CPU time: it differs between runs; use sim::time::Instant");
             Err(libc::EINVAL)
         }
+        // The processor time of a given thread or process.
+        ..0 if process().is_some() => Ok(suspend(hooks.monotonic_now)),
         _ => {
             refuse(hooks, "clock_gettime of a clock that nodes do not have; use sim::time::Instant");
             Err(libc::EINVAL)

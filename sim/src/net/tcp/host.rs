@@ -18,7 +18,7 @@ use crate::timers::{Kind, Planned};
 const TIME_WAIT: u64 = 60_000_000_000;
 
 /// What an endpoint has its local port from.
-pub(crate) enum Origin {
+pub(crate) enum Opener {
     Listener(u32),
     /// A binding that ends with the connection.
     Ephemeral(BindingKey),
@@ -32,7 +32,7 @@ impl WorldState {
         &mut self,
         mut connection: Connection,
         ends: Ends,
-        origin: Origin,
+        opener: Opener,
         settings: Option<Settings>,
     ) -> Key {
         if let Some(settings) = settings {
@@ -45,8 +45,8 @@ impl WorldState {
             connection,
             is_reported: false,
             handles: 1,
-            parent: if let Origin::Listener(index) = origin { Some(index) } else { None },
-            binding: if let Origin::Ephemeral(key) = origin { Some(key) } else { None },
+            parent: if let Opener::Listener(index) = opener { Some(index) } else { None },
+            binding: if let Opener::Ephemeral(key) = opener { Some(key) } else { None },
             observed: settings.map(|_| Box::default()),
             readers: Default::default(),
             writers: Default::default(),
@@ -70,7 +70,7 @@ impl WorldState {
         let ends =
             self.free_ends(Ends { node, port: 0, peer, peer_port: address.port(), route }, &binding)?;
         let binding = self.net.bindings.add(Protocol::Stream.port(node, ends.port), binding);
-        Ok(self.send_syn(ends, Origin::Ephemeral(binding), None))
+        Ok(self.send_syn(ends, Opener::Ephemeral(binding), None))
     }
 
     /// Completes a four-tuple with an ephemeral port, so that it is not in use and does not connect to itself.
@@ -86,10 +86,37 @@ impl WorldState {
         Err(io::ErrorKind::AddrNotAvailable.into())
     }
 
+    /// Returns whether a connection of a process keeps a new socket from a port, or one in TIME-WAIT does.
+    pub(crate) fn has_connection_at(&self, node: NodeId, port: u16, new: &Binding) -> bool {
+        let streams = &self.net.streams;
+        let excludes = |owner: NodeId, local: SocketAddr, reuse| {
+            let held = Binding { reuse, ..Binding::exclusive(local.ip(), Role::Reserved) };
+            owner == node && local.port() == port && held.excludes(new)
+        };
+        let is_live = |it: &Endpoint| {
+            let Endpoint { connection, observed, .. } = it;
+            let is_closed = connection.sending.is_finished() && connection.receiving.is_at_end();
+            connection.broken().is_none()
+                && (!is_closed || observed.as_ref().is_some_and(|it| it.closed_first))
+        };
+        let holds = |it: &Endpoint| {
+            is_live(it)
+                && it
+                    .connection
+                    .settings()
+                    .is_some_and(|settings| excludes(it.ends.node, it.local, settings.reuse))
+        };
+        !streams.endpoints.indices(holds).is_empty()
+            || streams
+                .time_wait
+                .iter()
+                .any(|(&(owner, local), it)| it.until > self.now && excludes(owner, local, it.reuse))
+    }
+
     /// Begins a connection with a four-tuple that is not in use.
-    pub(crate) fn send_syn(&mut self, ends: Ends, origin: Origin, settings: Option<Settings>) -> Key {
+    pub(crate) fn send_syn(&mut self, ends: Ends, opener: Opener, settings: Option<Settings>) -> Key {
         let syn = self.net.streams.first_number();
-        self.add_endpoint(Connection::connect(syn, self.now), ends, origin, settings)
+        self.add_endpoint(Connection::connect(syn, self.now), ends, opener, settings)
     }
 
     /// Delivers a segment to its connection.
@@ -133,7 +160,7 @@ impl WorldState {
                     let syn = self.net.streams.first_number();
                     let connection = Connection::answer(syn, &header, self.now);
                     let settings = self.net.streams.listeners.peek(index).and_then(|it| it.settings);
-                    self.add_endpoint(connection, ends, Origin::Listener(index), settings);
+                    self.add_endpoint(connection, ends, Opener::Listener(index), settings);
                 }
                 Some(_) => return Some(Loss::BacklogFull),
             }

@@ -27,26 +27,12 @@
 mod handle;
 mod host;
 mod listener;
-#[cfg(all(
-    target_os = "linux",
-    any(target_arch = "x86_64", target_arch = "aarch64"),
-    any(target_env = "gnu", target_env = "musl"),
-    not(target_feature = "crt-static")
-))]
-mod readiness;
 mod split;
 mod stream;
 mod transfer;
 
-pub(crate) use host::Origin;
+pub(crate) use host::Opener;
 pub use listener::TcpListener;
-#[cfg(all(
-    target_os = "linux",
-    any(target_arch = "x86_64", target_arch = "aarch64"),
-    any(target_env = "gnu", target_env = "musl"),
-    not(target_feature = "crt-static")
-))]
-pub(crate) use readiness::ReservedPort;
 pub use split::{OwnedReadHalf, OwnedWriteHalf, ReadHalf, ReuniteError, WriteHalf};
 pub use stream::TcpStream;
 

@@ -13,7 +13,7 @@ use std::io;
 pub(crate) use connection::Connection;
 pub(crate) use segment::{ACK, FIN, HEADER, Header, RST, SYN};
 pub(crate) use settings::{Keepalive, Settings};
-pub(crate) use table::{Endpoint, Ends, Key, Listening, Observed, Streams, TimeWait};
+pub(crate) use table::{Endpoint, Ends, Key, Listening, Streams, TimeWait};
 
 /// The reason why a connection is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -58,7 +58,9 @@ pub(crate) struct Observed {
     was_broken: bool,
     /// Whether the send buffer was found full, so that room in it is an event.
     pub(crate) awaits_room: bool,
-    /// `TCP_NOTSENT_LOWAT`: with so many unsent bytes the socket is not writable.
+    /// Whether `close` waits for the acknowledgement of the FIN.
+    pub(crate) awaits_finish: bool,
+    /// `TCP_NOTSENT_LOWAT`: from this number of unsent bytes on, the socket is not writable.
     pub(crate) unsent_limit: Option<usize>,
     /// Whether this side sent the first FIN, and so keeps its port in TIME-WAIT.
     pub(crate) closed_first: bool,
@@ -90,6 +92,10 @@ impl Observed {
         if self.awaits_room && is_open && self.has_room(connection) {
             self.awaits_room = false;
             wakers.extend(self.watch.as_ref().map(|it| it.output.clone()));
+        }
+        if self.awaits_finish && connection.sending.is_finished() {
+            self.awaits_finish = false;
+            wakers.extend(self.watch.as_ref().map(|it| it.change.clone()));
         }
         self.closed_first |= connection.sending.is_closed() && !is_at_end;
         (self.was_open, self.was_at_end, self.was_broken) = (is_open, is_at_end, is_broken);

@@ -9,25 +9,26 @@ use std::future::Future;
 use std::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::maybe_done;
 use tokio::runtime::{Builder, Handle};
 
-use super::KERNEL;
-use super::life::STACK;
-use super::shared::Shared;
+use super::life::{Running, STACK};
 use super::thread::{self, Thread, Turns};
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::lifecycle::NodeStatus;
 use crate::engine::{CONTEXT, panics};
 use crate::guard::Owner;
+use crate::kernel::Shared;
 use crate::{NodeId, guard};
 
 /// A task whose steps run on a thread of its own.
 struct Hosted {
     node: NodeId,
+    running: Rc<Running>,
     shared: Arc<Shared<State>>,
     turns: Turns,
 }
@@ -66,27 +67,28 @@ fn host(node: NodeId, task: Pin<Box<dyn Runnable>>) -> Pin<Box<dyn Runnable>> {
     let state =
         State { task: RefCell::new(Some(task)), panic: Cell::default(), is_cancelled: Cell::new(false) };
     let shared = Arc::new(Shared::new(state));
-    let (thread, state, number) = (Thread::new(), shared.clone(), thread::next_number());
+    let running = Running::of(node);
+    let (thread, state) = (Thread::new(running.clone(), None), shared.clone());
     let started = guard::suspend(|| {
         std::thread::Builder::new().name("task".to_owned()).stack_size(STACK).spawn(move || {
-            thread.begin(number);
+            thread.begin();
             thread::end_after_destructors();
-            run(node, &state);
+            run(&state);
         })
     });
     if let Err(error) = started {
         panic!("cannot start a thread for a task: {error}");
     }
     thread.await_begin();
-    Box::pin(Hosted { node, shared, turns: Turns::new(thread, node) })
+    Box::pin(Hosted { node, running, shared, turns: Turns::new(thread) })
 }
 
 /// Polls a task until it ends, on its own thread.
-fn run(node: NodeId, state: &State) {
+fn run(state: &State) {
     if state.task.borrow().is_none() {
         return;
     }
-    let runtime = runtime_of(node);
+    let runtime = runtime_of(&thread::current().running);
     let _entered = runtime.enter();
     let ended = catch_unwind(AssertUnwindSafe(|| {
         loop {
@@ -117,16 +119,13 @@ fn run(node: NodeId, state: &State) {
 }
 
 /// Returns the tokio runtime of a node. It runs on its own thread, started with the node's first task.
-fn runtime_of(node: NodeId) -> Handle {
-    let start = CONTEXT.with(|context| (node, context.world.borrow().nodes[node.index()].starts));
-    if let Some(runtime) = KERNEL.runtimes.borrow().get(&start) {
+fn runtime_of(running: &Running) -> Handle {
+    if let Some(runtime) = running.runtime.get() {
         return runtime.clone();
     }
-    // Left over from before a crash.
-    guard::suspend(|| KERNEL.close_all(node));
     let runtime = Builder::new_current_thread().enable_all().build().expect("simulated files have no limit");
     let handle = runtime.handle().clone();
-    KERNEL.runtimes.borrow_mut().insert(start, handle.clone());
+    running.runtime.get_or_init(|| handle.clone());
     // The runtime does not end with the main function, whose task may be the running one.
     let task = CONTEXT.with(|context| context.task.replace(TaskKey::MAIN));
     #[expect(clippy::disallowed_methods, reason = "a thread of the node, which takes turns with the others")]
@@ -150,6 +149,16 @@ impl Future for Hosted {
 
 impl Drop for Hosted {
     fn drop(&mut self) {
+        self.drop_task();
+        let life = CONTEXT.try_with(|context| context.world.borrow().nodes[self.node.index()].life);
+        if life.is_ok_and(|life| life != NodeStatus::Up) {
+            self.running.release();
+        }
+    }
+}
+
+impl Hosted {
+    fn drop_task(&mut self) {
         // The thread keeps its own reference, but the destructors of the task run now.
         let Some(task) = self.shared.task.take() else { return };
         let site = CONTEXT.try_with(|context| {
@@ -164,7 +173,7 @@ impl Drop for Hosted {
                 self.shared.is_cancelled.set(true);
                 self.shared.task.replace(Some(task));
                 let (shared, turns) = (self.shared.clone(), self.turns.clone());
-                let rest = Box::pin(Hosted { node: self.node, shared, turns });
+                let rest = Box::pin(Hosted { node: self.node, running: self.running.clone(), shared, turns });
                 executor::detach(executor::spawn_boxed(self.node, rest, site));
             }
             // The threads of a crashed node stay suspended.

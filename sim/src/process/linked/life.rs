@@ -1,24 +1,25 @@
 //! The life of a process: start, the end of its main function, `exit`, `abort`.
 
 use std::any::Any;
+use std::cell::OnceCell;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::maybe_done;
+use tokio::runtime::Handle;
 
-use super::shared::Shared;
-use super::statics::Initial;
+use super::statics::{Initial, Statics};
 use super::thread::{Thread, Turns};
 use super::waiting::answer;
-use super::{KERNEL, disk, thread};
+use super::{LINKED, thread};
 use crate::engine::executor::Runnable;
 use crate::engine::lifecycle::{self, NodeAborts, NodeStatus, StopKind};
 use crate::engine::property::found;
 use crate::engine::{CONTEXT, NeverYields, panics, report, with_world};
+use crate::kernel::{self, Signal};
 use crate::outcome::FindingKind;
 use crate::process::AnyMain;
 use crate::{NodeId, guard, world};
@@ -26,21 +27,65 @@ use crate::{NodeId, guard, world};
 /// The size of the stack of a main thread, as on Linux.
 pub(super) const STACK: usize = 8 << 20;
 
+/// One start of a node whose code runs on threads.
+pub(super) struct Running {
+    pub(super) process: Rc<kernel::Process>,
+    /// None for an ordinary node, which shares those of the test.
+    pub(super) statics: Statics,
+    /// The tokio runtime of an ordinary node.
+    pub(super) runtime: OnceCell<Handle>,
+    start: u64,
+}
+
+impl Running {
+    fn new(node: NodeId, command_line: Vec<u8>, statics: Statics) -> Rc<Running> {
+        let earlier = LINKED.processes.borrow_mut().remove(&node);
+        earlier.inspect(|earlier| earlier.release());
+        let process = guard::suspend(|| LINKED.kernel.start_process(node, command_line));
+        // As the runtime of Rust does before `main`.
+        process.signals.ignore(libc::SIGPIPE);
+        let running = Rc::new(Running { process, statics, runtime: OnceCell::new(), start: starts(node) });
+        LINKED.processes.borrow_mut().insert(node, running.clone());
+        running
+    }
+
+    /// Returns the process of a node. An ordinary node gets one with its first task.
+    pub(super) fn of(node: NodeId) -> Rc<Running> {
+        let known = LINKED.processes.borrow().get(&node).filter(|it| it.start == starts(node)).cloned();
+        known.unwrap_or_else(|| Running::new(node, Vec::new(), Statics::default()))
+    }
+
+    /// Closes the files of a process that has ended or crashed.
+    pub(super) fn release(&self) {
+        let _ = CONTEXT.try_with(|context| {
+            // The host closes the connections of a process that has crashed. After a power loss nothing does.
+            let node = self.process.node;
+            let is_host_up = context.world.borrow().nodes[node.index()].life == NodeStatus::Down;
+            let fenced = context.fenced.replace(context.fenced.get() && !is_host_up);
+            guard::suspend(|| kernel::on_node(node, || LINKED.kernel.end_process(&self.process)));
+            context.fenced.set(fenced);
+        });
+    }
+}
+
+fn starts(node: NodeId) -> u64 {
+    with_world(|world| world.nodes[node.index()].starts)
+}
+
 #[track_caller]
-pub(in crate::process) fn add_process(name: &str, main: AnyMain) -> NodeId {
+pub(in crate::process) fn add_process(name: &str, command_line: Vec<u8>, main: AnyMain) -> NodeId {
     super::install();
-    world::add_node(name, None, Some(Rc::new(move |node| start(node, main.clone()))))
+    world::add_node(name, None, Some(Rc::new(move |node| start(node, command_line.clone(), main.clone()))))
 }
 
 /// Starts a process. It runs when its task is polled.
-fn start(node: NodeId, main: AnyMain) -> Pin<Box<dyn Runnable>> {
-    KERNEL.signals.reset(node);
-    let statics = Arc::new(Shared::new(KERNEL.initial_statics.get_or_init(Initial::new).start(&main)));
-    KERNEL.statics.borrow_mut().insert(node, statics);
-    let thread = Thread::new();
+fn start(node: NodeId, command_line: Vec<u8>, main: AnyMain) -> Pin<Box<dyn Runnable>> {
+    let statics = guard::suspend(|| LINKED.initial_statics.get_or_init(Initial::new).start(&main));
+    let running = Running::new(node, command_line, statics);
+    let thread = Thread::new(running.clone(), None);
     let started = guard::suspend(|| {
         std::thread::Builder::new().name("main".to_owned()).stack_size(STACK).spawn(move || {
-            thread.begin(0);
+            thread.begin();
             run(&main)
         })
     });
@@ -48,13 +93,15 @@ fn start(node: NodeId, main: AnyMain) -> Pin<Box<dyn Runnable>> {
         panic!("cannot start a thread for a process: {error}");
     }
     thread.await_begin();
-    disk::create_temporary();
-    Box::pin(maybe_done(Process { node, main: Turns::new(thread, node), handled: asked_to_end(node) }))
+    // A disk that is full or fails has none.
+    _ = kernel::on_node(node, || kernel::create_folders("/tmp"));
+    Box::pin(maybe_done(Process { node, running, main: Turns::new(thread), handled: asked_to_end(node) }))
 }
 
 /// The task of a process: that of its main thread. Dropping it ends the process.
 struct Process {
     node: NodeId,
+    running: Rc<Running>,
     main: Turns,
     /// The number of termination signals that the process has seen.
     handled: u64,
@@ -72,7 +119,8 @@ impl Future for Process {
         with_world(|world| world.nodes[self.node.index()].signal.add(cx.waker()));
         while self.handled < asked_to_end(self.node) {
             self.handled += 1;
-            KERNEL.signals.send(self.node, libc::SIGTERM);
+            let signal = Signal { number: libc::SIGTERM, code: libc::SI_USER, sender: 1, value: 0 };
+            self.running.process.send(signal, None);
         }
         Pin::new(&mut self.main).poll(cx)
     }
@@ -80,13 +128,7 @@ impl Future for Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = CONTEXT.try_with(|context| {
-            // The host closes the connections of a process that has crashed. After a power loss nothing does.
-            let is_host_up = context.world.borrow().nodes[self.node.index()].life == NodeStatus::Down;
-            let fenced = context.fenced.replace(context.fenced.get() && !is_host_up);
-            guard::suspend(|| KERNEL.close_all(self.node));
-            context.fenced.set(fenced);
-        });
+        self.running.release();
     }
 }
 
@@ -102,7 +144,7 @@ fn run(main: &AnyMain) -> ! {
 /// Ends the process of the running thread, with an error or without.
 pub(super) fn end(error: Option<String>) -> ! {
     let node = CONTEXT.with(|context| context.node.get());
-    KERNEL.close_all(node);
+    thread::current().running.release();
     if let Some(error) = error {
         lifecycle::record_error(node, error);
     }

@@ -2,19 +2,35 @@
 
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ptr::null_mut;
 
-use libc::{addrinfo, sockaddr, socklen_t};
+use libc::{addrinfo, socklen_t};
 
-use super::KERNEL;
-use super::address::RawAddress;
+use super::LINKED;
+use super::waiting::answer;
 use crate::engine::with_world;
+use crate::guard::interpose::interpose;
+use crate::guard::interpose::process::process;
+use crate::kernel::encode_address;
 
-/// An entry of the list that `getaddrinfo` returns, with its address.
+/// An entry of the list that `getaddrinfo` returns, with the memory that it points to.
 #[repr(C)]
 struct Entry {
     info: addrinfo,
-    address: RawAddress,
+    address: [u32; 7],
+    name: Option<CString>,
 }
+
+/// The services that have a name. The machine's list would make runs differ between machines.
+const SERVICES: [(&str, u16); 7] = [
+    ("ftp", 21),
+    ("ssh", 22),
+    ("smtp", 25),
+    ("domain", 53),
+    ("http", 80),
+    ("https", 443),
+    ("postgresql", 5432),
+];
 
 /// Looks a name up, as `getaddrinfo` does.
 ///
@@ -26,63 +42,91 @@ pub(super) unsafe fn look_up(
     hints: *const addrinfo,
     found: *mut *mut addrinfo,
 ) -> c_int {
-    // SAFETY: texts are null or end in a zero byte; hints are null or valid.
-    let (host, service, hints) = unsafe { (text(host), text(service), hints.as_ref()) };
-    let (family, flags, kind) = hints.map_or((0, 0, 0), |it| (it.ai_family, it.ai_flags, it.ai_socktype));
-    let port = match service.map(|service| service.parse::<u16>()) {
-        None => 0,
-        Some(Ok(port)) => port,
-        Some(Err(_)) => return libc::EAI_SERVICE,
+    // SAFETY: texts are null or end in a zero byte; hints are null or valid, and zero is valid for all their parts.
+    let (host, service, hints) =
+        unsafe { (text(host), text(service), hints.as_ref().copied().unwrap_or(std::mem::zeroed())) };
+    let address = match address(host.as_deref(), service.as_deref(), &hints) {
+        Ok(address) => address,
+        Err(code) => return code,
     };
-    let ip = match host {
-        None if flags & libc::AI_PASSIVE != 0 => IpAddr::from(Ipv4Addr::UNSPECIFIED),
-        None => Ipv4Addr::LOCALHOST.into(),
-        Some(host) => match address_of(&host) {
-            Ok(ip) => ip,
-            Err(why) => {
-                KERNEL.unknown_name.replace(Some(why));
-                return libc::EAI_NONAME;
-            }
-        },
-    };
-    let ip = match ip {
-        IpAddr::V4(ip) if family == libc::AF_INET6 && ip.is_loopback() => Ipv6Addr::LOCALHOST.into(),
-        IpAddr::V6(_) if family == libc::AF_INET => return libc::EAI_NONAME,
-        ip => ip,
-    };
-    let address = RawAddress::new(SocketAddr::new(ip, port), family);
-    let family = if matches!(address, RawAddress::V4(_)) { libc::AF_INET } else { libc::AF_INET6 };
-    // Without a hint Linux returns an entry for each kind of socket. Programs use the first one.
-    let kind = if kind == 0 { libc::SOCK_STREAM } else { kind };
-    // SAFETY: zero is valid for all parts.
-    let info: addrinfo = unsafe { std::mem::zeroed() };
-    let info = addrinfo {
-        ai_family: family,
-        ai_socktype: kind,
-        ai_addrlen: address.bytes().len() as socklen_t,
-        ..info
-    };
-    let entry = Box::leak(Box::new(Entry { info, address }));
-    entry.info.ai_addr = entry.address.bytes().as_ptr().cast::<sockaddr>().cast_mut();
+    let family =
+        if address.is_ipv6() || hints.ai_family == libc::AF_INET6 { libc::AF_INET6 } else { libc::AF_INET };
+    let bytes = encode_address(address, family);
+    let mut list = null_mut();
+    for (kind, protocol) in [(libc::SOCK_DGRAM, libc::IPPROTO_UDP), (libc::SOCK_STREAM, libc::IPPROTO_TCP)] {
+        if ![0, kind].contains(&hints.ai_socktype) || ![0, protocol].contains(&hints.ai_protocol) {
+            continue;
+        }
+        let name = host.clone().filter(|_| hints.ai_flags & libc::AI_CANONNAME != 0);
+        let info =
+            addrinfo { ai_family: family, ai_socktype: kind, ai_protocol: protocol, ai_next: list, ..hints };
+        let entry = Box::leak(Box::new(Entry {
+            info,
+            address: [0; 7],
+            name: name.and_then(|it| CString::new(it).ok()),
+        }));
+        for (to, from) in entry.address.iter_mut().zip(bytes.as_chunks().0) {
+            *to = u32::from_ne_bytes(*from);
+        }
+        (entry.info.ai_addr, entry.info.ai_addrlen) =
+            (entry.address.as_mut_ptr().cast(), bytes.len() as socklen_t);
+        entry.info.ai_canonname = entry.name.as_ref().map_or(null_mut(), |name| name.as_ptr().cast_mut());
+        list = std::ptr::from_mut(entry).cast();
+    }
     // SAFETY: the caller provides a place for the result.
-    unsafe { found.write(std::ptr::from_mut(entry).cast()) };
-    0
+    unsafe { found.write(list) };
+    if list.is_null() { libc::EAI_SOCKTYPE } else { 0 }
 }
 
-/// Frees what [`look_up`] has returned.
-///
-/// # Safety
-/// `found` must come from `look_up` and is not valid any more.
-pub(super) unsafe fn free(found: *mut addrinfo) {
-    if !found.is_null() {
-        // SAFETY: `look_up` leaked a box of this type, whose first part is at the same address.
-        drop(unsafe { Box::from_raw(found.cast::<Entry>()) });
-    }
+/// Returns the address of a host and a service, or the error of `getaddrinfo`.
+fn address(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Result<SocketAddr, c_int> {
+    let has = |flag| hints.ai_flags & flag != 0;
+    LINKED.unknown_name.take();
+    let port = match service.map(|service| (service, service.parse())) {
+        None if host.is_none() => return Err(libc::EAI_NONAME),
+        None => 0,
+        Some((_, Ok(port))) => port,
+        Some(_) if has(libc::AI_NUMERICSERV) => return Err(libc::EAI_NONAME),
+        Some((name, _)) => SERVICES.iter().find(|it| it.0 == name).ok_or(libc::EAI_SERVICE)?.1,
+    };
+    let ip = match host.map(|host| (host, host.parse())) {
+        None if has(libc::AI_PASSIVE) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
+        None => Ipv4Addr::LOCALHOST.into(),
+        Some((_, Ok(ip))) => ip,
+        Some(_) if has(libc::AI_NUMERICHOST) => return Err(libc::EAI_NONAME),
+        Some((name, _)) => address_of(name).map_err(|why| {
+            LINKED.unknown_name.replace(Some(why));
+            libc::EAI_NONAME
+        })?,
+    };
+    let ip = match (ip, hints.ai_family) {
+        (IpAddr::V4(Ipv4Addr::LOCALHOST), libc::AF_INET6) => Ipv6Addr::LOCALHOST.into(),
+        (IpAddr::V4(Ipv4Addr::UNSPECIFIED), libc::AF_INET6) => Ipv6Addr::UNSPECIFIED.into(),
+        (IpAddr::V4(_), libc::AF_INET6) if !has(libc::AI_V4MAPPED) => return Err(libc::EAI_NONAME),
+        (IpAddr::V6(_), libc::AF_INET) => return Err(libc::EAI_NONAME),
+        (ip, libc::AF_UNSPEC | libc::AF_INET | libc::AF_INET6) => ip,
+        _ => return Err(libc::EAI_FAMILY),
+    };
+    Ok(SocketAddr::new(ip, port))
+}
+
+interpose! {
+    fn freeaddrinfo(found: *mut addrinfo) -> (), absent ();
+    if let Some(_calls) = process() => {
+        let mut next = found;
+        while !next.is_null() {
+            // SAFETY: a process only gets lists from `look_up`, which leaked boxes of this type.
+            next = unsafe { Box::from_raw(next.cast::<Entry>()) }.info.ai_next;
+        }
+    };
+
+    fn gai_strerror(code: c_int) -> *const c_char, absent c"unknown error".as_ptr();
+    if let Some(text) = process().filter(|_| code == libc::EAI_NONAME).and_then(|_| answer(last_error)) => text;
 }
 
 /// Returns the message for the last failed look-up, which lists the existing nodes.
-pub(super) fn last_error() -> Option<*const c_char> {
-    let why = KERNEL.unknown_name.borrow().clone()?;
+fn last_error() -> Option<*const c_char> {
+    let why = LINKED.unknown_name.borrow().clone()?;
     // The caller never frees the text.
     CString::new(why).ok().map(|text| text.into_raw().cast_const())
 }
@@ -94,16 +138,16 @@ unsafe fn text(text: *const c_char) -> Option<String> {
     (!text.is_null()).then(|| unsafe { CStr::from_ptr(text) }.to_string_lossy().into_owned())
 }
 
+/// Names have no case, and may end in a dot.
 fn address_of(host: &str) -> Result<IpAddr, String> {
-    if let Ok(ip) = host.parse() {
-        return Ok(ip);
-    }
-    if host == "localhost" {
+    let is_host = |name: &str| name.eq_ignore_ascii_case(host.strip_suffix('.').unwrap_or(host));
+    if is_host("localhost") {
         return Ok(Ipv4Addr::LOCALHOST.into());
     }
     with_world(|world| {
-        if let Some(node) = world.names.get(host) {
-            return Ok(world.nodes[node.index()].ip);
+        let exact = world.names.get(host).map(|node| &world.nodes[node.index()]);
+        if let Some(node) = exact.or_else(|| world.nodes.iter().find(|node| is_host(&node.name))) {
+            return Ok(node.ip);
         }
         let names: Vec<&str> = world.nodes.iter().map(|node| &*node.name).collect();
         Err(format!("no node has the name '{host}'; the nodes are {}", names.join(", ")))

@@ -81,7 +81,7 @@ impl Initial {
     }
 
     /// Returns whether an address is that of a static variable of which each process has its own.
-    pub(super) fn contain(&self, address: usize) -> bool {
+    fn contain(&self, address: usize) -> bool {
         self.parts.iter().any(|part| part.memory().contains(&address))
     }
 
@@ -97,6 +97,11 @@ impl Initial {
 }
 
 impl Statics {
+    /// Returns whether an address is that of a variable that the process does not share.
+    pub(super) fn contain(&self, address: usize) -> bool {
+        self.parts.borrow().iter().any(|part| part.memory().contains(&address))
+    }
+
     /// Swaps these variables with the active ones. Most blocks are equal, and comparing is cheaper than
     /// swapping.
     pub(super) fn exchange(&self) {

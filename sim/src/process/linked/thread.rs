@@ -7,28 +7,30 @@ use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_void};
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use futures::future::maybe_done;
 use libc::{pthread_attr_t, pthread_key_t, pthread_t};
 
-use super::shared::Shared;
-use super::statics::Statics;
+use super::LINKED;
+use super::entrance::as_caller;
+use super::life::Running;
 use super::turn::Turn;
-use super::waiting::wait;
-use super::{KERNEL, signals};
 use crate::NodeId;
 use crate::engine::executor::{self, Runnable};
 use crate::engine::{CONTEXT, ContextOfWorld};
 use crate::guard::interpose::process::{CreateThread, ThreadMain, enter};
 use crate::guard::interpose::trap;
 use crate::guard::{self, Carrier, progress};
+use crate::kernel::{self, Shared};
 use crate::network::Waiters;
 
 /// A thread of a process. It is never freed, because a crash leaves the thread suspended.
 pub(super) struct Thread {
+    pub(super) running: Rc<Running>,
+    pub(super) in_kernel: Rc<kernel::Thread>,
     turn: Turn,
     /// The real tid.
     id: AtomicI32,
@@ -42,14 +44,14 @@ pub(super) struct Thread {
 thread_local! {
     static CURRENT: Cell<Option<&'static Shared<Thread>>> = const { Cell::new(None) };
     static PAUSES: Cell<u64> = const { Cell::new(0) };
-    /// The number that `gettid` returns; 0 for the main thread of a process.
-    static NUMBER: Cell<libc::pid_t> = const { Cell::new(0) };
 }
 
 impl Thread {
     /// Creates the state of a thread that the caller starts. It has the first turn, until it waits for one.
-    pub(super) fn new() -> &'static Shared<Thread> {
+    pub(super) fn new(running: Rc<Running>, creator: Option<&Thread>) -> &'static Shared<Thread> {
         Box::leak(Box::new(Shared::new(Thread {
+            in_kernel: LINKED.kernel.start_thread(&running.process, creator.map(|it| &*it.in_kernel)),
+            running,
             turn: Turn::new(),
             id: AtomicI32::new(0),
             context: ContextOfWorld::here(),
@@ -75,18 +77,19 @@ impl Thread {
         true
     }
 
+    pub(super) fn has_ended(&self) -> bool {
+        self.turn.has_ended()
+    }
+
     /// Waits until the new thread has parked. Until then it runs concurrently with this one.
     pub(super) fn await_begin(&self) {
-        self.turn.await_begin();
+        guard::suspend(|| self.turn.await_begin());
     }
 }
 
 impl Shared<Thread> {
     /// Begins the thread that calls this: waits for its first turn. From then on it runs code of its process.
-    ///
-    /// `number` is what `gettid` returns there; 0 for the main thread of a process.
-    pub(super) fn begin(&'static self, number: libc::pid_t) {
-        NUMBER.set(number);
+    pub(super) fn begin(&'static self) {
         // SAFETY: only returns a number.
         self.id.store(unsafe { libc::syscall(libc::SYS_gettid) } as i32, Ordering::Relaxed);
         self.turn.begin();
@@ -100,31 +103,29 @@ impl Shared<Thread> {
         }
         guard::join_guarded_world();
         CURRENT.set(Some(self));
+        self.in_kernel.alias.set(self.id.load(Ordering::Relaxed));
+        // SAFETY: only returns a number.
+        LINKED.threads.borrow_mut().insert(unsafe { libc::pthread_self() }, self);
         enter();
     }
 }
 
-/// Lets others run until the running thread is woken.
+/// Returns the running thread.
 ///
 /// # Panics
 /// If the caller is not a thread of a process.
+pub(super) fn current() -> &'static Thread {
+    CURRENT.get().expect("only threads of a process can wait in a call of libc")
+}
+
+pub(super) fn find(number: pthread_t) -> Option<&'static Thread> {
+    LINKED.threads.borrow().get(&number).copied()
+}
+
+/// Lets others run until the running thread is woken.
 pub(super) fn pause() {
-    let thread = CURRENT.get().expect("only threads of a process can wait in a call of libc");
     PAUSES.set(PAUSES.get() + 1);
-    thread.turn.pause();
-    signals::handle();
-}
-
-/// Returns the tid of the running thread; 0 for the main thread of a process.
-pub(super) fn number() -> libc::pid_t {
-    NUMBER.get()
-}
-
-/// Allocates a tid.
-pub(super) fn next_number() -> libc::pid_t {
-    let number = KERNEL.last_thread.get() + 1;
-    KERNEL.last_thread.set(number);
-    number
+    current().turn.pause();
 }
 
 /// Returns how often the running thread has let others run.
@@ -144,20 +145,18 @@ pub(super) fn stop() -> ! {
 #[derive(Clone)]
 pub(super) struct Turns {
     thread: &'static Shared<Thread>,
-    statics: Arc<Shared<Statics>>,
     /// How a report describes this thread if it hangs.
     description: String,
 }
 
 impl Turns {
-    pub(super) fn new(thread: &'static Shared<Thread>, node: NodeId) -> Turns {
+    pub(super) fn new(thread: &'static Shared<Thread>) -> Turns {
+        let node = thread.running.process.node;
         let description = CONTEXT.with(|context| match &context.world.borrow().nodes[node.index()] {
             _ if node == NodeId::WORLD => "the test itself".to_owned(),
             node => format!("process '{}' (started at {})", node.name, node.site),
         });
-        // Ordinary nodes share the statics of the test.
-        let statics = KERNEL.statics.borrow().get(&node).cloned().unwrap_or_default();
-        Turns { thread, statics, description }
+        Turns { thread, description }
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -171,15 +170,16 @@ impl Future for Turns {
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<()> {
         let ended = guard::suspend(|| {
             progress::begin(&self.description);
-            self.statics.exchange();
+            self.thread.running.statics.exchange();
             let ended = self.thread.run();
-            self.statics.exchange();
+            self.thread.running.statics.exchange();
             progress::end();
             ended
         });
         if !ended {
             return Poll::Pending;
         }
+        self.thread.running.process.end_thread(&self.thread.in_kernel);
         let mut wakers = Vec::new();
         self.thread.joiners.borrow_mut().drain_into(&mut wakers);
         wakers.into_iter().for_each(Waker::wake);
@@ -190,7 +190,6 @@ impl Future for Turns {
 /// A thread that a program starts: its main function and argument.
 struct Start {
     thread: &'static Shared<Thread>,
-    number: libc::pid_t,
     main: ThreadMain,
     argument: *mut c_void,
 }
@@ -206,23 +205,24 @@ pub(super) unsafe fn create(
     main: ThreadMain,
     argument: *mut c_void,
 ) -> c_int {
-    let thread = Thread::new();
-    let start = Box::into_raw(Box::new(Start { thread, number: next_number(), main, argument }));
+    let thread = Thread::new(current().running.clone(), Some(current()));
+    let start = Box::into_raw(Box::new(Start { thread, main, argument }));
     // SAFETY: the caller's own arguments, and a function that takes over `start`.
     let code = unsafe { create(number, attributes, begin, start.cast()) };
     if code != 0 {
         // SAFETY: the thread was not started, so the box is still this function's.
         drop(unsafe { Box::from_raw(start) });
+        thread.running.process.end_thread(&thread.in_kernel);
         return code;
     }
     thread.await_begin();
     // SAFETY: `pthread_create` has written the number.
-    KERNEL.threads.borrow_mut().insert(unsafe { number.read() }, thread);
+    LINKED.threads.borrow_mut().insert(unsafe { number.read() }, thread);
     let (node, site) = CONTEXT.with(|context| {
         let node = context.node.get();
         (node, context.world.borrow().nodes[node.index()].site)
     });
-    let task: Pin<Box<dyn Runnable>> = Box::pin(maybe_done(Turns::new(thread, node)));
+    let task: Pin<Box<dyn Runnable>> = Box::pin(maybe_done(Turns::new(thread)));
     executor::detach(executor::spawn_boxed(node, task, site));
     0
 }
@@ -230,22 +230,24 @@ pub(super) unsafe fn create(
 extern "C" fn begin(start: *mut c_void) -> *mut c_void {
     // SAFETY: `create` passes a box of this type.
     let start = unsafe { start.cast::<Start>().read() };
-    start.thread.begin(start.number);
+    start.thread.begin();
     end_after_destructors();
     (start.main)(start.argument)
 }
 
 /// Waits for the end of a thread that a process has started.
 pub(super) fn join(number: pthread_t) {
-    let thread = KERNEL.threads.borrow_mut().remove(&number);
-    let Some(thread) = thread else { return };
-    wait(std::future::poll_fn(|cx| {
-        if thread.turn.has_ended() {
-            return Poll::Ready(());
+    let Some(thread) = find(number).filter(|it| !std::ptr::eq(*it, current())) else { return };
+    let has_ended = |cx: &mut Context<'_>| {
+        if thread.has_ended() {
+            return Poll::Ready(Ok(()));
         }
         thread.joiners.borrow_mut().add(cx.waker());
         Poll::Pending
-    }));
+    };
+    // SAFETY: uses no memory.
+    while unsafe { as_caller(async |caller| caller.wait(None, has_ended).await.map(|_| 0)) }.is_err() {}
+    LINKED.threads.borrow_mut().remove(&number);
 }
 
 /// Creates the key of [`end_after_destructors`].
@@ -261,7 +263,7 @@ pub(super) fn create_last_key() -> pthread_key_t {
 ///
 /// Those are user code. The destructors of pthread keys run after them, in rounds, as long as a key has a value.
 pub(super) fn end_after_destructors() {
-    let key = KERNEL.last_key;
+    let key = LINKED.last_key;
     ROUNDS.set((key, 2));
     // SAFETY: the key exists; the value is never read as a pointer.
     unsafe { libc::pthread_setspecific(key, std::ptr::dangling_mut::<c_void>()) };

@@ -7,11 +7,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::task::{Context, Poll};
 
-use super::epoll::ROUND;
-use super::{KERNEL, life, thread};
+use super::{life, thread};
 use crate::engine::{CONTEXT, executor};
 use crate::guard;
-use crate::time::{self, Instant};
 
 /// Waits for a future of the simulator on the running thread of a process.
 pub(super) fn wait<F: Future>(future: F) -> F::Output {
@@ -24,14 +22,6 @@ pub(super) fn wait<F: Future>(future: F) -> F::Output {
         }
         thread::pause();
     }
-}
-
-/// Advances time for busy-waiting code: by more each time, up to a millisecond.
-pub(super) fn let_time_pass() {
-    let (last, times) = KERNEL.looks.get();
-    let times = if last == Instant::now() { (times + 1).min(7) } else { 0 };
-    wait(time::sleep(ROUND * (1 << times)));
-    KERNEL.looks.set((Instant::now(), times));
 }
 
 /// Answers a libc call of a process. Calls that the answer itself makes go to the host.

@@ -1,95 +1,97 @@
-//! Calls that list a directory.
+//! Calls that list a directory, for hosts without the trap.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::ffi::{c_char, c_int, c_void};
 use std::ptr::null_mut;
 
 use libc::dirent;
 
-use super::{paths, result};
-use crate::fs::{self, DirEntry};
-use crate::guard::interpose::process::process;
+use super::without_trap;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::linked::waiting::{answer, wait};
-use crate::process::linked::{KERNEL, file};
+use crate::process::linked::LINKED;
 
-/// The open `DIR` streams of simulated directories, by address. Those of the host's directories belong to
-/// libc.
-pub(in crate::process::linked) type Listings = RefCell<BTreeMap<usize, Listing>>;
+/// The addresses of the open [`Listing`]s. Other `DIR` streams belong to libc.
+pub(in crate::process::linked) type Listings = RefCell<BTreeSet<usize>>;
 
-/// An open directory, and what is left of its entries.
-pub(in crate::process::linked) struct Listing {
+/// An open directory, with the records that were read last. They have the layout of `dirent`.
+struct Listing {
     number: c_int,
-    entries: Vec<DirEntry>,
-    /// The entry that was returned last.
-    current: Box<dirent>,
+    records: [u64; 512],
+    next: usize,
+    end: usize,
 }
 
-/// Begins to list an open directory.
 fn list(number: c_int) -> *mut c_void {
-    let listed = file(number).and_then(|file| file.on_disk().map(|folder| wait(fs::read_dir(&folder.path))));
-    let entries = listed.unwrap_or_else(|| Err(std::io::Error::from_raw_os_error(libc::EBADF)));
-    let mut entries = match entries {
-        Ok(entries) => entries,
-        Err(error) => {
-            result(Err::<isize, _>(error));
-            return null_mut();
-        }
-    };
-    entries.reverse();
-    // SAFETY: zero is valid for all parts.
-    let current: Box<dirent> = Box::new(unsafe { std::mem::zeroed() });
-    let address = std::ptr::from_ref(&*current) as usize;
-    KERNEL.listings.borrow_mut().insert(address, Listing { number, entries, current });
-    address as *mut c_void
+    if number < 0 {
+        return null_mut();
+    }
+    let listing = Box::into_raw(Box::new(Listing { number, records: [0; 512], next: 0, end: 0 }));
+    LINKED.listings.borrow_mut().insert(listing as usize);
+    listing.cast()
 }
 
-/// Calls `f` with a listing. Returns `None` if it belongs to the host.
-fn with_listing<R>(listing: *mut c_void, f: impl FnOnce(&mut Listing) -> R) -> Option<R> {
-    process()?;
-    answer(|| KERNEL.listings.borrow_mut().get_mut(&(listing as usize)).map(f))
+/// Returns the listing at an address; `None` if it belongs to libc.
+fn find<'a>(listing: *mut c_void) -> Option<&'a mut Listing> {
+    without_trap()?;
+    // SAFETY: `list` has created it, and a stream is used by one thread at a time.
+    LINKED.listings.borrow().contains(&(listing as usize)).then(|| unsafe { &mut *listing.cast() })
 }
 
 interpose! {
     fn opendir(path: *const c_char) -> *mut c_void, absent null_mut();
     // SAFETY: the caller's own path.
-    if let Some(number) = process().and_then(|_| unsafe { paths::open(libc::AT_FDCWD, path, libc::O_DIRECTORY) }) => {
-        if number < 0 { null_mut() } else { answer(|| list(number)) }
-    };
+    if let Some(_process) = without_trap() => list(unsafe { libc::open(path, libc::O_DIRECTORY | libc::O_CLOEXEC) });
 
     fn fdopendir(number: c_int) -> *mut c_void, absent null_mut();
-    if let Some(_file) = file(number) => answer(|| list(number));
+    if let Some(_process) = without_trap() => list(number);
 
     fn readdir(listing: *mut c_void) -> *mut dirent, absent null_mut();
-    if let Some(entry) = with_listing(listing, Listing::next) => entry;
+    if let Some(listing) = find(listing) => listing.next();
 
     fn readdir64(listing: *mut c_void) -> *mut dirent, absent null_mut();
-    if let Some(entry) = with_listing(listing, Listing::next) => entry;
+    if let Some(listing) = find(listing) => listing.next();
 
     fn dirfd(listing: *mut c_void) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(number) = with_listing(listing, |listing| listing.number) => number;
+    if let Some(listing) = find(listing) => listing.number;
+
+    fn rewinddir(listing: *mut c_void) -> (), absent ();
+    if let Some(listing) = find(listing) => {
+        listing.end = 0;
+        // SAFETY: only numbers.
+        unsafe { libc::lseek(listing.number, 0, libc::SEEK_SET) };
+    };
 
     fn closedir(listing: *mut c_void) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(number) = with_listing(listing, |listing| listing.number) => answer(|| {
-        KERNEL.listings.borrow_mut().remove(&(listing as usize));
-        result(KERNEL.close(number).map(|()| 0)) as c_int
-    });
+    if let Some(number) = find(listing).map(|listing| listing.number) => {
+        LINKED.listings.borrow_mut().remove(&(listing as usize));
+        // SAFETY: the stream owns its memory and its descriptor, and is not used again.
+        unsafe {
+            drop(Box::from_raw(listing.cast::<Listing>()));
+            libc::close(number)
+        }
+    };
 }
 
 impl Listing {
-    /// Returns the next entry; null at the end.
+    /// Returns the next entry; null at the end or after an error.
     fn next(&mut self) -> *mut dirent {
-        let Some(entry) = self.entries.pop() else { return null_mut() };
-        self.current.d_ino = 1;
-        self.current.d_type = if entry.is_dir { libc::DT_DIR } else { libc::DT_REG };
-        self.current.d_reclen = size_of::<dirent>() as u16;
-        // Keep the terminating NUL.
-        let room = self.current.d_name.len() - 1;
-        self.current.d_name.fill(0);
-        for (to, from) in self.current.d_name[..room].iter_mut().zip(entry.name.bytes()) {
-            *to = from as c_char;
+        let records = self.records.as_mut_ptr();
+        if self.next >= self.end {
+            // SAFETY: the records have this room.
+            let length = unsafe {
+                libc::syscall(libc::SYS_getdents64, self.number, records, size_of_val(&self.records))
+            };
+            (self.next, self.end) = (0, length.max(0) as usize);
+            if length <= 0 {
+                return null_mut();
+            }
         }
-        &raw mut *self.current
+        // SAFETY: a record begins there, aligned, and has its length.
+        unsafe {
+            let entry = records.byte_add(self.next).cast::<dirent>();
+            self.next += usize::from((*entry).d_reclen);
+            entry
+        }
     }
 }

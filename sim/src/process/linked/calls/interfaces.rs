@@ -9,7 +9,7 @@ use libc::{ifaddrs, sockaddr};
 use crate::engine::{CONTEXT, with_world};
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::linked::address::RawAddress;
+use crate::kernel::encode_address;
 use crate::process::linked::waiting::answer;
 
 /// Returns a list entry. It is leaked, since a process lists its interfaces only a few times.
@@ -19,8 +19,9 @@ fn entry(name: &'static CStr, ip: IpAddr, kind: c_int, next: *mut ifaddrs) -> *m
         IpAddr::V6(_) => Ipv6Addr::new(0xffff, 0xffff, 0xffff, 0xffff, 0, 0, 0, 0).into(),
     };
     let [address, mask] = [ip, mask].map(|ip| {
-        let address = Box::leak(Box::new(RawAddress::new((ip, 0).into(), libc::AF_UNSPEC)));
-        address.bytes().as_ptr().cast::<sockaddr>().cast_mut()
+        let bytes = encode_address((ip, 0).into(), libc::AF_UNSPEC);
+        let words: Vec<u32> = bytes.as_chunks().0.iter().copied().map(u32::from_ne_bytes).collect();
+        words.leak().as_mut_ptr().cast::<sockaddr>()
     });
     // SAFETY: zero is valid for all parts.
     let mut entry: ifaddrs = unsafe { std::mem::zeroed() };

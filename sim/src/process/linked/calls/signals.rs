@@ -1,69 +1,66 @@
 //! Calls that concern signals.
 
 use std::ffi::c_int;
+use std::mem::zeroed;
 
-use libc::{pid_t, pthread_t, sighandler_t};
+use libc::{pthread_t, sighandler_t};
 
-use super::life::own_number;
-use crate::engine::CONTEXT;
+use crate::guard::interpose::entrance::enter;
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::{fail, interpose};
-use crate::process::linked::waiting::answer;
-use crate::process::linked::{KERNEL, signals};
+use crate::kernel::Action;
+use crate::process::linked::entrance::is_fault;
+use crate::process::linked::thread::{self, Thread};
 
 interpose! {
     fn sigaction(signal: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_calls) = process().filter(|_| !is_fault(signal)) => answer(|| {
-        let node = CONTEXT.with(|context| context.node.get());
-        if !old.is_null() {
-            // SAFETY: zero is valid for all parts, and the caller provides room for the old action.
-            unsafe { old.write(KERNEL.signals.get(node, signal).unwrap_or_else(|| std::mem::zeroed())) };
-        }
-        if !new.is_null() {
-            // SAFETY: the caller's own action.
-            KERNEL.signals.set(node, signal, unsafe { new.read() });
+    if let Some(_calls) = process().filter(|_| !is_fault(signal)) => {
+        // SAFETY: the caller's own actions. A set begins with the word that Linux uses, and zero is valid for all parts.
+        unsafe {
+            let new = new.as_ref().map(|new| Action {
+                handler: new.sa_sigaction as u64,
+                flags: u64::from(new.sa_flags as u32),
+                restorer: 0,
+                mask: (&raw const new.sa_mask).cast::<u64>().read(),
+            });
+            let Some(before) = replace(signal, new) else { return -1 };
+            if !old.is_null() {
+                old.write(zeroed());
+                ((*old).sa_sigaction, (*old).sa_flags) = (before.handler as usize, before.flags as c_int);
+                (&raw mut (*old).sa_mask).cast::<u64>().write(before.mask);
+            }
         }
         0
-    });
+    };
 
     fn signal(number: c_int, handler: sighandler_t) -> sighandler_t, absent libc::SIG_ERR;
-    if let Some(_calls) = process().filter(|_| !is_fault(number)) => answer(|| {
-        let node = CONTEXT.with(|context| context.node.get());
-        // SAFETY: zero is valid for all parts.
-        let mut action: libc::sigaction = unsafe { std::mem::zeroed() };
-        action.sa_sigaction = handler;
-        KERNEL.signals.set(node, number, action).map_or(libc::SIG_DFL, |old| old.sa_sigaction)
-    });
+    if let Some(_calls) = process().filter(|_| !is_fault(number)) => {
+        let action = Action { handler: handler as u64, flags: libc::SA_RESTART as u64, ..Action::default() };
+        replace(number, Some(action)).map_or(libc::SIG_ERR, |old| old.handler as usize)
+    };
 
-    fn kill(process_number: pid_t, signal: c_int) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_calls) = process() => answer(|| {
-        if process_number != own_number() && process_number != 0 {
-            return fail(libc::ESRCH);
-        }
-        send(signal)
-    });
-
-    // Any thread of the process may handle it.
-    fn pthread_kill(thread: pthread_t, signal: c_int) -> c_int, absent libc::ENOSYS;
-    if let Some(_calls) = process() => answer(|| send(signal));
+    fn pthread_kill(number: pthread_t, signal: c_int) -> c_int, absent libc::ENOSYS;
+    if let Some(_calls) = process() => match thread::find(number) {
+        Some(thread) if thread.has_ended() || send(thread, signal) == 0 => 0,
+        Some(_) => libc::EINVAL,
+        None => libc::ESRCH,
+    };
 
     fn raise(signal: c_int) -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_calls) = process() => answer(|| send(signal));
+    if let Some(_calls) = process() => send(thread::current(), signal);
 }
 
-/// Returns whether a signal is a synchronous fault, such as a stack overflow. Its handler is installed on the
-/// host.
-fn is_fault(signal: c_int) -> bool {
-    matches!(signal, libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE)
+/// Returns the action for a signal, and sets a new one. `None` with `errno` set if that fails.
+fn replace(signal: c_int, new: Option<Action>) -> Option<Action> {
+    let (new, mut old) = (new.as_ref().map_or(std::ptr::null(), std::ptr::from_ref), Action::default());
+    // SAFETY: valid actions.
+    let result =
+        unsafe { enter(libc::SYS_rt_sigaction, [signal as u64, new as u64, (&raw mut old) as u64, 8]) };
+    (result == Some(0)).then_some(old)
 }
 
-/// Sends a signal to the running process, which handles it at once.
-fn send(signal: c_int) -> c_int {
-    if signal == 0 {
-        // Signal 0 only checks that the process exists.
-        return 0;
-    }
-    KERNEL.signals.send(CONTEXT.with(|context| context.node.get()), signal);
-    signals::handle();
-    0
+fn send(thread: &Thread, signal: c_int) -> c_int {
+    let arguments = [thread.running.process.pid, thread.in_kernel.tid, signal].map(|it| it as u64);
+    // SAFETY: only numbers.
+    unsafe { enter(libc::SYS_tgkill, arguments) }.unwrap_or(-1) as c_int
 }

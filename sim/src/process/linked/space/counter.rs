@@ -4,7 +4,7 @@
 //! for signals must not. So the handler makes the interrupted code call a routine, which asks by a system call.
 
 use std::arch::naked_asm;
-use std::ffi::{c_int, c_ulong, c_void};
+use std::ffi::{c_int, c_void};
 use std::mem::{transmute, zeroed};
 use std::ptr::{null, null_mut};
 use std::sync::OnceLock;
@@ -12,6 +12,7 @@ use std::sync::OnceLock;
 use libc::{REG_RAX, REG_RCX, REG_RDX, REG_RIP, siginfo_t, ucontext_t};
 
 use crate::guard::interpose::process::process;
+use crate::guard::interpose::spawn::{set_counter_mode, with_counter};
 use crate::guard::suspend;
 
 /// The bytes below the stack pointer that a function may use.
@@ -33,23 +34,7 @@ pub(super) fn trap() -> Result<(), &'static str> {
             libc::sigaction(libc::SIGSEGV, &raw const action, null_mut());
         }
     }
-    set_mode(libc::PR_TSC_SIGSEGV).then_some(()).ok_or("trap `rdtsc`")
-}
-
-/// Calls `f` while the instructions work. A program that is started inherits the fault, and its loader would die of it.
-pub(crate) fn untrapped<R>(f: impl FnOnce() -> R) -> R {
-    let mut mode = libc::PR_TSC_ENABLE;
-    // SAFETY: writes a number.
-    suspend(|| unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) });
-    set_mode(libc::PR_TSC_ENABLE);
-    let result = f();
-    set_mode(mode);
-    result
-}
-
-fn set_mode(mode: c_int) -> bool {
-    // SAFETY: changes only whether the instructions fault.
-    suspend(|| unsafe { libc::prctl(libc::PR_SET_TSC, mode as c_ulong) == 0 })
+    set_counter_mode(libc::PR_TSC_SIGSEGV).then_some(()).ok_or("trap `rdtsc`")
 }
 
 /// Returns the length of the instruction that has faulted, if it reads the counter.
@@ -84,7 +69,7 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
         registers[REG_RIP as usize] = read_clock as *const () as i64;
     } else {
         // SAFETY: every x86-64 processor has the instruction.
-        let count = untrapped(|| unsafe { std::arch::x86_64::_rdtsc() });
+        let count = with_counter(|| unsafe { std::arch::x86_64::_rdtsc() });
         registers[REG_RAX as usize] = (count & 0xffff_ffff) as i64;
         registers[REG_RDX as usize] = (count >> 32) as i64;
         registers[REG_RIP as usize] += length as i64;

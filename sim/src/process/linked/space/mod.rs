@@ -6,7 +6,7 @@
 pub(super) mod allocator;
 pub(super) mod arguments;
 #[cfg(target_arch = "x86_64")]
-pub(crate) mod counter;
+mod counter;
 pub(super) mod inheritance;
 #[cfg(target_arch = "x86_64")]
 mod vdso;

@@ -1,0 +1,211 @@
+//! `epoll`: files that report the events of others.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
+use std::ffi::c_int;
+use std::rc::{Rc, Weak};
+use std::task::Poll;
+use std::time::Duration;
+
+use libc::epoll_event;
+
+use super::caller::{Arguments, Caller, note_wait_for_events};
+use super::clock::ROUND;
+use super::failure::{Result, ensure, errno, known_flags};
+use super::file::{ERROR, File, HANG_UP, IN, Kind};
+use super::memory::{bytes_of, plain, zeroed};
+use super::poll::with_aliases;
+use crate::time;
+
+plain!(epoll_event);
+
+const EDGE: u32 = libc::EPOLLET as u32;
+const ONE_SHOT: u32 = libc::EPOLLONESHOT as u32;
+/// All events and modes. `EPOLLEXCLUSIVE` allows that several instances are woken.
+const KNOWN: c_int = 0x27ff | libc::EPOLLET | libc::EPOLLONESHOT | libc::EPOLLEXCLUSIVE | libc::EPOLLWAKEUP;
+
+#[derive(Default)]
+pub(crate) struct Epoll {
+    interests: RefCell<BTreeMap<Key, Rc<Interest>>>,
+    /// The files that may have events, in the order in which they reported them.
+    ready: RefCell<VecDeque<Rc<Interest>>>,
+}
+
+/// A registration belongs to a descriptor and its file, and lasts as long as the file.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    number: c_int,
+    file: *const File,
+}
+
+/// A registration of a file.
+pub(super) struct Interest {
+    epoll: Weak<File>,
+    file: Weak<File>,
+    key: Key,
+    /// The wanted events and the mode; 0 after an event of a one-shot registration.
+    events: Cell<u32>,
+    data: Cell<u64>,
+    /// Whether it is in the list of ready ones.
+    is_queued: Cell<bool>,
+}
+
+fn epoll_of(file: &File) -> Result<&Epoll> {
+    if let Kind::Epoll(epoll) = &file.kind { Ok(epoll) } else { errno(libc::EINVAL) }
+}
+
+impl Interest {
+    /// Notes that these events may have occurred.
+    pub(super) fn notify(self: &Rc<Interest>, events: u32) {
+        if with_aliases(events) & self.events.get() == 0 {
+            return;
+        }
+        let Some(file) = self.epoll.upgrade() else { return };
+        if let Ok(epoll) = epoll_of(&file) {
+            epoll.queue(self);
+            file.notify(IN);
+        }
+    }
+
+    /// Removes this from its `epoll` instance.
+    pub(super) fn remove(&self) {
+        self.events.set(0);
+        if let Some(file) = self.epoll.upgrade()
+            && let Ok(epoll) = epoll_of(&file)
+        {
+            epoll.interests.borrow_mut().remove(&self.key);
+        }
+    }
+
+    fn present(&self) -> u32 {
+        let wanted = self.events.get();
+        self.file.upgrade().filter(|_| wanted != 0).map_or(0, |file| with_aliases(file.events()) & wanted)
+    }
+}
+
+impl Epoll {
+    fn queue(&self, interest: &Rc<Interest>) {
+        if !interest.is_queued.replace(true) {
+            self.ready.borrow_mut().push_back(interest.clone());
+        }
+    }
+
+    pub(super) fn events(&self) -> u32 {
+        let ready = self.ready.borrow().clone();
+        if ready.iter().any(|interest| interest.present() != 0) { IN } else { 0 }
+    }
+
+    /// Returns the events of at most `room` ready files, as an array of `epoll_event`.
+    fn collect(&self, room: usize) -> Vec<u8> {
+        let mut found = Vec::new();
+        let candidates = self.ready.borrow().len();
+        for _ in 0..candidates {
+            if found.len() == room * size_of::<epoll_event>() {
+                break;
+            }
+            let Some(interest) = self.ready.borrow_mut().pop_front() else { break };
+            interest.is_queued.set(false);
+            let mut event: epoll_event = zeroed();
+            (event.events, event.u64) = (interest.present(), interest.data.get());
+            if event.events == 0 {
+                continue;
+            }
+            found.extend_from_slice(bytes_of(&event));
+            if interest.events.get() & ONE_SHOT != 0 {
+                interest.events.set(0);
+            } else if interest.events.get() & EDGE == 0 {
+                // Level-triggered: reported until the condition is cleared.
+                self.queue(&interest);
+            }
+        }
+        found
+    }
+}
+
+/// Returns whether a file is an `epoll` instance that watches another one, directly or not.
+fn watches(file: &File, other: &File) -> bool {
+    let leads_there = |watched: Rc<File>| std::ptr::eq(&*watched, other) || watches(&watched, other);
+    epoll_of(file).is_ok_and(|epoll| {
+        epoll.interests.borrow().values().filter_map(|it| it.file.upgrade()).any(leads_there)
+    })
+}
+
+impl Caller<'_> {
+    pub(super) fn epoll_create1(&self, flags: u64) -> Result {
+        ensure(flags as c_int & !libc::EPOLL_CLOEXEC == 0, libc::EINVAL)?;
+        self.open(File::new(Kind::Epoll(Epoll::default()), libc::O_RDWR), flags as c_int != 0)
+    }
+
+    pub(super) fn epoll_ctl(&self, [epoll, operation, number, event, ..]: Arguments) -> Result {
+        let operation = operation as c_int;
+        let event: epoll_event =
+            if operation == libc::EPOLL_CTL_DEL { zeroed() } else { self.memory.get(event)? };
+        let (instance, file) = (self.file(epoll)?, self.simulated_file(number, "epoll_ctl")?);
+        let is_always_ready =
+            matches!(file.kind, Kind::Device(_) | Kind::Disk(_) | Kind::Host(_) | Kind::Text(_));
+        ensure(!is_always_ready, libc::EPERM)?;
+        ensure(!Rc::ptr_eq(&instance, &file), libc::EINVAL)?;
+        let epoll = epoll_of(&instance)?;
+        known_flags("epoll_ctl", event.events as c_int, KNOWN)?;
+        let key = Key { number: number as c_int, file: Rc::as_ptr(&file) };
+        let known = epoll.interests.borrow().get(&key).cloned();
+        let interest = match (operation, known) {
+            (libc::EPOLL_CTL_ADD, None) => {
+                ensure(!watches(&file, &instance), libc::ELOOP)?;
+                let interest = Rc::new(Interest {
+                    epoll: Rc::downgrade(&instance),
+                    file: Rc::downgrade(&file),
+                    key,
+                    events: Cell::default(),
+                    data: Cell::default(),
+                    is_queued: Cell::default(),
+                });
+                epoll.interests.borrow_mut().insert(key, interest.clone());
+                file.watchers.borrow_mut().retain(|other| other.epoll.strong_count() > 0);
+                file.watchers.borrow_mut().push(interest.clone());
+                interest
+            }
+            (libc::EPOLL_CTL_ADD, Some(_)) => return errno(libc::EEXIST),
+            (libc::EPOLL_CTL_MOD, Some(interest)) => interest,
+            (libc::EPOLL_CTL_DEL, Some(interest)) => {
+                interest.remove();
+                file.watchers.borrow_mut().retain(|other| !Rc::ptr_eq(other, &interest));
+                return Ok(0);
+            }
+            (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, None) => return errno(libc::ENOENT),
+            _ => return errno(libc::EINVAL),
+        };
+        interest.events.set(event.events | ERROR | HANG_UP);
+        interest.data.set(event.u64);
+        interest.notify(interest.present());
+        Ok(0)
+    }
+
+    /// Answers `epoll_pwait` and `epoll_pwait2`.
+    pub(super) async fn epoll_wait(
+        &self,
+        [epoll, out, room, _, mask, _]: Arguments,
+        timeout: Option<Duration>,
+    ) -> Result {
+        ensure(room as c_int > 0, libc::EINVAL)?;
+        let (file, room) = (self.file(epoll)?, room as c_int as usize);
+        let epoll = epoll_of(&file)?;
+        self.mask_during_call(mask)?;
+        let found = if timeout == Some(Duration::ZERO) {
+            time::sleep(ROUND).await;
+            epoll.collect(room)
+        } else {
+            let waited = self.wait(timeout, |cx| {
+                let found = epoll.collect(room);
+                if !found.is_empty() {
+                    return Poll::Ready(Ok(found));
+                }
+                file.add_waiter(cx.waker());
+                note_wait_for_events();
+                Poll::Pending
+            });
+            waited.await.or(errno(libc::EINTR))?.unwrap_or_default()
+        };
+        self.memory.write(out, &found).map(|()| (found.len() / size_of::<epoll_event>()) as i64)
+    }
+}

@@ -1,0 +1,38 @@
+//! Devices, and the standard streams.
+
+use super::host;
+use crate::kernel::failure::{Result, errno};
+use crate::kernel::identity::random_bytes;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Device {
+    Null,
+    Zero,
+    Full,
+    Random,
+    Output,
+    Errors,
+    /// A file of a process that has ended, whose descriptor the test may still have.
+    Closed,
+}
+
+impl Device {
+    pub(in crate::kernel) fn read(self, limit: usize) -> Result<Vec<u8>> {
+        match self {
+            Device::Null | Device::Output | Device::Errors => Ok(Vec::new()),
+            Device::Zero | Device::Full => Ok(vec![0; limit]),
+            Device::Random => Ok(random_bytes(limit)),
+            Device::Closed => errno(libc::EBADF),
+        }
+    }
+
+    pub(in crate::kernel) fn write(self, bytes: &[u8]) -> Result<usize> {
+        match self {
+            Device::Null | Device::Zero | Device::Random => Ok(bytes.len()),
+            Device::Full => errno(libc::ENOSPC),
+            Device::Output => host::print(libc::STDOUT_FILENO, bytes),
+            Device::Errors => host::print(libc::STDERR_FILENO, bytes),
+            Device::Closed => errno(libc::EBADF),
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Pipes, with and without a name.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::ffi::c_int;
+use std::rc::{Rc, Weak};
+use std::task::Poll;
+
+use super::caller::{Arguments, Caller};
+use super::failure::{Result, ensure, errno, known_flags};
+use super::file::{ANY, ERROR, File, HANG_UP, IN, Kind, OUT};
+
+/// A pipe holds whole pages. A write of at most one page is never split.
+const PAGE: usize = 4096;
+const DEFAULT_PAGES: usize = 16;
+const MAX_PAGES: usize = 256;
+
+/// What the ends of a pipe share.
+pub(super) struct Channel {
+    pages: RefCell<VecDeque<Page>>,
+    capacity: Cell<usize>,
+    readers: Cell<usize>,
+    writers: Cell<usize>,
+    /// How often an end was opened for reading, and for writing.
+    opens: Cell<[u64; 2]>,
+    ends: RefCell<Vec<Weak<File>>>,
+}
+
+struct Page {
+    bytes: Vec<u8>,
+    /// The number of bytes that were read.
+    start: usize,
+}
+
+/// One end of a pipe.
+pub(crate) struct Pipe {
+    channel: Rc<Channel>,
+    reads: bool,
+    writes: bool,
+}
+
+impl Channel {
+    pub(super) fn new() -> Rc<Channel> {
+        Rc::new(Channel {
+            pages: RefCell::default(),
+            capacity: Cell::new(DEFAULT_PAGES),
+            readers: Cell::default(),
+            writers: Cell::default(),
+            opens: Cell::default(),
+            ends: RefCell::default(),
+        })
+    }
+
+    fn open(self: &Rc<Channel>, flags: c_int) -> Rc<File> {
+        let (reads, writes) = (flags & 3 != libc::O_WRONLY, flags & 3 != libc::O_RDONLY);
+        self.readers.set(self.readers.get() + usize::from(reads));
+        self.writers.set(self.writers.get() + usize::from(writes));
+        self.opens.update(|[read, write]| [read + u64::from(reads), write + u64::from(writes)]);
+        self.notify(0);
+        let file = File::new(Kind::Pipe(Pipe { channel: self.clone(), reads, writes }), flags);
+        self.ends.borrow_mut().retain(|end| end.strong_count() > 0);
+        self.ends.borrow_mut().push(Rc::downgrade(&file));
+        file
+    }
+
+    fn notify(&self, events: u32) {
+        self.ends.borrow().iter().filter_map(Weak::upgrade).for_each(|end| end.notify(events));
+    }
+
+    /// Appends as many bytes as fit, and returns their number.
+    fn push(&self, bytes: &[u8], is_start: bool) -> usize {
+        let mut pages = self.pages.borrow_mut();
+        let mut rest = bytes;
+        // What exceeds whole pages joins the last page, if it fits there.
+        let odd = bytes.len() % PAGE;
+        if let Some(last) = pages.back_mut().filter(|last| is_start && last.bytes.len() + odd <= PAGE) {
+            last.bytes.extend(&rest[..odd]);
+            rest = &rest[odd..];
+        }
+        while !rest.is_empty() && pages.len() < self.capacity.get() {
+            let (now, later) = rest.split_at(rest.len().min(PAGE));
+            pages.push_back(Page { bytes: now.to_vec(), start: 0 });
+            rest = later;
+        }
+        bytes.len() - rest.len()
+    }
+}
+
+impl Pipe {
+    pub(super) fn events(&self) -> u32 {
+        let channel = &self.channel;
+        let pages = channel.pages.borrow().len();
+        let all = [
+            (self.reads && pages > 0, IN),
+            (self.reads && channel.writers.get() == 0 && channel.opens.get()[1] > 0, HANG_UP),
+            (self.writes && pages < channel.capacity.get(), OUT),
+            (self.writes && channel.readers.get() == 0, ERROR),
+        ];
+        all.iter().filter(|(is_set, _)| *is_set).fold(0, |events, (_, event)| events | event)
+    }
+
+    pub(super) fn unread(&self) -> usize {
+        self.channel.pages.borrow().iter().map(|page| page.bytes.len() - page.start).sum()
+    }
+
+    pub(super) fn capacity(&self) -> i64 {
+        (self.channel.capacity.get() * PAGE) as i64
+    }
+
+    pub(super) fn set_capacity(&self, bytes: u32) -> Result {
+        let pages = (bytes as usize).div_ceil(PAGE).next_power_of_two();
+        ensure(pages <= MAX_PAGES, libc::EPERM)?;
+        ensure(pages >= self.channel.pages.borrow().len(), libc::EBUSY)?;
+        self.channel.capacity.set(pages);
+        self.channel.notify(OUT);
+        Ok(self.capacity())
+    }
+
+    pub(super) fn read(&self, limit: usize) -> Poll<Result<Vec<u8>>> {
+        let mut bytes = Vec::new();
+        let mut pages = self.channel.pages.borrow_mut();
+        let was_full = pages.len() == self.channel.capacity.get();
+        if pages.is_empty() && limit > 0 && self.channel.writers.get() > 0 {
+            return Poll::Pending;
+        }
+        while let Some(page) = pages.front_mut().filter(|_| bytes.len() < limit) {
+            let count = (page.bytes.len() - page.start).min(limit - bytes.len());
+            bytes.extend(&page.bytes[page.start..][..count]);
+            page.start += count;
+            if page.start == page.bytes.len() {
+                pages.pop_front();
+            }
+        }
+        let has_new_room = was_full && pages.len() < self.channel.capacity.get();
+        drop(pages);
+        if has_new_room {
+            self.channel.notify(OUT);
+        }
+        Poll::Ready(Ok(bytes))
+    }
+
+    pub(super) async fn write(&self, caller: &Caller<'_>, file: &File, bytes: &[u8]) -> Result<usize> {
+        let mut written = 0;
+        let result = caller.block_on(file, false, None, || {
+            if self.channel.readers.get() == 0 && !bytes.is_empty() {
+                caller.raise(libc::SIGPIPE);
+                return Poll::Ready(errno(libc::EPIPE));
+            }
+            let count = self.channel.push(&bytes[written..], written == 0);
+            written += count;
+            if count > 0 {
+                self.channel.notify(IN);
+            }
+            if written == bytes.len() { Poll::Ready(Ok(())) } else { Poll::Pending }
+        });
+        let result = result.await;
+        if written > 0 { Ok(written) } else { result.map(|()| 0) }
+    }
+}
+
+impl Drop for Pipe {
+    fn drop(&mut self) {
+        let Channel { readers, writers, .. } = &*self.channel;
+        readers.set(readers.get() - usize::from(self.reads));
+        writers.set(writers.get() - usize::from(self.writes));
+        if readers.get() == 0 || writers.get() == 0 {
+            self.channel.notify(ANY);
+        }
+    }
+}
+
+impl Caller<'_> {
+    pub(super) fn pipe2(&self, [out, flags, ..]: Arguments) -> Result {
+        let flags = flags as c_int;
+        known_flags("pipe2", flags, libc::O_NONBLOCK | libc::O_CLOEXEC)?;
+        let channel = Channel::new();
+        let ends =
+            [libc::O_RDONLY, libc::O_WRONLY].map(|access| channel.open(access | flags & libc::O_NONBLOCK));
+        self.open_pair(ends, flags & libc::O_CLOEXEC != 0, out)
+    }
+
+    /// Opens a pipe that has a name, and waits for its other end.
+    pub(super) async fn open_pipe(&self, channel: &Rc<Channel>, flags: c_int) -> Result<Rc<File>> {
+        let (writes, is_nonblocking) = (flags & 3 == libc::O_WRONLY, flags & libc::O_NONBLOCK != 0);
+        let (others, side) = if writes { (&channel.readers, 0) } else { (&channel.writers, 1) };
+        ensure(!(writes && is_nonblocking && others.get() == 0), libc::ENXIO)?;
+        let file = channel.open(flags);
+        let opens = channel.opens.get()[side];
+        if !is_nonblocking && others.get() == 0 {
+            let has_partner =
+                || if channel.opens.get()[side] > opens { Poll::Ready(Ok(())) } else { Poll::Pending };
+            self.block_on(&file, false, None, has_partner).await?;
+        }
+        Ok(file)
+    }
+}

@@ -1,0 +1,135 @@
+//! `poll` and `select`.
+
+use std::ffi::c_int;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use libc::pollfd;
+
+use super::caller::{Arguments, Caller, note_wait_for_events};
+use super::clock::{Clock, ROUND};
+use super::failure::{Failure, Result, ensure, errno, refuse};
+use super::file::{ERROR, File, HANG_UP, IN, OUT};
+use super::memory::{bytes_of, plain, timespec_of};
+
+plain!(pollfd);
+
+const INVALID: u32 = libc::POLLNVAL as u32;
+
+/// Adds the other names of `IN` and `OUT` to events.
+pub(super) fn with_aliases(events: u32) -> u32 {
+    let alias = |event, alias: c_int| if events & event != 0 { alias as u32 } else { 0 };
+    events | alias(IN, libc::EPOLLRDNORM) | alias(OUT, libc::EPOLLWRNORM)
+}
+
+/// Converts a timeout of `poll` or `epoll_wait`. A negative one means none.
+pub(super) fn milliseconds(timeout: u64) -> Option<Duration> {
+    u64::try_from(timeout as c_int).ok().map(Duration::from_millis)
+}
+
+/// A file that a call waits for.
+struct Watched {
+    /// `None` for a descriptor that is not open.
+    file: Option<Rc<File>>,
+    wanted: u32,
+    present: u32,
+}
+
+impl Caller<'_> {
+    /// Returns the file of a descriptor, for a call that cannot be left to Linux.
+    pub(super) fn simulated_file(&self, number: u64, call: &str) -> Result<Rc<File>> {
+        match self.file(number) {
+            Err(Failure::Native) => {
+                refuse(format!("{call} with a real file of the test: its events are not simulated"))
+            }
+            file => file,
+        }
+    }
+
+    fn watched(&self, number: c_int, wanted: u32) -> Result<Watched> {
+        match self.simulated_file(number as u64, "poll or select") {
+            Ok(file) => Ok(Watched { file: Some(file), wanted, present: 0 }),
+            Err(Failure::Errno(_)) => {
+                Ok(Watched { file: None, wanted, present: if number < 0 { 0 } else { INVALID } })
+            }
+            Err(refusal) => Err(refusal),
+        }
+    }
+
+    async fn wait_for_any(&self, all: &mut [Watched], timeout: Option<Duration>) -> Result<()> {
+        let waited = self.wait(timeout.map(|timeout| timeout.max(ROUND)), |cx| {
+            for watched in &mut *all {
+                if let Some(file) = &watched.file {
+                    watched.present = with_aliases(file.events()) & watched.wanted;
+                }
+            }
+            if all.iter().any(|watched| watched.present != 0) {
+                return Poll::Ready(Ok(()));
+            }
+            all.iter()
+                .filter_map(|watched| watched.file.as_ref())
+                .for_each(|file| file.add_waiter(cx.waker()));
+            note_wait_for_events();
+            Poll::Pending
+        });
+        waited.await.map(drop).or(errno(libc::EINTR))
+    }
+
+    pub(super) async fn poll(&self, address: u64, count: u64, timeout: Option<Duration>) -> Result {
+        ensure(count <= self.process.limits.open_files(), libc::EINVAL)?;
+        let mut entries = self.memory.get_array::<pollfd>(address, count as usize)?;
+        let watch = |entry: &pollfd| self.watched(entry.fd, u32::from(entry.events as u16) | ERROR | HANG_UP);
+        let mut all = entries.iter().map(watch).collect::<Result<Vec<_>>>()?;
+        let waited = self.wait_for_any(&mut all, timeout).await;
+        entries.iter_mut().zip(&all).for_each(|(entry, watched)| entry.revents = watched.present as i16);
+        self.memory.write(address, &entries.iter().flat_map(bytes_of).copied().collect::<Vec<u8>>())?;
+        waited.map(|()| all.iter().filter(|watched| watched.present != 0).count() as i64)
+    }
+
+    pub(super) async fn ppoll(&self, [address, count, timeout, mask, ..]: Arguments) -> Result {
+        let timeout = self.memory.duration(timeout)?;
+        self.mask_during_call(mask)?;
+        self.poll(address, count, timeout).await
+    }
+
+    /// Answers `select`, without the timeout that is left.
+    pub(super) async fn select(
+        &self,
+        [count, read, write, except, ..]: Arguments,
+        timeout: Option<Duration>,
+    ) -> Result {
+        const EVENTS: [u32; 3] = [IN | HANG_UP | ERROR, OUT | ERROR, libc::EPOLLPRI as u32];
+        ensure(count as c_int >= 0, libc::EINVAL)?;
+        let count = u64::from(count as u32).min(self.process.limits.open_files().max(1024)) as usize;
+        let addresses = [read, write, except];
+        let length = count.div_ceil(64) * 8;
+        let (mut bits, mut all) = (Vec::new(), Vec::new());
+        for (set, address) in addresses.into_iter().enumerate().filter(|(_, address)| *address != 0) {
+            let bytes = self.memory.bytes(address, length)?;
+            for number in (0..count).filter(|number| bytes[number / 8] >> (number % 8) & 1 != 0) {
+                bits.push((set, number));
+                all.push(self.watched(number as c_int, EVENTS[set])?);
+            }
+        }
+        ensure(all.iter().all(|watched| watched.file.is_some()), libc::EBADF)?;
+        self.wait_for_any(&mut all, timeout).await?;
+        let mut sets = addresses.map(|_| vec![0_u8; length]);
+        let ready = bits.iter().zip(&all).filter(|(_, watched)| watched.present != 0);
+        let ready = ready.map(|((set, number), _)| sets[*set][number / 8] |= 1 << (number % 8)).count();
+        for (address, set) in addresses.into_iter().zip(sets).filter(|(address, _)| *address != 0) {
+            self.memory.write(address, &set)?;
+        }
+        Ok(ready as i64)
+    }
+
+    pub(super) async fn pselect6(&self, arguments: Arguments) -> Result {
+        let [.., time, mask] = arguments;
+        let timeout = self.memory.duration(time)?;
+        let end = Clock::Monotonic.now() + timeout.unwrap_or_default();
+        self.mask_during_call(self.memory.get_optional(mask)?.unwrap_or(0))?;
+        let result = self.select(arguments, timeout).await;
+        self.memory.put_optional(time, &timespec_of(end.saturating_sub(Clock::Monotonic.now())))?;
+        result
+    }
+}

@@ -1,0 +1,129 @@
+//! Processes and their threads, as the kernel knows them.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::ffi::c_int;
+use std::rc::Rc;
+
+use libc::pid_t;
+
+use super::descriptors::Descriptor;
+use super::file::{File, Kind};
+use super::fs::{Device, Place};
+use super::identity::{Identity, Limits};
+use super::signal::{Signals, ThreadSignals};
+use super::timer::Timers;
+use super::{Kernel, on_node};
+use crate::NodeId;
+use crate::engine::with_world;
+
+/// The first tid of a thread other than a main thread, above all pids.
+const FIRST_THREAD: pid_t = 1 << 21;
+
+pub(crate) struct Process {
+    pub(crate) node: NodeId,
+    pub(crate) pid: pid_t,
+    /// The arguments, each followed by a zero byte.
+    pub(super) command_line: Vec<u8>,
+    pub(super) descriptors: RefCell<BTreeMap<c_int, Descriptor>>,
+    /// The working directory.
+    pub(super) folder: RefCell<Place>,
+    pub(super) umask: Cell<u32>,
+    pub(crate) identity: Cell<Identity>,
+    pub(super) limits: Limits,
+    pub(crate) signals: Signals,
+    pub(super) timers: Timers,
+    /// The threads that have not ended, oldest first.
+    pub(super) threads: RefCell<Vec<Rc<Thread>>>,
+    pub(super) has_ended: Cell<bool>,
+}
+
+#[derive(Default)]
+pub(crate) struct Thread {
+    pub(crate) tid: pid_t,
+    /// The name, filled with zero bytes.
+    pub(crate) name: Cell<[u8; 16]>,
+    /// The tid that the libc of a linked process has noted, and passes to calls for a `pthread_t`.
+    pub(crate) alias: Cell<pid_t>,
+    pub(super) niceness: Cell<c_int>,
+    pub(crate) signals: ThreadSignals,
+}
+
+impl Process {
+    /// Returns whether this is the test itself, whose files are those of this machine.
+    pub(crate) fn is_test(&self) -> bool {
+        self.node == NodeId::WORLD
+    }
+
+    pub(crate) fn end_thread(&self, thread: &Rc<Thread>) {
+        self.threads.borrow_mut().retain(|other| !Rc::ptr_eq(other, thread));
+    }
+}
+
+impl Kernel {
+    /// Creates the process of a node that starts.
+    pub(crate) fn start_process(&self, node: NodeId, command_line: Vec<u8>) -> Rc<Process> {
+        let starts = with_world(|world| world.nodes[node.index()].starts);
+        let streams = [
+            (Device::Null, libc::O_RDONLY),
+            (Device::Output, libc::O_WRONLY),
+            (Device::Errors, libc::O_WRONLY),
+        ];
+        let streams = streams.map(|(device, flags)| Descriptor {
+            file: on_node(node, || File::new(Kind::Device(device), flags)),
+            close_on_exec: false,
+        });
+        Rc::new(Process {
+            node,
+            // Distinct for each start, and in the usual range.
+            pid: (node.index() as u64 * 1000 + starts + u64::from(node == NodeId::WORLD)) as pid_t,
+            command_line,
+            descriptors: RefCell::new((0..).zip(streams).collect()),
+            folder: RefCell::new(Place::root()),
+            umask: Cell::new(0o022),
+            identity: Cell::default(),
+            limits: Limits::default(),
+            signals: Signals::default(),
+            timers: Timers::default(),
+            threads: RefCell::default(),
+            has_ended: Cell::new(false),
+        })
+    }
+
+    /// Adds a thread to a process. The tid of the first one is the pid.
+    pub(crate) fn start_thread(&self, process: &Process, creator: Option<&Thread>) -> Rc<Thread> {
+        let is_first = process.threads.borrow().is_empty();
+        self.started_threads.update(|count| count + pid_t::from(!is_first));
+        let tid = if is_first { process.pid } else { FIRST_THREAD + self.started_threads.get() };
+        let thread = Rc::new(Thread { tid, ..Thread::default() });
+        if let Some(creator) = creator {
+            thread.name.set(creator.name.get());
+            thread.signals.mask.set(creator.signals.mask.get());
+        } else {
+            thread.set_name(with_world(|world| world.nodes[process.node.index()].name.clone()).as_bytes());
+        }
+        process.threads.borrow_mut().push(thread.clone());
+        thread
+    }
+
+    /// Releases what a process holds. Its threads never run again.
+    pub(crate) fn end_process(&self, process: &Rc<Process>) {
+        if process.has_ended.replace(true) {
+            return;
+        }
+        process.timers.cancel_all();
+        self.files.end_process(process);
+        self.close_all(process);
+        self.futexes.forget(process.pid);
+        process.threads.take();
+    }
+}
+
+impl Thread {
+    /// Sets as much of a name as fits.
+    pub(crate) fn set_name(&self, name: &[u8]) {
+        let mut padded = [0; 16];
+        padded[..15].iter_mut().zip(name).for_each(|(to, from)| *to = *from);
+        self.name.set(padded);
+    }
+}

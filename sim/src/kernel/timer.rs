@@ -1,0 +1,269 @@
+//! Timers that make a file readable or send a signal: `timerfd`, `setitimer`, `alarm` and `timer_create`.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::ffi::c_int;
+use std::future::Future;
+use std::pin::Pin;
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
+
+use super::caller::{Arguments, Caller};
+use super::clock::Clock;
+use super::failure::{Result, ensure, errno, known_flags, refuse};
+use super::file::{File, IN, Kind};
+use super::memory::{duration_of, plain, timespec_of, timeval_of};
+use super::on_node;
+use super::process::Process;
+use super::shared::Shared;
+use super::signal::Signal;
+use crate::time::{self, Sleep};
+
+plain!(libc::sigevent);
+
+pub(crate) struct Timer {
+    process: Weak<Process>,
+    clock: Clock,
+    target: RefCell<Target>,
+    /// The next expiry on the monotonic clock.
+    deadline: Cell<Option<Duration>>,
+    interval: Cell<Duration>,
+    /// The expiries since a file was last read.
+    expiries: Cell<u64>,
+    sleep: RefCell<Option<Pin<Box<Sleep>>>>,
+    waker: Waker,
+}
+
+enum Target {
+    Nothing,
+    File(Weak<File>),
+    /// The process, or one of its threads.
+    Signal {
+        signal: Signal,
+        tid: Option<c_int>,
+    },
+}
+
+/// The time until the next expiry, which is zero for a timer that is off, and the time between later ones.
+#[derive(Clone, Copy, Default)]
+struct Setting {
+    value: Duration,
+    interval: Duration,
+}
+
+/// The timers of a process, by id.
+#[derive(Default)]
+pub(super) struct Timers {
+    by_id: RefCell<BTreeMap<c_int, Rc<Timer>>>,
+    next_id: Cell<c_int>,
+}
+
+/// The id of the timer of `setitimer` and `alarm`.
+const ALARM: c_int = -1;
+
+impl Timers {
+    pub(super) fn cancel_all(&self) {
+        self.by_id.take();
+    }
+}
+
+struct Expires(Shared<Weak<Timer>>);
+
+impl Wake for Expires {
+    fn wake(self: Arc<Expires>) {
+        if let Some(timer) = self.0.upgrade()
+            && let Some(process) = timer.process.upgrade().filter(|process| !process.has_ended.get())
+        {
+            on_node(process.node, || timer.expire(&process));
+        }
+    }
+}
+
+impl Timer {
+    fn new(process: &Rc<Process>, clock: Clock, target: Target) -> Rc<Timer> {
+        Rc::new_cyclic(|this| Timer {
+            process: Rc::downgrade(process),
+            clock,
+            target: RefCell::new(target),
+            deadline: Cell::default(),
+            interval: Cell::default(),
+            expiries: Cell::default(),
+            sleep: RefCell::default(),
+            waker: Waker::from(Arc::new(Expires(Shared::new(this.clone())))),
+        })
+    }
+
+    /// Counts the expiries up to now.
+    fn advance(&self) {
+        let (now, interval) = (Clock::Monotonic.now(), self.interval.get());
+        let Some(deadline) = self.deadline.get().filter(|deadline| *deadline <= now) else { return };
+        let periods = (now - deadline).as_nanos().checked_div(interval.as_nanos()).unwrap_or(0) as u64 + 1;
+        self.expiries.set(self.expiries.get().saturating_add(periods));
+        let next = deadline + Duration::from_nanos(periods * interval.as_nanos() as u64);
+        self.deadline.set((!interval.is_zero()).then_some(next));
+    }
+
+    fn arm(&self) {
+        let mut sleep =
+            self.deadline.get().map(|at| Box::pin(time::sleep(at.saturating_sub(Clock::Monotonic.now()))));
+        let is_due = sleep
+            .as_mut()
+            .is_some_and(|it| it.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready());
+        self.sleep.replace(sleep);
+        if is_due {
+            self.waker.wake_by_ref();
+        }
+    }
+
+    fn expire(&self, process: &Process) {
+        self.advance();
+        if self.expiries.get() == 0 {
+            return self.arm();
+        }
+        match &*self.target.borrow() {
+            Target::Nothing => {}
+            // Reading the file arms the timer again.
+            Target::File(file) => _ = file.upgrade().inspect(|file| file.notify(IN)),
+            Target::Signal { signal, tid } => {
+                self.expiries.set(0);
+                process.send_once(*signal, *tid);
+                self.arm();
+            }
+        }
+    }
+
+    fn get(&self) -> Setting {
+        let (now, interval) = (Clock::Monotonic.now(), self.interval.get());
+        let value = self.deadline.get().map_or(Duration::ZERO, |deadline| match now.checked_sub(deadline) {
+            None => deadline - now,
+            Some(_) if interval.is_zero() => Duration::ZERO,
+            Some(late) => interval - Duration::from_nanos((late.as_nanos() % interval.as_nanos()) as u64),
+        });
+        Setting { value, interval }
+    }
+
+    /// Sets the timer, and returns its previous setting.
+    fn set(&self, Setting { value, interval }: Setting, is_absolute: bool) -> Setting {
+        let previous = self.get();
+        let delay = if is_absolute { value.saturating_sub(self.clock.now()) } else { value };
+        self.deadline.set((!value.is_zero()).then(|| Clock::Monotonic.now() + delay));
+        self.interval.set(interval);
+        self.expiries.set(0);
+        self.arm();
+        previous
+    }
+
+    pub(super) fn events(&self) -> u32 {
+        if self.expiries.get() > 0 { IN } else { 0 }
+    }
+
+    pub(super) fn read(&self, limit: usize) -> Poll<Result<Vec<u8>>> {
+        ensure(limit >= 8, libc::EINVAL)?;
+        self.advance();
+        match self.expiries.take() {
+            0 => Poll::Pending,
+            expiries => {
+                self.arm();
+                Poll::Ready(Ok(expiries.to_ne_bytes().to_vec()))
+            }
+        }
+    }
+}
+
+impl Caller<'_> {
+    pub(super) fn timerfd_create(&self, [clock, flags, ..]: Arguments) -> Result {
+        let flags = flags as c_int;
+        ensure(flags & !(libc::TFD_NONBLOCK | libc::TFD_CLOEXEC) == 0, libc::EINVAL)?;
+        let timer = Timer::new(self.process, Clock::from_id(clock)?, Target::Nothing);
+        let file = File::new(Kind::Timer(timer.clone()), libc::O_RDWR | flags & libc::TFD_NONBLOCK);
+        timer.target.replace(Target::File(Rc::downgrade(&file)));
+        self.open(file, flags & libc::TFD_CLOEXEC != 0)
+    }
+
+    pub(super) fn timer_of_file(&self, number: u64) -> Result<Rc<Timer>> {
+        if let Kind::Timer(timer) = &self.file(number)?.kind {
+            Ok(timer.clone())
+        } else {
+            errno(libc::EINVAL)
+        }
+    }
+
+    pub(super) fn timer_by_id(&self, id: u64) -> Result<Rc<Timer>> {
+        let found = self.process.timers.by_id.borrow().get(&(id as c_int)).cloned();
+        found.filter(|_| id as c_int != ALARM).map_or(errno(libc::EINVAL), Ok)
+    }
+
+    /// Answers `timerfd_settime` and `timer_settime`.
+    pub(super) fn set_timer(&self, timer: &Timer, [_, flags, new, old, ..]: Arguments) -> Result {
+        known_flags("the setting of a timer", flags as c_int, libc::TIMER_ABSTIME)?;
+        let [interval, value] = self.memory.get::<[libc::timespec; 2]>(new)?.map(duration_of);
+        let previous = timer.set(Setting { value: value?, interval: interval? }, flags as c_int != 0);
+        self.memory.put_optional(old, &[previous.interval, previous.value].map(timespec_of)).map(|()| 0)
+    }
+
+    /// Answers `timerfd_gettime` and `timer_gettime`.
+    pub(super) fn get_timer(&self, timer: &Timer, out: u64) -> Result {
+        let Setting { value, interval } = timer.get();
+        self.memory.put(out, &[interval, value].map(timespec_of)).map(|()| 0)
+    }
+
+    pub(super) fn timer_create(&self, [clock, event, out, ..]: Arguments) -> Result {
+        let timers = &self.process.timers;
+        let id = timers.next_id.replace(timers.next_id.get() + 1);
+        let signal = |number, value| Signal { number, code: libc::SI_TIMER, sender: id, value };
+        let target = match self.memory.get_optional::<libc::sigevent>(event)? {
+            None => Target::Signal { signal: signal(libc::SIGALRM, id as u64), tid: None },
+            Some(event) if event.sigev_notify == libc::SIGEV_NONE => Target::Nothing,
+            Some(event) => {
+                ensure((1..=64).contains(&event.sigev_signo), libc::EINVAL)?;
+                let tid =
+                    (event.sigev_notify == libc::SIGEV_THREAD_ID).then_some(event.sigev_notify_thread_id);
+                Target::Signal { signal: signal(event.sigev_signo, event.sigev_value.sival_ptr as u64), tid }
+            }
+        };
+        timers.by_id.borrow_mut().insert(id, Timer::new(self.process, Clock::from_id(clock)?, target));
+        self.memory.put(out, &id).map(|()| 0)
+    }
+
+    pub(super) fn timer_delete(&self, id: u64) -> Result {
+        self.timer_by_id(id)?;
+        self.process.timers.by_id.borrow_mut().remove(&(id as c_int));
+        Ok(0)
+    }
+
+    fn alarm_timer(&self, which: u64) -> Result<Rc<Timer>> {
+        if which as c_int != libc::ITIMER_REAL {
+            return refuse(
+                "setitimer for used processor time: computing takes no virtual time; turn the profiler off",
+            );
+        }
+        let signal = Signal { number: libc::SIGALRM, code: libc::SI_KERNEL, sender: 0, value: 0 };
+        let create = || Timer::new(self.process, Clock::Monotonic, Target::Signal { signal, tid: None });
+        Ok(self.process.timers.by_id.borrow_mut().entry(ALARM).or_insert_with(create).clone())
+    }
+
+    pub(super) fn setitimer(&self, [which, new, old, ..]: Arguments) -> Result {
+        let times = self.memory.get::<[libc::timeval; 2]>(new)?;
+        let convert = |time: libc::timeval| libc::timespec {
+            tv_sec: time.tv_sec,
+            tv_nsec: time.tv_usec.saturating_mul(1000),
+        };
+        let [interval, value] = times.map(convert).map(duration_of);
+        let previous = self.alarm_timer(which)?.set(Setting { value: value?, interval: interval? }, false);
+        self.memory.put_optional(old, &[previous.interval, previous.value].map(timeval_of)).map(|()| 0)
+    }
+
+    pub(super) fn getitimer(&self, [which, out, ..]: Arguments) -> Result {
+        let Setting { value, interval } = self.alarm_timer(which)?.get();
+        self.memory.put(out, &[interval, value].map(timeval_of)).map(|()| 0)
+    }
+
+    #[cfg(target_arch = "x86_64")]
+    pub(super) fn alarm(&self, seconds: u64) -> Result {
+        let setting = Setting { value: Duration::from_secs((seconds as u32).into()), ..Setting::default() };
+        let left = self.alarm_timer(0)?.set(setting, false).value;
+        Ok(((left + Duration::from_millis(500)).as_secs()).max((!left.is_zero()).into()) as i64)
+    }
+}
