@@ -57,6 +57,8 @@ pub(crate) struct Node {
     /// The disk, created at its first use.
     pub(crate) disk: Option<Box<crate::disk::Disk>>,
     pub(crate) disk_stream: StreamId,
+    /// Its program, if it runs an executable.
+    pub(crate) executable: Option<Rc<crate::process::Handle>>,
 }
 
 impl Node {
@@ -84,6 +86,7 @@ impl Node {
             terminations_received: 0,
             disk: None,
             disk_stream: StreamId::NONE,
+            executable: None,
         }
     }
 }

@@ -25,7 +25,7 @@ const READINGS: u64 = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Clock {
-    /// Also the clock of used processor time, as if a process computed all the time.
+    /// Also the clock of used processor time of a linked process, as if it computed all the time.
     Monotonic,
     Wall,
 }
@@ -67,6 +67,13 @@ pub(crate) fn is_spinning() -> bool {
     CONTEXT.with(|context| context.untimed_calls.get()) > READINGS
 }
 
+/// Returns the `rusage` that has only this processor time.
+pub(super) fn usage(time: Duration) -> libc::rusage {
+    let mut used: libc::rusage = zeroed();
+    used.ru_utime = timeval_of(time);
+    used
+}
+
 impl Kernel {
     /// Advances time for busy-waiting code: by more each time, up to a millisecond.
     pub(crate) async fn let_time_pass(&self) {
@@ -88,8 +95,23 @@ impl Caller<'_> {
         clock.now()
     }
 
+    /// Returns the processor time of the caller's process, thread or children, as `getrusage` names them.
+    async fn processor_time(&self, who: c_int) -> Duration {
+        match who {
+            libc::RUSAGE_CHILDREN => self.process.family.used_by_children.get(),
+            _ if self.process.is_linked() => self.read_clock(Clock::Monotonic).await,
+            libc::RUSAGE_THREAD => self.thread.used.get(),
+            _ => self.process.family.used.get(),
+        }
+    }
+
     pub(super) async fn clock_gettime(&self, [clock, out, ..]: Arguments) -> Result {
-        self.memory.put(out, &timespec_of(self.read_clock(Clock::from_id(clock)?).await)).map(|()| 0)
+        let time = match clock as c_int {
+            libc::CLOCK_THREAD_CPUTIME_ID => self.processor_time(libc::RUSAGE_THREAD).await,
+            libc::CLOCK_PROCESS_CPUTIME_ID | ..0 => self.processor_time(libc::RUSAGE_SELF).await,
+            _ => self.read_clock(Clock::from_id(clock)?).await,
+        };
+        self.memory.put(out, &timespec_of(time)).map(|()| 0)
     }
 
     pub(super) fn clock_getres(&self, [clock, out, ..]: Arguments) -> Result {
@@ -103,16 +125,14 @@ impl Caller<'_> {
     }
 
     pub(super) async fn getrusage(&self, [who, out, ..]: Arguments) -> Result {
-        let mut used: libc::rusage = zeroed();
-        if who as c_int != libc::RUSAGE_CHILDREN {
-            used.ru_utime = timeval_of(self.read_clock(Clock::Monotonic).await);
-        }
-        self.memory.put(out, &used).map(|()| 0)
+        self.memory.put(out, &usage(self.processor_time(who as c_int).await)).map(|()| 0)
     }
 
     pub(super) async fn times(&self, out: u64) -> Result {
-        let ticks = self.read_clock(Clock::Monotonic).await.as_millis() as i64 / 10;
-        self.memory.put_optional(out, &[ticks, 0, 0, 0]).map(|()| ticks)
+        let ticks = |time: Duration| time.as_millis() as i64 / 10;
+        let own = ticks(self.processor_time(libc::RUSAGE_SELF).await);
+        let children = ticks(self.processor_time(libc::RUSAGE_CHILDREN).await);
+        self.memory.put_optional(out, &[own, 0, children, 0]).map(|()| ticks(Clock::Monotonic.now()))
     }
 
     pub(super) async fn clock_nanosleep(&self, [clock, flags, time, rest, ..]: Arguments) -> Result {

@@ -1,6 +1,6 @@
 //! The descriptors of processes.
 //!
-//! Each process has its own, and gets the lowest free number. But linked processes share a heap with each other and with the
+//! Each process has its own, and gets the lowest free number. But linked processes (unlike executables) share a heap with each other and with the
 //! test, and so pass on values that contain a descriptor: the waker of a tokio task has that of an `eventfd`. So a number is
 //! free only if none of them uses it, and each can reach a descriptor of another one.
 
@@ -86,7 +86,7 @@ impl Kernel {
         let of = |process: &Process| process.descriptors.borrow().get(&number).cloned();
         match of(process).or_else(|| of(&*self.owner(number)?)) {
             Some(descriptor) => Ok(descriptor),
-            None if number > 2 && host::is_open(number) => Err(Failure::Native),
+            None if number > 2 && process.is_linked() && host::is_open(number) => Err(Failure::Native),
             None => errno(libc::EBADF),
         }
     }
@@ -99,9 +99,17 @@ impl Kernel {
         close_on_exec: bool,
         least: c_int,
     ) -> Result<c_int> {
-        ensure((process.descriptors.borrow().len() as u64) < process.limits.open_files(), libc::EMFILE)?;
-        let stream = (least..3).find(|number| !process.descriptors.borrow().contains_key(number));
-        let number = stream.unwrap_or_else(|| self.numbers.take(least, process));
+        let limit = process.limits.open_files();
+        let number = if process.is_linked() {
+            ensure((process.descriptors.borrow().len() as u64) < limit, libc::EMFILE)?;
+            let stream = (least..3).find(|number| !process.descriptors.borrow().contains_key(number));
+            stream.unwrap_or_else(|| self.numbers.take(least, process))
+        } else {
+            let descriptors = process.descriptors.borrow();
+            let taken = descriptors.range(least..).zip(least..).take_while(|((used, _), next)| *used == next);
+            let number = least + taken.count() as c_int;
+            ensure((number as u64) < limit, libc::EMFILE).map(|()| number)?
+        };
         process.descriptors.borrow_mut().insert(number, Descriptor { file, close_on_exec });
         Ok(number)
     }

@@ -29,6 +29,9 @@ impl Caller<'_> {
     /// Answers a system call. Those that allocators make, such as `mmap` without a file, do not allocate.
     pub(crate) async fn call(&self, call: Call) -> Result {
         let Call { number, arguments } = call.modern();
+        if !self.process.is_linked() {
+            try_part!(self.program_call(number, arguments).await);
+        }
         try_part!(self.waiting_call(number, arguments).await);
         try_part!(socket::call(self, number, arguments).await);
         try_part!(self.descriptor_call(number, arguments));
@@ -253,14 +256,14 @@ fn unsimulated(number: c_long) -> Result {
         "splice" | "tee" => return errno(libc::EINVAL),
         _ if name.ends_with("xattr") => return errno(libc::EOPNOTSUPP),
         "fork" | "vfork" | "clone" | "clone3" | "execve" | "execveat" => {
-            "a linked process cannot start a program, and starts threads only by pthread_create; use a node"
+            "a linked process cannot start a program, and starts threads only by pthread_create; use a node, or `World::exec`"
         }
         _ if name.starts_with("io_uring") => "io_uring is not simulated; use epoll",
         _ if name.starts_with("inotify") => {
             "simulated disks report no changes; look at the file again from time to time"
         }
         _ if name.starts_with("set") && name.ends_with("id") => {
-            "permissions are not checked, so a process stays root"
+            "permissions are not checked, so a linked process stays root"
         }
         _ => "it is not simulated",
     };

@@ -79,7 +79,26 @@ impl Futexes {
 impl Caller<'_> {
     fn key(&self, address: u64) -> Result<Key> {
         ensure(address.is_multiple_of(4), libc::EINVAL)?;
-        Ok(Key { space: self.memory.space(address), address })
+        Ok(self.memory.word(address))
+    }
+
+    /// Marks the locks in the robust list of a thread that ends, and wakes a thread that waits for each.
+    pub(crate) fn release_robust_locks(&self, head: u64) -> Result<()> {
+        const WAITERS: u32 = 1 << 31;
+        const OWNER_DIED: u32 = 1 << 30;
+        const MAX_LOCKS: usize = 2048;
+        let [first, offset, pending] = self.memory.get::<[u64; 3]>(head)?;
+        let list = std::iter::successors(Some(first), |entry| self.memory.get::<u64>(entry & !1).ok());
+        let entries: Vec<u64> = list.take_while(|entry| *entry != head).take(MAX_LOCKS).collect();
+        for entry in entries.into_iter().chain((pending != 0).then_some(pending)) {
+            let address = (entry & !1).wrapping_add(offset);
+            let word: u32 = self.memory.get(address)?;
+            if word & !(WAITERS | OWNER_DIED) == self.thread.tid as u32 {
+                self.memory.put(address, &(word & WAITERS | OWNER_DIED))?;
+                self.kernel.futexes.wake(self.key(address)?, 1, u32::MAX);
+            }
+        }
+        Ok(())
     }
 
     pub(super) async fn futex(&self, arguments: Arguments) -> Result {

@@ -15,14 +15,18 @@ plain!(libc::sysinfo);
 /// The memory of a node, in bytes.
 pub(super) const MEMORY: u64 = 16 << 30;
 
-/// The user of a process: root, on every machine.
+/// The effective user and group of a process. A linked one is root.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Identity {
     pub(crate) user: u32,
     pub(crate) group: u32,
+    /// The real and the saved ones.
+    pub(super) other_users: [u32; 2],
+    pub(super) other_groups: [u32; 2],
 }
 
 /// The soft and the hard limit of each resource.
+#[derive(Clone)]
 pub(super) struct Limits([Cell<[u64; 2]>; 16]);
 
 impl Default for Limits {
@@ -38,6 +42,10 @@ impl Default for Limits {
 impl Limits {
     pub(super) fn open_files(&self) -> u64 {
         self.0[libc::RLIMIT_NOFILE as usize].get()[0]
+    }
+
+    pub(super) fn stack(&self) -> u64 {
+        self.0[libc::RLIMIT_STACK as usize].get()[0]
     }
 
     pub(super) fn file_size(&self) -> u64 {
@@ -130,12 +138,16 @@ impl Caller<'_> {
                 Ok(0)
             }
             libc::PR_GET_NAME => self.memory.put(argument, &self.thread.name.get()).map(|()| 0),
-            // Nothing that a process could notice: its parent never ends, it starts no program and has no core file.
+            // Nothing that a process could notice: the parent of a linked one never ends, no program has privileges, and
+            // there are no core files.
             libc::PR_SET_PDEATHSIG
             | libc::PR_SET_NO_NEW_PRIVS
             | libc::PR_SET_DUMPABLE
             | libc::PR_SET_THP_DISABLE => Ok(0),
             libc::PR_SET_TIMERSLACK | libc::PR_CAPBSET_READ | libc::PR_GET_SECCOMP => Ok(0),
+            libc::PR_GET_SECUREBITS | libc::PR_GET_KEEPCAPS => Ok(0),
+            libc::PR_CAP_AMBIENT if argument == libc::PR_CAP_AMBIENT_IS_SET as u64 => Ok(0),
+            libc::PR_GET_NO_NEW_PRIVS => Ok(1),
             // The simulated version of Linux lacks them.
             SET_VMA | GET_AUXV => errno(libc::EINVAL),
             option => refuse(format!("prctl with the option {option}: it is not simulated")),
@@ -144,7 +156,7 @@ impl Caller<'_> {
 }
 
 /// Returns bytes from the random stream of the running node.
-pub(super) fn random_bytes(length: usize) -> Vec<u8> {
+pub(crate) fn random_bytes(length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length];
     libc_hooks::fill_random(&mut bytes);
     bytes

@@ -77,7 +77,7 @@ fn is_stream(file: &File) -> bool {
 }
 
 impl Caller<'_> {
-    async fn read_from(&self, file: &Rc<File>, limit: usize, how: Transfer) -> Result<Vec<u8>> {
+    pub(super) async fn read_from(&self, file: &Rc<File>, limit: usize, how: Transfer) -> Result<Vec<u8>> {
         ensure(how.offset.is_none() || !is_stream(file), libc::ESPIPE)?;
         ensure(file.can_read(), libc::EBADF)?;
         let at_position = |position: &Cell<u64>, bytes: Vec<u8>| {

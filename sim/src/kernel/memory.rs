@@ -23,6 +23,16 @@ pub(crate) trait Memory {
     /// Returns a number that is equal for all processes that have the same memory at this address.
     fn space(&self, address: u64) -> u64;
 
+    /// Returns what identifies a word in all processes that have it.
+    fn word(&self, address: u64) -> super::Key {
+        super::Key { space: self.space(address), address }
+    }
+
+    /// Returns the file `maps` or `auxv` of `/proc`, if this is not the address space of the test.
+    fn describe(&self, _file: &str) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Lets Linux make `mmap` or `mremap` here. A descriptor among the arguments is a real one of this program.
     fn change(&self, number: c_long, arguments: Arguments) -> Result;
 }

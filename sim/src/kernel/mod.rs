@@ -4,6 +4,7 @@
 //! future of the call, and runs the handlers of signals. Each call is in the file of its subject; [`dispatch`] has the table.
 //! A call or a flag that is not there is refused by name.
 #![expect(unsafe_code, reason = "arguments are structs of C, and mapped files need real memory")]
+#![cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "only x86-64 runs executables"))]
 
 mod caller;
 mod clock;
@@ -23,6 +24,7 @@ mod memory;
 mod pipe;
 mod poll;
 mod process;
+mod programs;
 mod shared;
 mod signal;
 mod socket;
@@ -41,6 +43,13 @@ pub(crate) use process::{Process, Thread};
 pub(crate) use shared::Shared;
 pub(crate) use signal::{Action, Delivery, Signal};
 pub(crate) use socket::address::encode as encode_address;
+#[cfg(target_arch = "x86_64")]
+pub(crate) use {
+    failure::{ensure, known_flags, refuse},
+    fs::{Executable, memory_file_number},
+    identity::random_bytes,
+    programs::{Boot, OuterEnd, Started},
+};
 
 use crate::NodeId;
 use crate::engine::CONTEXT;
@@ -53,6 +62,7 @@ pub(crate) struct Kernel {
     files: fs::Files,
     sockets: socket::Sockets,
     pub(crate) futexes: futex::Futexes,
+    programs: programs::Programs,
     spinning: clock::Spinning,
     /// The number of threads other than main threads that have started.
     started_threads: Cell<libc::pid_t>,

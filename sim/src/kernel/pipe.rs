@@ -51,7 +51,7 @@ impl Channel {
         })
     }
 
-    fn open(self: &Rc<Channel>, flags: c_int) -> Rc<File> {
+    pub(super) fn open(self: &Rc<Channel>, flags: c_int) -> Rc<File> {
         let (reads, writes) = (flags & 3 != libc::O_WRONLY, flags & 3 != libc::O_RDONLY);
         self.readers.set(self.readers.get() + usize::from(reads));
         self.writers.set(self.writers.get() + usize::from(writes));
@@ -137,6 +137,15 @@ impl Pipe {
             self.channel.notify(OUT);
         }
         Poll::Ready(Ok(bytes))
+    }
+
+    /// Writes as many bytes as fit, without a caller. Returns their number.
+    pub(super) fn push(&self, bytes: &[u8]) -> usize {
+        let count = self.channel.push(bytes, true);
+        if count > 0 {
+            self.channel.notify(IN);
+        }
+        count
     }
 
     pub(super) async fn write(&self, caller: &Caller<'_>, file: &File, bytes: &[u8]) -> Result<usize> {

@@ -11,6 +11,7 @@ use super::descriptors::Descriptor;
 use super::file::{File, Kind};
 use super::fs::{Device, Place};
 use super::identity::{Identity, Limits};
+use super::programs::Family;
 use super::signal::{Signals, ThreadSignals};
 use super::timer::Timers;
 use super::{Kernel, on_node};
@@ -24,7 +25,8 @@ pub(crate) struct Process {
     pub(crate) node: NodeId,
     pub(crate) pid: pid_t,
     /// The arguments, each followed by a zero byte.
-    pub(super) command_line: Vec<u8>,
+    pub(super) command_line: RefCell<Vec<u8>>,
+    pub(super) family: Family,
     pub(super) descriptors: RefCell<BTreeMap<c_int, Descriptor>>,
     /// The working directory.
     pub(super) folder: RefCell<Place>,
@@ -45,11 +47,40 @@ pub(crate) struct Thread {
     pub(crate) name: Cell<[u8; 16]>,
     /// The tid that the libc of a linked process has noted, and passes to calls for a `pthread_t`.
     pub(crate) alias: Cell<pid_t>,
+    /// Its processor time, if it belongs to an executable.
+    pub(super) used: Cell<std::time::Duration>,
     pub(super) niceness: Cell<c_int>,
     pub(crate) signals: ThreadSignals,
 }
 
 impl Process {
+    pub(super) fn new(node: NodeId, pid: pid_t, command_line: Vec<u8>) -> Process {
+        let streams = [
+            (Device::Null, libc::O_RDONLY),
+            (Device::Output, libc::O_WRONLY),
+            (Device::Errors, libc::O_WRONLY),
+        ];
+        let streams = streams.map(|(device, flags)| Descriptor {
+            file: on_node(node, || File::new(Kind::Device(device), flags)),
+            close_on_exec: false,
+        });
+        Process {
+            node,
+            pid,
+            command_line: command_line.into(),
+            family: Family::default(),
+            descriptors: RefCell::new((0..).zip(streams).collect()),
+            folder: RefCell::new(Place::root()),
+            umask: Cell::new(0o022),
+            identity: Cell::default(),
+            limits: Limits::default(),
+            signals: Signals::default(),
+            timers: Timers::default(),
+            threads: RefCell::default(),
+            has_ended: Cell::new(false),
+        }
+    }
+
     /// Returns whether this is the test itself, whose files are those of this machine.
     pub(crate) fn is_test(&self) -> bool {
         self.node == NodeId::WORLD
@@ -64,37 +95,20 @@ impl Kernel {
     /// Creates the process of a node that starts.
     pub(crate) fn start_process(&self, node: NodeId, command_line: Vec<u8>) -> Rc<Process> {
         let starts = with_world(|world| world.nodes[node.index()].starts);
-        let streams = [
-            (Device::Null, libc::O_RDONLY),
-            (Device::Output, libc::O_WRONLY),
-            (Device::Errors, libc::O_WRONLY),
-        ];
-        let streams = streams.map(|(device, flags)| Descriptor {
-            file: on_node(node, || File::new(Kind::Device(device), flags)),
-            close_on_exec: false,
-        });
-        Rc::new(Process {
-            node,
-            // Distinct for each start, and in the usual range.
-            pid: (node.index() as u64 * 1000 + starts + u64::from(node == NodeId::WORLD)) as pid_t,
-            command_line,
-            descriptors: RefCell::new((0..).zip(streams).collect()),
-            folder: RefCell::new(Place::root()),
-            umask: Cell::new(0o022),
-            identity: Cell::default(),
-            limits: Limits::default(),
-            signals: Signals::default(),
-            timers: Timers::default(),
-            threads: RefCell::default(),
-            has_ended: Cell::new(false),
-        })
+        // Distinct for each start, and in the usual range.
+        let pid = (node.index() as u64 * 1000 + starts + u64::from(node == NodeId::WORLD)) as pid_t;
+        Rc::new(Process::new(node, pid, command_line))
     }
 
     /// Adds a thread to a process. The tid of the first one is the pid.
     pub(crate) fn start_thread(&self, process: &Process, creator: Option<&Thread>) -> Rc<Thread> {
         let is_first = process.threads.borrow().is_empty();
         self.started_threads.update(|count| count + pid_t::from(!is_first));
-        let tid = if is_first { process.pid } else { FIRST_THREAD + self.started_threads.get() };
+        let tid = match process.is_linked() {
+            _ if is_first => process.pid,
+            true => FIRST_THREAD + self.started_threads.get(),
+            false => self.programs.next_pid(),
+        };
         let thread = Rc::new(Thread { tid, ..Thread::default() });
         if let Some(creator) = creator {
             thread.name.set(creator.name.get());
@@ -112,8 +126,15 @@ impl Kernel {
             return;
         }
         process.timers.cancel_all();
-        self.files.end_process(process);
-        self.close_all(process);
+        if process.is_linked() {
+            self.files.end_process(process);
+            self.close_all(process);
+        } else {
+            self.leave_space(process);
+            for descriptor in process.descriptors.take().into_values() {
+                self.files.closed(process, &descriptor.file);
+            }
+        }
         self.futexes.forget(process.pid);
         process.threads.take();
     }

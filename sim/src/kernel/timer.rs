@@ -64,6 +64,10 @@ pub(super) struct Timers {
 const ALARM: c_int = -1;
 
 impl Timers {
+    pub(super) fn keep_only_alarm(&self) {
+        self.by_id.borrow_mut().retain(|id, _| *id == ALARM);
+    }
+
     pub(super) fn cancel_all(&self) {
         self.by_id.take();
     }

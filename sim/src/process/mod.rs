@@ -26,6 +26,7 @@
 //!
 //! Other calls that cannot be simulated are refused with a finding that names them.
 
+mod exec;
 #[cfg(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64"),
@@ -43,6 +44,8 @@ mod linked;
 mod linked;
 mod options;
 
+pub(crate) use exec::Handle;
+pub use exec::{Exit, Program, Stream, check_tracing};
 pub use options::Options;
 
 use std::future::Future;

@@ -118,14 +118,16 @@ fn variable(name: &OsStr) -> OsString {
 impl File {
     /// Writes the file so that it survives a power loss.
     pub(super) fn write(&self, disk: &mut Disk) -> io::Result<()> {
-        disk.create_dir_all(self.path.parent().unwrap_or(&self.path), &mut Calm)?;
-        let file =
-            disk.open(&self.path, OpenOptions::new().write(true).create(true).truncate(true), &mut Calm)?;
-        let written = disk
-            .write_all_at(file, &self.content, 0, &mut Calm)
-            .and_then(|()| disk.sync_file(file, &mut Calm));
-        disk.close(file);
-        written?;
-        self.path.ancestors().skip(1).try_for_each(|folder| disk.sync_dir(folder, &mut Calm))
+        write_file(disk, &self.path, &self.content)
     }
+}
+
+pub(super) fn write_file(disk: &mut Disk, path: &Path, content: &[u8]) -> io::Result<()> {
+    disk.create_dir_all(path.parent().unwrap_or(path), &mut Calm)?;
+    let file = disk.open(path, OpenOptions::new().write(true).create(true).truncate(true), &mut Calm)?;
+    let written =
+        disk.write_all_at(file, content, 0, &mut Calm).and_then(|()| disk.sync_file(file, &mut Calm));
+    disk.close(file);
+    written?;
+    path.ancestors().skip(1).try_for_each(|folder| disk.sync_dir(folder, &mut Calm))
 }

@@ -34,6 +34,7 @@ pub(crate) fn event(line: &Value) -> String {
             let result = if line["error"].is_null() { text("result") } else { text("error") };
             format!("on the disk of {node}: {} of {}: {result}", text("op"), text("path"))
         }
+        "syscall" => format!("thread {} of {node} called {}", text("thread"), text("message")),
         "client" => format!("{node}: {} of {}", text("what"), text("message")),
         "state" if text("value").is_empty() => format!("{node}: its {} ended", text("name")),
         "state" => format!("{node}: {}", text("value")),

@@ -40,8 +40,18 @@ pub(crate) fn is_system(path: &str) -> bool {
     SYSTEM.iter().any(|folder| Path::new(path).starts_with(folder))
 }
 
-fn is_visible(path: &str) -> bool {
-    is_system(path) || SYSTEM.iter().any(|folder| Path::new(folder).starts_with(path))
+/// Returns whether a path is in a system folder or one of `readable`, or leads to one.
+fn is_visible(path: &str, readable: &[String]) -> bool {
+    let is_within = |inner: &str, outer: &str| {
+        inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || outer == "/")
+    };
+    let mut folders = SYSTEM.into_iter().chain(readable.iter().map(String::as_str));
+    folders.any(|folder| is_within(path, folder) || is_within(folder, path))
+}
+
+/// Returns a path without the links of this machine, or as it is if the machine has nothing there.
+pub(super) fn resolved(path: &str) -> String {
+    fs::canonicalize(real(path)).map_or_else(|_| path.to_owned(), |path| encode(path.as_os_str().as_bytes()))
 }
 
 fn describe(path: &Path) -> Option<Status> {
@@ -56,8 +66,8 @@ fn describe(path: &Path) -> Option<Status> {
 }
 
 /// Returns the status of a file, directory or link that processes see.
-pub(super) fn status(path: &str) -> Option<Status> {
-    is_visible(path).then(|| describe(&real(path))).flatten()
+pub(super) fn status(path: &str, readable: &[String]) -> Option<Status> {
+    is_visible(path, readable).then(|| describe(&real(path))).flatten()
 }
 
 /// Returns the running program or a shared library, wherever it is.
@@ -88,8 +98,8 @@ pub(super) fn read(path: &str) -> Result<Vec<u8>> {
 }
 
 /// Returns the names in a directory that processes may see.
-pub(super) fn names(folder: &str) -> Vec<String> {
-    if !is_visible(folder) {
+pub(super) fn names(folder: &str, readable: &[String]) -> Vec<String> {
+    if !is_visible(folder, readable) {
         return Vec::new();
     }
     let entries = fs::read_dir(real(folder)).into_iter().flatten().flatten();

@@ -51,7 +51,8 @@ impl Listing {
 impl Caller<'_> {
     /// Returns the entries of a directory in an order that the seed decides, as the hashes of a file system do.
     async fn list(&self, folder: &Place) -> Result<Vec<Listed>> {
-        let mut names: BTreeSet<String> = host::names(&folder.path).into_iter().collect();
+        let mut names: BTreeSet<String> =
+            host::names(&folder.path, &self.kernel.files.readable.borrow()).into_iter().collect();
         match &folder.entry {
             Entry::Disk(_) => {
                 names.extend(crate::fs::read_dir(&folder.path).await?.into_iter().map(|entry| entry.name))

@@ -18,6 +18,8 @@ use crate::syscall::RELEASE;
 pub(super) enum MadeUp {
     Folder(Vec<String>),
     Text(fn(&Caller<'_>) -> Vec<u8>),
+    /// A file whose length is known.
+    Fixed(std::rc::Rc<[u8]>),
     Link(String),
     Device(Device),
     /// A descriptor of the caller.
@@ -74,12 +76,13 @@ const OF_MACHINE: [(&str, Content); 20] = [
     ("/sys/kernel/mm/transparent_hugepage/enabled", |_| "always madvise [never]\n".into()),
 ];
 
-const OF_PROCESS: [(&str, Content); 12] = [
+const OF_PROCESS: [(&str, Content); 13] = [
     // These two describe the address space, which is real.
-    ("auxv", |_| host::read("/proc/self/auxv").unwrap_or_default()),
-    ("maps", |_| host::read("/proc/self/maps").unwrap_or_default()),
+    ("auxv", |caller| describe(caller, "auxv")),
+    ("maps", |caller| describe(caller, "maps")),
     ("cgroup", |_| "0::/\n".into()),
-    ("cmdline", |caller| caller.process.command_line.clone()),
+    ("cmdline", |caller| caller.process.command_line.borrow().clone()),
+    ("environ", |caller| caller.process.family.environment.borrow().clone()),
     ("comm", |caller| (name(caller) + "\n").into()),
     ("io", |_| {
         "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\ncancelled_write_bytes: 0\n"
@@ -97,8 +100,9 @@ const OF_PROCESS: [(&str, Content); 12] = [
     ("mounts", |_| MOUNTS.into()),
     ("stat", |caller| {
         let (pid, threads) = (caller.process.pid, caller.process.threads.borrow().len());
+        let [parent, group, session] = family(caller);
         let head = format!(
-            "{pid} ({}) R 1 {pid} {pid} 0 -1 0 0 0 0 0 {} 0 0 0 20 0 {threads} 0 0",
+            "{pid} ({}) R {parent} {group} {session} 0 -1 0 0 0 0 0 {} 0 0 0 20 0 {threads} 0 0",
             name(caller),
             ticks()
         );
@@ -107,8 +111,12 @@ const OF_PROCESS: [(&str, Content); 12] = [
     ("statm", |_| "16384 4096 0 0 0 4096 0\n".into()),
     ("status", |caller| {
         let (pid, threads) = (caller.process.pid, caller.process.threads.borrow().len());
-        let ids =
-            format!("Tgid:\t{pid}\nPid:\t{pid}\nPPid:\t1\nTracerPid:\t0\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0");
+        let ([parent, ..], identity) = (family(caller), caller.process.identity.get());
+        let [users, groups] = [identity.users(), identity.groups()]
+            .map(|[real, own, saved]| format!("{real}\t{own}\t{saved}\t{own}"));
+        let ids = format!(
+            "Tgid:\t{pid}\nPid:\t{pid}\nPPid:\t{parent}\nTracerPid:\t0\nUid:\t{users}\nGid:\t{groups}"
+        );
         let memory = "VmPeak:\t65536 kB\nVmSize:\t65536 kB\nVmHWM:\t16384 kB\nVmRSS:\t16384 kB";
         format!(
             "Name:\t{}\nState:\tR (running)\n{ids}\n{memory}\nThreads:\t{threads}\nCpus_allowed_list:\t0\n",
@@ -129,6 +137,24 @@ const DEVICES: [(&str, Device); 7] = [
 ];
 
 const STREAMS: [&str; 3] = ["stdin", "stdout", "stderr"];
+
+fn describe(caller: &Caller<'_>, file: &str) -> Vec<u8> {
+    caller
+        .memory
+        .describe(file)
+        .or_else(|| host::read(&format!("/proc/self/{file}")).ok())
+        .unwrap_or_default()
+}
+
+/// Returns the parent, group and session of the caller.
+fn family(caller: &Caller<'_>) -> [libc::pid_t; 3] {
+    let (pid, family) = (caller.process.pid, &caller.process.family);
+    if caller.process.is_linked() {
+        [1, pid, pid]
+    } else {
+        [&family.parent, &family.group, &family.session].map(Cell::get)
+    }
+}
 
 fn ticks() -> u128 {
     Clock::Monotonic.now().as_millis() / 10
@@ -176,6 +202,9 @@ impl Caller<'_> {
         match path.split('/').skip(1).collect::<Vec<_>>()[..] {
             ["dev"] => folder(DEVICES.iter().map(|(name, _)| *name).chain(STREAMS).chain(["fd"])),
             ["dev", "fd"] => Some(MadeUp::Link("/proc/self/fd".to_owned())),
+            ["dev", "shm"] if !self.process.is_linked() => {
+                Some(MadeUp::Link(super::programs::SHARED_MEMORY.to_owned()))
+            }
             ["dev", name] => match STREAMS.iter().position(|stream| *stream == name) {
                 Some(number) => Some(MadeUp::Link(format!("/proc/self/fd/{number}"))),
                 None => DEVICES
@@ -202,7 +231,8 @@ impl Caller<'_> {
                 folder(OF_PROCESS.iter().map(|(name, _)| *name).chain(["cwd", "exe", "fd", "root", "task"]))
             }
             ["cwd"] => Some(MadeUp::Link(self.folder(libc::AT_FDCWD as u64).ok()?.path)),
-            ["exe"] => host::own_program().map(MadeUp::Link),
+            ["exe"] if self.process.is_linked() => host::own_program().map(MadeUp::Link),
+            ["exe"] => Some(MadeUp::Link(super::path::encode(&self.process.family.program.borrow()))),
             ["root"] => Some(MadeUp::Link("/".to_owned())),
             ["fd"] => folder(self.process.descriptors.borrow().keys()),
             ["fd", number] => {

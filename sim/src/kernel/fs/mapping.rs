@@ -17,7 +17,7 @@ use crate::engine::lifecycle::NodeStatus;
 use crate::engine::with_world;
 use crate::kernel::caller::{Arguments, Caller};
 use crate::kernel::failure::{Failure, Result, ensure, errno};
-use crate::kernel::file::Kind;
+use crate::kernel::file::{File, Kind};
 use crate::kernel::process::Process;
 use crate::{NodeId, fs};
 
@@ -30,7 +30,11 @@ pub(super) struct Mappings(RefCell<Vec<Region>>);
 
 #[derive(Clone)]
 struct Region {
-    pid: libc::pid_t,
+    /// The linked process that has mapped it. Executables have an address space instead.
+    pid: Option<libc::pid_t>,
+    space: u64,
+    /// Whether `mprotect` can let stores reach the file.
+    may_write: bool,
     addresses: Range<u64>,
     mirror: Rc<Mirror>,
 }
@@ -52,13 +56,39 @@ fn with_disk_of<R>(node: NodeId, act: impl FnOnce(&mut Disk) -> R) -> R {
     with_world(|world| world.with_disk(node, |disk, _, _| act(disk)))
 }
 
+/// Creates a file in the memory of this machine.
+pub(crate) fn memory_file() -> Result<std::fs::File> {
+    // SAFETY: a valid name.
+    let number = unsafe { libc::memfd_create(c"mapped file".as_ptr(), libc::MFD_CLOEXEC) };
+    ensure(number >= 0, libc::ENOMEM)?;
+    // SAFETY: just opened, and owned by nothing else.
+    Ok(unsafe { std::fs::File::from_raw_fd(number) })
+}
+
+/// Returns a number that is equal for all real descriptors of a file. It differs from run to run.
+#[cfg(target_arch = "x86_64")]
+pub(crate) fn memory_file_number(file: c_int) -> u64 {
+    let mut status: libc::stat = crate::kernel::memory::zeroed();
+    // SAFETY: room for the status.
+    unsafe { libc::fstat(file, &raw mut status) };
+    status.st_ino ^ status.st_dev << 40
+}
+
+impl Region {
+    fn is_of(&self, process: &Process) -> bool {
+        self.space == process.family.space.get() && self.pid.is_none_or(|pid| pid == process.pid)
+    }
+
+    fn overlaps(&self, process: &Process, range: &Range<u64>) -> bool {
+        self.space == process.family.space.get()
+            && self.addresses.start < range.end
+            && range.start < self.addresses.end
+    }
+}
+
 impl Mirror {
     fn new(file: &DiskFile) -> Result<Rc<Mirror>> {
-        // SAFETY: a valid name.
-        let number = unsafe { libc::memfd_create(c"mapped file".as_ptr(), libc::MFD_CLOEXEC) };
-        ensure(number >= 0, libc::ENOMEM)?;
-        // SAFETY: just opened, and owned by nothing else.
-        let memory = unsafe { std::fs::File::from_raw_fd(number) };
+        let memory = memory_file()?;
         let mirror = Mirror {
             id: file.id,
             file: file.file.clone(),
@@ -154,7 +184,7 @@ impl Mappings {
     }
 
     pub(super) fn end_process(&self, process: &Process) {
-        for mirror in self.mirrors(|region| region.pid == process.pid) {
+        for mirror in self.mirrors(|region| region.is_of(process)) {
             // A process that ends during its own turn comes here after its disk has crashed, or has lost its cache.
             let is_open = |disk: &mut Disk| {
                 mirror.file.handle().is_some_and(|handle| disk.number_of_open(handle).is_ok())
@@ -164,15 +194,19 @@ impl Mappings {
                 mirror.collect(0..u64::MAX);
             }
         }
-        let ended: Vec<Region> =
-            self.0.borrow_mut().extract_if(.., |region| region.pid == process.pid).collect();
+        let ended: Vec<Region> = self.0.borrow_mut().extract_if(.., |region| region.is_of(process)).collect();
         drop(ended);
     }
 
+    pub(super) fn copy(&self, from: u64, space: u64) {
+        let regions = self.0.borrow().clone().into_iter().filter(|region| region.space == from);
+        self.0.borrow_mut().extend(regions.map(|region| Region { space, ..region }));
+    }
+
     /// Forgets a range of memory.
-    fn remove(&self, range: &Range<u64>) {
+    fn remove(&self, process: &Process, range: &Range<u64>) {
         let cut: Vec<Region> =
-            self.0.borrow_mut().extract_if(.., |region| overlap(&region.addresses, range)).collect();
+            self.0.borrow_mut().extract_if(.., |region| region.overlaps(process, range)).collect();
         for region in cut {
             region.mirror.collect(0..u64::MAX);
             let sides = [region.addresses.start..range.start, range.end..region.addresses.end];
@@ -182,25 +216,28 @@ impl Mappings {
     }
 }
 
-fn overlap(one: &Range<u64>, other: &Range<u64>) -> bool {
-    one.start < other.end && other.start < one.end
-}
-
 fn pages(address: u64, length: u64) -> Range<u64> {
     address..address.saturating_add(length.saturating_add(PAGE - 1) / PAGE * PAGE)
 }
 
 impl Caller<'_> {
     pub(in crate::kernel) fn mmap(&self, arguments: Arguments) -> Result {
-        let [address, length, access, flags, number, offset] = arguments;
-        let mappings = &self.kernel.files.mappings;
+        let [address, length, _, flags, number, _] = arguments;
         if flags as c_int & libc::MAP_FIXED != 0 {
-            mappings.remove(&pages(address, length));
+            self.kernel.files.mappings.remove(self.process, &pages(address, length));
         }
         if flags as c_int & libc::MAP_ANONYMOUS != 0 {
             return Err(Failure::Native);
         }
-        let (file, is_shared) = (self.file(number)?, flags as c_int & libc::MAP_SHARED != 0);
+        self.map_file(&*self.file(number)?, arguments)
+    }
+
+    pub(super) fn map_file(
+        &self,
+        file: &File,
+        [address, length, access, flags, _, offset]: Arguments,
+    ) -> Result {
+        let (mappings, is_shared) = (&self.kernel.files.mappings, flags as c_int & libc::MAP_SHARED != 0);
         ensure(
             file.can_read() && (file.can_write() || !is_shared || access as c_int & libc::PROT_WRITE == 0),
             libc::EACCES,
@@ -214,9 +251,15 @@ impl Caller<'_> {
             Kind::Disk(on_disk) if on_disk.inode()?.file_type == FileType::Regular => {
                 let mirror = mappings.mirror(on_disk.id).map_or_else(|| Mirror::new(on_disk), Ok)?;
                 let start = map(flags, mirror.memory.as_raw_fd())?;
-                mirror.is_writable.update(|was| was || (is_shared && file.can_write()));
+                // The kernel does not see the calls of `mprotect` by a linked process.
+                let (may_write, is_linked) = (is_shared && file.can_write(), self.process.is_linked());
+                mirror.is_writable.update(|was| {
+                    was || (may_write && (is_linked || access as c_int & libc::PROT_WRITE != 0))
+                });
                 mappings.0.borrow_mut().push(Region {
-                    pid: self.process.pid,
+                    pid: is_linked.then_some(self.process.pid),
+                    space: self.process.family.space.get(),
+                    may_write,
                     addresses: pages(start as u64, length),
                     mirror,
                 });
@@ -226,9 +269,19 @@ impl Caller<'_> {
         }
     }
 
+    pub(in crate::kernel) fn mprotect(&self, [address, length, access, ..]: Arguments) -> Result {
+        let opens = |it: &Region| {
+            access as c_int & libc::PROT_WRITE != 0
+                && it.may_write
+                && it.overlaps(self.process, &pages(address, length))
+        };
+        self.kernel.files.mappings.mirrors(opens).iter().for_each(|mirror| mirror.is_writable.set(true));
+        Err(Failure::Native)
+    }
+
     pub(in crate::kernel) fn munmap(&self, [address, length, ..]: Arguments) -> Result {
         if address.is_multiple_of(PAGE) {
-            self.kernel.files.mappings.remove(&pages(address, length));
+            self.kernel.files.mappings.remove(self.process, &pages(address, length));
         }
         Err(Failure::Native)
     }
@@ -236,24 +289,24 @@ impl Caller<'_> {
     pub(in crate::kernel) fn mremap(&self, arguments: Arguments) -> Result {
         let [address, length, new_length, ..] = arguments;
         let mappings = &self.kernel.files.mappings;
-        let Some(mirror) = mappings.mirrors(|region| region.addresses.contains(&address)).pop() else {
+        let is_moved = |region: &&Region| region.overlaps(self.process, &pages(address, 1));
+        let Some(region) = mappings.0.borrow().iter().find(is_moved).cloned() else {
             return Err(Failure::Native);
         };
         let start = self.memory.change(libc::SYS_mremap, arguments)?;
-        mappings.remove(&pages(address, length));
-        mappings.0.borrow_mut().push(Region {
-            pid: self.process.pid,
-            addresses: pages(start as u64, new_length),
-            mirror,
-        });
+        mappings.remove(self.process, &pages(address, length));
+        mappings.0.borrow_mut().push(Region { addresses: pages(start as u64, new_length), ..region });
         Ok(start)
     }
 
     /// Syncs the whole files, as `fsync` does.
     pub(in crate::kernel) async fn msync(&self, [address, length, flags, ..]: Arguments) -> Result {
         ensure(address.is_multiple_of(PAGE), libc::EINVAL)?;
-        let mirrors =
-            self.kernel.files.mappings.mirrors(|region| overlap(&region.addresses, &pages(address, length)));
+        let mirrors = self
+            .kernel
+            .files
+            .mappings
+            .mirrors(|region| region.overlaps(self.process, &pages(address, length)));
         if mirrors.is_empty() {
             return Err(Failure::Native);
         }

@@ -12,6 +12,7 @@ mod mapping;
 mod names;
 mod open;
 mod path;
+mod programs;
 mod status;
 
 use std::cell::RefCell;
@@ -22,7 +23,11 @@ pub(crate) use device::Device;
 pub(crate) use disk_file::DiskFile;
 pub(crate) use host::{HostFile, is_system, raise_file_limit};
 pub(crate) use made_up::Text;
+pub(crate) use mapping::memory_file;
+#[cfg(target_arch = "x86_64")]
+pub(crate) use mapping::memory_file_number;
 pub(crate) use path::{Place, create_folders};
+pub(crate) use programs::Executable;
 
 use super::failure::Result;
 use super::file::{File, Kind};
@@ -46,6 +51,8 @@ pub(super) struct Files {
     mappings: mapping::Mappings,
     /// The open pipes that have a name.
     pipes: RefCell<BTreeMap<FileId, Weak<Channel>>>,
+    /// What an executable sees of this machine besides the system folders.
+    readable: RefCell<Vec<String>>,
     /// The key of the order in which each node lists its directories.
     orders: RefCell<BTreeMap<NodeId, u64>>,
 }
@@ -57,6 +64,16 @@ impl Files {
             self.locks
                 .release(|lock| lock.file == file.id && lock.owner == locks::Owner::Process(process.pid));
         }
+    }
+
+    /// Gives the address space of a fork the mapped files of its parent.
+    pub(super) fn copy_space(&self, from: u64, to: u64) {
+        self.mappings.copy(from, to);
+    }
+
+    /// Releases the mapped files of an executable's address space.
+    pub(super) fn end_space(&self, process: &Process) {
+        self.mappings.end_process(process);
     }
 
     pub(super) fn end_process(&self, process: &Process) {

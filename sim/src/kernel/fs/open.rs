@@ -88,7 +88,11 @@ impl Caller<'_> {
             Entry::MadeUp(MadeUp::Descriptor(number)) => return self.file(number as u64),
             Entry::MadeUp(made_up) => {
                 ensure(!changes, libc::EACCES)?;
-                let content = if let MadeUp::Text(content) = made_up { content(self) } else { Vec::new() };
+                let content = match made_up {
+                    MadeUp::Text(content) => content(self),
+                    MadeUp::Fixed(text) => text.to_vec(),
+                    _ => Vec::new(),
+                };
                 Kind::Text(Text { place, content, position: 0.into(), listing: Listing::default() })
             }
         };

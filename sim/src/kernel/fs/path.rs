@@ -196,7 +196,10 @@ impl Caller<'_> {
             Entry::Disk(inode) => with_disk(|disk| disk.child(inode.number, name))??,
             _ => None,
         };
-        let entry = on_disk.map(Entry::Disk).or_else(|| host::status(&path).map(Entry::Host));
+        let entry = on_disk.map(Entry::Disk).or_else(|| match self.configuration(&path) {
+            Some(text) => Some(Entry::MadeUp(MadeUp::Fixed(text.into_bytes().into()))),
+            None => host::status(&path, &self.kernel.files.readable.borrow()).map(Entry::Host),
+        });
         Ok(Place::new(path, entry.unwrap_or(Entry::Missing)))
     }
 

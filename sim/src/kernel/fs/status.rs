@@ -67,6 +67,9 @@ impl Status {
             }
             Entry::MadeUp(MadeUp::Folder(_)) => made_up(libc::S_IFDIR | 0o555),
             Entry::MadeUp(MadeUp::Text(_)) => made_up(libc::S_IFREG | 0o444),
+            Entry::MadeUp(MadeUp::Fixed(text)) => {
+                Status { length: text.len() as u64, ..made_up(libc::S_IFREG | 0o444) }
+            }
             Entry::MadeUp(MadeUp::Link(_)) => made_up(libc::S_IFLNK | 0o777),
             Entry::MadeUp(MadeUp::Device(_) | MadeUp::Descriptor(_)) => made_up(libc::S_IFCHR | 0o666),
         })

@@ -14,8 +14,6 @@ use crate::kernel::process::Process;
 
 plain!(libc::signalfd_siginfo);
 
-const STOPPING: u64 = bit(libc::SIGSTOP) | bit(libc::SIGTSTP) | bit(libc::SIGTTIN) | bit(libc::SIGTTOU);
-
 /// A file from which a process reads its signals.
 pub(crate) struct SignalFile {
     process: Weak<Process>,
@@ -111,7 +109,9 @@ impl Caller<'_> {
         let waited = self.wait(timeout, take).await;
         self.thread.signals.awaited.set(0);
         let Some(signal) = waited.or(errno(libc::EINTR))? else { return errno(libc::EAGAIN) };
-        self.memory.put_optional(info, &signal.info()).map(|()| signal.number.into())
+        self.memory
+            .put_optional(info, &signal.info(self.process.identity.get().user))
+            .map(|()| signal.number.into())
     }
 
     /// Only keeps the stack: the entrance decides where handlers run.
@@ -135,8 +135,7 @@ impl Caller<'_> {
         if number == 0 {
             return Ok(0);
         }
-        if bit(number) & STOPPING != 0 && self.process.signals.action(number).handler == libc::SIG_DFL as u64
-        {
+        if super::stops(number) && self.process.signals.action(number).handler == libc::SIG_DFL as u64 {
             return refuse("a signal that stops the process: nothing would continue it; use World::pause");
         }
         let code = if tid.is_some() { libc::SI_TKILL } else { libc::SI_USER };

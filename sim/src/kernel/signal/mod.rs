@@ -85,14 +85,40 @@ const IGNORED_BY_DEFAULT: u64 =
 /// The first of the signals that are queued. Of the others at most one is pending.
 const REAL_TIME: c_int = 32;
 
+/// Returns whether the default action of a signal stops the process.
+pub(super) fn stops(signal: c_int) -> bool {
+    matches!(signal, libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU)
+}
+
+impl ThreadSignals {
+    pub(crate) fn set_mask(&self, mask: u64) {
+        self.mask.set(mask & !UNBLOCKABLE);
+    }
+
+    /// Returns the address, flags and size of the alternate stack, for a thread with this stack pointer.
+    pub(crate) fn alternate_stack(&self, pointer: u64) -> [u64; 3] {
+        match self.stack.get() {
+            None => [0, libc::SS_DISABLE as u64, 0],
+            Some([start, _, size]) if pointer.wrapping_sub(start) <= size => {
+                [start, libc::SS_ONSTACK as u64, size]
+            }
+            Some(stack) => stack,
+        }
+    }
+
+    pub(crate) fn inherit_stack(&self, parent: &ThreadSignals) {
+        self.stack.set(parent.stack.get());
+    }
+}
+
 impl Signal {
-    /// Returns the `siginfo_t` of this signal.
-    pub(crate) fn info(self) -> [u64; 16] {
+    /// Returns the `siginfo_t` of this signal, from a process of this user.
+    pub(crate) fn info(self, user: u32) -> [u64; 16] {
         let mut info = [0; 16];
         info[..4].copy_from_slice(&[
             self.number as u64,
             (self.code as u32).into(),
-            self.sender as u64,
+            self.sender as u64 | if self.code == libc::SI_TIMER { 0 } else { u64::from(user) << 32 },
             self.value,
         ]);
         info
@@ -102,6 +128,29 @@ impl Signal {
 impl Signals {
     fn action(&self, signal: c_int) -> Action {
         self.actions.borrow().get(&signal).copied().unwrap_or_default()
+    }
+
+    /// Returns the signals of a child.
+    pub(super) fn inherited(&self) -> Signals {
+        Signals { actions: self.actions.clone(), ..Signals::default() }
+    }
+
+    /// Prepares for another program, whose first thread `pid` continues the thread `tid`.
+    pub(super) fn reset_handlers(&self, tid: c_int, pid: c_int) {
+        self.actions.borrow_mut().retain(|_, action| action.handler == libc::SIG_IGN as u64);
+        self.actions.borrow_mut().values_mut().for_each(|action| (action.flags, action.mask) = (0, 0));
+        self.pending.borrow_mut().retain(|pending| pending.tid.is_none_or(|to| to == tid));
+        self.pending.borrow_mut().iter_mut().for_each(|pending| pending.tid = pending.tid.map(|_| pid));
+    }
+
+    /// Returns whether children that have ended are kept for `wait`.
+    pub(super) fn waits_for_children(&self) -> bool {
+        let action = self.action(libc::SIGCHLD);
+        action.handler != libc::SIG_IGN as u64 && action.flags & libc::SA_NOCLDWAIT as u64 == 0
+    }
+
+    pub(super) fn hears_of_stops(&self) -> bool {
+        self.action(libc::SIGCHLD).flags & libc::SA_NOCLDSTOP as u64 == 0
     }
 
     pub(crate) fn ignore(&self, signal: c_int) {
@@ -159,6 +208,12 @@ impl Process {
         signals.files.borrow().iter().filter_map(Weak::upgrade).for_each(|file| file.notify(IN));
     }
 
+    /// Returns whether a signal has no handler, and a thread does not block it.
+    pub(super) fn takes_default_action(&self, signal: c_int) -> bool {
+        self.signals.action(signal).handler == libc::SIG_DFL as u64
+            && self.threads.borrow().iter().any(|thread| thread.signals.mask.get() & bit(signal) == 0)
+    }
+
     /// Sends the signal of a timer, unless its last one is pending.
     pub(super) fn send_once(&self, signal: Signal, tid: Option<c_int>) {
         if !self.signals.pending.borrow().iter().any(|other| other.signal == signal) {
@@ -195,15 +250,30 @@ impl Caller<'_> {
         }
         let signal = std::iter::from_fn(|| signals.take(self.thread.tid, !during))
             .find(|it| !signals.is_ignored(it.number))?;
+        Some(self.delivery(signal, during, mask))
+    }
+
+    /// Returns what the caller must do about a fault of its own, which it can neither block nor ignore.
+    pub(crate) fn fault(&self, number: c_int) -> Delivery {
+        let mask = self.thread.signals.mask.get();
+        if mask & bit(number) != 0 || self.process.signals.is_ignored(number) {
+            return Delivery::End(number);
+        }
+        self.delivery(Signal { number, code: libc::SI_KERNEL, sender: 0, value: 0 }, mask, mask)
+    }
+
+    /// Begins the action for a signal. Its handler adds to the mask `during`, and returns to `mask`.
+    fn delivery(&self, signal: Signal, during: u64, mask: u64) -> Delivery {
+        let (signals, own) = (&self.process.signals, &self.thread.signals);
         let action = signals.action(signal.number);
         if action.handler == libc::SIG_DFL as u64 {
-            return Some(Delivery::End(signal.number));
+            return Delivery::End(signal.number);
         }
         let has = |flag: c_int| action.flags & u64::from(flag as u32) != 0;
         if has(libc::SA_RESETHAND) {
             signals.actions.borrow_mut().remove(&signal.number);
         }
         own.mask.set(during | action.mask | if has(libc::SA_NODEFER) { 0 } else { bit(signal.number) });
-        Some(Delivery::Handle { signal, action, mask })
+        Delivery::Handle { signal, action, mask }
     }
 }

@@ -91,7 +91,7 @@ fn run_handler(signal: Signal, action: Action) {
     let (handler, mut context) = unsafe {
         (transmute::<usize, Handler>(action.handler as usize), std::mem::zeroed::<libc::ucontext_t>())
     };
-    let mut info = signal.info();
+    let mut info = signal.info(0);
     run_code(|| handler(signal.number, info.as_mut_ptr().cast(), (&raw mut context).cast()));
 }
 

@@ -133,14 +133,16 @@ impl Name {
 
 /// Returns whether an option is one that older versions of Linux lack, so that programs do without it.
 pub(super) fn is_optional(level: c_int, number: c_int) -> bool {
-    /// `SO_ZEROCOPY`, `UDP_SEGMENT`, `UDP_GRO`, `IP_BIND_ADDRESS_NO_PORT`, `IP_LOCAL_PORT_RANGE` and `TCP_FASTOPEN_CONNECT`.
-    const OPTIONAL: [(c_int, c_int); 6] = [
+    /// `SO_ZEROCOPY`, `UDP_SEGMENT`, `UDP_GRO`, `IP_BIND_ADDRESS_NO_PORT`, `IP_LOCAL_PORT_RANGE`, `TCP_FASTOPEN_CONNECT` and
+    /// `SO_INCOMING_NAPI_ID`.
+    const OPTIONAL: [(c_int, c_int); 7] = [
         (SOL_SOCKET, 60),
         (IPPROTO_UDP, 103),
         (IPPROTO_UDP, 104),
         (IPPROTO_IP, 24),
         (IPPROTO_IP, 51),
         (IPPROTO_TCP, 30),
+        (SOL_SOCKET, 56),
     ];
     OPTIONAL.contains(&(level, number))
 }

@@ -1,0 +1,171 @@
+//! What the test and the starts of an executable share.
+#![cfg_attr(
+    not(all(target_os = "linux", target_arch = "x86_64", not(target_feature = "crt-static"))),
+    expect(dead_code, reason = "other platforms start no executable")
+)]
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+use super::{Exit, Program};
+use crate::disk::Disk;
+use crate::guard;
+use crate::network::Waiters;
+use crate::process::options::{self, Change};
+
+const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// The executable of a node.
+pub(crate) struct Handle {
+    pub(super) program: Program,
+    /// The file that runs.
+    pub(super) path: PathBuf,
+    /// The last pid or tid of an earlier start. A later one does not use them again.
+    pub(super) last_pid: Cell<i32>,
+    pub(super) input: RefCell<Input>,
+    end: RefCell<Rc<End>>,
+}
+
+/// The standard input that is not in its pipe yet.
+#[derive(Default)]
+pub(super) struct Input {
+    pub(super) bytes: VecDeque<u8>,
+    pub(super) is_closed: bool,
+    /// The task that fills the pipe.
+    pub(super) waker: Option<Waker>,
+}
+
+/// The end of one start.
+#[derive(Default)]
+pub(super) struct End {
+    pub(super) exit: Cell<Option<Exit>>,
+    waiters: RefCell<Waiters>,
+}
+
+impl Input {
+    pub(super) fn push(&mut self, bytes: &[u8]) {
+        if !self.is_closed {
+            self.bytes.extend(bytes);
+        }
+    }
+}
+
+impl End {
+    pub(super) fn poll(&self, cx: &mut Context<'_>) -> Poll<Exit> {
+        self.waiters.borrow_mut().add(cx.waker());
+        self.exit.get().map_or(Poll::Pending, Poll::Ready)
+    }
+}
+
+impl Handle {
+    pub(super) fn new(program: Program) -> Result<Handle, String> {
+        let path = program.find()?;
+        Ok(Handle {
+            program,
+            path,
+            last_pid: Cell::new(0),
+            input: RefCell::default(),
+            end: RefCell::default(),
+        })
+    }
+
+    /// Returns the end of the latest start.
+    pub(super) fn end(&self) -> Rc<End> {
+        self.end.borrow().clone()
+    }
+
+    /// Notes that the program starts.
+    pub(super) fn begin(&self) {
+        self.end.take();
+        self.input.take();
+    }
+
+    /// Tells the test that the program has ended.
+    pub(super) fn finish(&self, exit: Exit) {
+        self.input.replace(Input { is_closed: true, ..Input::default() });
+        let (end, mut wakers) = (self.end(), Vec::new());
+        end.exit.set(Some(exit));
+        end.waiters.borrow_mut().drain_into(&mut wakers);
+        wakers.into_iter().for_each(Waker::wake);
+        guard::inside(|| self.program.on_exit.iter().for_each(|observer| observer(exit)));
+    }
+
+    #[track_caller]
+    pub(super) fn change_input(&self, change: impl FnOnce(&mut Input)) {
+        assert!(self.program.has_input, "{} needs `Program::piped_stdin`", self.path.display());
+        change(&mut self.input.borrow_mut());
+        self.input.borrow().waker.as_ref().inspect(|waker| waker.wake_by_ref());
+    }
+
+    /// Writes the files of the program to the disk of its node. They and their folders belong to its user.
+    pub(super) fn install(&self, disk: &mut Disk) -> Result<(), String> {
+        for file in &self.program.files {
+            let path = self.program.on_node(&file.path);
+            options::write_file(disk, &path, &file.content)
+                .map_err(|error| format!("cannot write {} to its disk: {error}", path.display()))?;
+            let is_executable = file.content.starts_with(b"#!") || file.content.starts_with(b"\x7fELF");
+            for (level, part) in path.ancestors().filter_map(Path::to_str).enumerate() {
+                let Some(attributes) = disk.number(part).ok().and_then(|it| disk.attributes_mut(it)) else {
+                    continue;
+                };
+                (attributes.owner, attributes.group) = (self.program.user, self.program.user);
+                attributes.mode = (level == 0 && is_executable).then_some(0o755);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn home(&self) -> &'static str {
+        if self.program.user == 0 { "/root" } else { "/home/user" }
+    }
+
+    /// Returns the arguments, beginning with the program. Some find their installation by that path.
+    pub(super) fn arguments(&self) -> Vec<OsString> {
+        [self.path.clone().into()].into_iter().chain(self.program.options.arguments.iter().cloned()).collect()
+    }
+
+    /// Returns the environment, as `NAME=value`.
+    pub(super) fn environment(&self) -> Vec<OsString> {
+        let mut path = OsString::new();
+        if let Some(folder) =
+            self.path.parent().filter(|it| !SYSTEM_PATH.split(':').any(|known| *it == Path::new(known)))
+        {
+            path.extend([folder.as_os_str(), ":".as_ref()]);
+        }
+        path.push(SYSTEM_PATH);
+        let user = if self.program.user == 0 { "root" } else { "user" };
+        let fixed =
+            [("PATH", path), ("HOME", self.home().into()), ("USER", user.into()), ("LANG", "C.UTF-8".into())];
+        let mut all: BTreeMap<OsString, OsString> = fixed.map(|(name, value)| (name.into(), value)).into();
+        for change in &self.program.options.environment {
+            match change {
+                Change::Set { name, value } => _ = all.insert(name.clone(), value.clone()),
+                Change::Remove(name) => _ = all.remove(name),
+                Change::Clear => all.clear(),
+            }
+        }
+        all.into_iter().map(|(name, value)| [name, value].join(std::ffi::OsStr::new("="))).collect()
+    }
+
+    /// Returns the files and folders of this machine that the program may read besides the system's, with those to which they
+    /// are links.
+    pub(super) fn readable(&self) -> Vec<PathBuf> {
+        let with_target = |path: &Path| [Some(path.to_owned()), std::fs::canonicalize(path).ok()];
+        let programs =
+            with_target(&self.path).into_iter().flatten().map(|path| installation(&path).to_owned());
+        let given = self.program.readable.iter().map(PathBuf::as_path).chain([self.program.folder()]);
+        let mut all: Vec<PathBuf> = given.flat_map(with_target).flatten().chain(programs).collect();
+        all.retain(|path| path.parent().is_some());
+        all
+    }
+}
+
+/// Returns the folder with the libraries and data of a program, or the program itself if it is not part of an installation.
+fn installation(program: &Path) -> &Path {
+    let is_in_one = |folder: &&Path| ["bin", "sbin", "shims"].iter().any(|name| folder.ends_with(name));
+    program.parent().filter(is_in_one).and_then(Path::parent).unwrap_or(program)
+}

@@ -1,0 +1,125 @@
+//! Executables as nodes: what a test sees of them. [`traced`] runs them.
+
+mod exit;
+mod handle;
+mod program;
+#[cfg(all(
+    target_os = "linux",
+    target_arch = "x86_64",
+    any(target_env = "gnu", target_env = "musl"),
+    not(target_feature = "crt-static")
+))]
+mod traced;
+#[cfg(not(all(
+    target_os = "linux",
+    target_arch = "x86_64",
+    any(target_env = "gnu", target_env = "musl"),
+    not(target_feature = "crt-static")
+)))]
+#[path = "not_traced.rs"]
+mod traced;
+
+pub use exit::Exit;
+pub(crate) use handle::Handle;
+pub use program::{Program, Stream};
+
+use std::future::poll_fn;
+use std::rc::Rc;
+
+use crate::engine::{with_shared_world, with_world};
+use crate::{NodeId, World, guard, world};
+
+/// Checks that this machine can run executables as nodes, by starting and ending a traced process.
+///
+/// # Errors
+/// The reason why it cannot: the platform is not Linux on x86-64, or the host forbids tracing.
+pub fn check_tracing() -> Result<(), String> {
+    guard::suspend(traced::check)
+}
+
+impl World {
+    /// Creates a node that runs an executable, and starts it. Every restart runs it again.
+    ///
+    /// The program may be static or dynamic, have threads, and start other programs. It reads programs and libraries from
+    /// this machine; all that it writes is on the node's disk. As in a container, the node goes down when its first
+    /// process ends. If that fails, [`errors`](World::errors) has its last lines of errors.
+    ///
+    /// ```
+    /// use stormglass_sim::process::{Exit, Program, check_tracing};
+    /// use stormglass_sim::{Seed, Sim};
+    ///
+    /// # if check_tracing().is_err() { return; }
+    /// let outcome = Sim::new(Seed(1)).run(|world| async move {
+    ///     let script = "sleep 3600; exit $(cat /etc/code)";
+    ///     let node = world.exec("job", Program::new("sh").args(["-c", script]).file("/etc/code", "7"));
+    ///     (world.wait(node).await, world.now().as_secs())
+    /// });
+    /// assert_eq!(outcome.unwrap(), (Exit::Code(7), 3600));
+    /// ```
+    ///
+    /// Where [`check_tracing`] fails, the run ends with a finding that says why.
+    ///
+    /// # Panics
+    /// If a node with this name exists, if [`Program::find`] fails, or if a file cannot be written to the node's disk.
+    #[track_caller]
+    pub fn exec(self, name: &str, program: Program) -> NodeId {
+        let handle = match Handle::new(program) {
+            Ok(handle) => Rc::new(handle),
+            Err(why) => panic!("node '{name}' cannot start: {why}"),
+        };
+        let of_factory = handle.clone();
+        // The program runs once the caller waits.
+        let node = world::add_node(name, None, Some(Rc::new(move |node| traced::start(node, &of_factory))));
+        if let Err(why) = self.disk(node, |disk| handle.install(disk)) {
+            panic!("node '{name}' cannot start: {why}");
+        }
+        with_world(|world| world.nodes[node.index()].executable = Some(handle));
+        node
+    }
+
+    /// Waits until the executable of a node has ended, and all its output was delivered. Returns at once if it is down.
+    ///
+    /// # Panics
+    /// If the node does not run an executable.
+    #[track_caller]
+    pub fn wait(self, node: NodeId) -> impl Future<Output = Exit> {
+        let end = self.executable(node).end();
+        poll_fn(move |cx| end.poll(cx))
+    }
+
+    /// Returns how the executable of a node has ended; `None` while it runs.
+    ///
+    /// # Panics
+    /// If the node does not run an executable.
+    #[track_caller]
+    pub fn exit_of(self, node: NodeId) -> Option<Exit> {
+        self.executable(node).end().exit.get()
+    }
+
+    /// Appends bytes to the standard input of an executable. Never waits: what the program has not read is kept until the
+    /// node stops. Does nothing if the node is down or the input is closed.
+    ///
+    /// # Panics
+    /// If the node does not run a program with [`Program::piped_stdin`].
+    #[track_caller]
+    pub fn write_stdin(self, node: NodeId, bytes: impl AsRef<[u8]>) {
+        self.executable(node).change_input(|input| input.push(bytes.as_ref()));
+    }
+
+    /// Ends the standard input of an executable, after what was written to it. A restart opens a new one.
+    ///
+    /// # Panics
+    /// If the node does not run a program with [`Program::piped_stdin`].
+    #[track_caller]
+    pub fn close_stdin(self, node: NodeId) {
+        self.executable(node).change_input(|input| input.is_closed = true);
+    }
+
+    #[track_caller]
+    fn executable(self, node: NodeId) -> Rc<Handle> {
+        match with_shared_world(|world| world.nodes[node.index()].executable.clone()) {
+            Some(handle) => handle,
+            None => panic!("node '{}' does not run an executable", self.name(node)),
+        }
+    }
+}

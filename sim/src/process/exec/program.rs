@@ -1,0 +1,228 @@
+//! The description of an executable.
+
+use std::ffi::OsStr;
+use std::fmt;
+use std::path::{Component, Path, PathBuf};
+use std::rc::Rc;
+
+use super::Exit;
+use crate::guard;
+use crate::process::Options;
+
+/// The user of a program that names none. Many servers refuse to run as root.
+const USER: u32 = 1000;
+
+/// An output of a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stream {
+    /// The standard output.
+    Stdout,
+    /// The standard error.
+    Stderr,
+}
+
+type Reader = Rc<dyn Fn(Stream, &[u8])>;
+
+/// An executable with its arguments, environment and files, for [`World::exec`](crate::World::exec).
+///
+/// The environment is not that of the test, since a seed must mean the same in every shell. It has `PATH` (the folder of
+/// the program, and the system's), `HOME`, `USER` and `LANG`.
+///
+/// The functions for its output and its end may use the [`World`](crate::World), but must not wait.
+#[derive(Clone)]
+#[must_use]
+pub struct Program {
+    pub(super) name: PathBuf,
+    /// The arguments and the environment.
+    pub(super) options: Options,
+    pub(super) files: Vec<File>,
+    folder: Option<PathBuf>,
+    pub(super) readable: Vec<PathBuf>,
+    pub(super) user: u32,
+    pub(super) has_input: bool,
+    pub(super) on_output: Vec<Reader>,
+    pub(super) on_line: Vec<Reader>,
+    pub(super) on_exit: Vec<Rc<dyn Fn(Exit)>>,
+}
+
+#[derive(Clone)]
+pub(super) struct File {
+    pub(super) path: PathBuf,
+    pub(super) content: Rc<[u8]>,
+}
+
+impl Program {
+    /// Describes an executable, or a script that begins with `#!`. [`find`](Program::find) says where it is searched.
+    pub fn new(path: impl AsRef<Path>) -> Program {
+        Program {
+            name: path.as_ref().to_owned(),
+            options: Options::new(),
+            files: Vec::new(),
+            folder: None,
+            readable: Vec::new(),
+            user: USER,
+            has_input: false,
+            on_output: Vec::new(),
+            on_line: Vec::new(),
+            on_exit: Vec::new(),
+        }
+    }
+
+    /// Adds an argument.
+    ///
+    /// # Panics
+    /// If it contains a zero byte.
+    #[track_caller]
+    pub fn arg(self, argument: impl AsRef<OsStr>) -> Program {
+        Program { options: self.options.arg(argument), ..self }
+    }
+
+    /// Adds arguments.
+    ///
+    /// # Panics
+    /// If one contains a zero byte.
+    #[track_caller]
+    pub fn args(self, arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Program {
+        Program { options: self.options.args(arguments), ..self }
+    }
+
+    /// Sets an environment variable.
+    ///
+    /// # Panics
+    /// If the name is empty or contains `=`, or either contains a zero byte.
+    #[track_caller]
+    pub fn env(self, name: impl AsRef<OsStr>, value: impl AsRef<OsStr>) -> Program {
+        Program { options: self.options.env(name, value), ..self }
+    }
+
+    /// Removes an environment variable.
+    ///
+    /// # Panics
+    /// If the name is empty, or contains `=` or a zero byte.
+    #[track_caller]
+    pub fn env_remove(self, name: impl AsRef<OsStr>) -> Program {
+        Program { options: self.options.env_remove(name), ..self }
+    }
+
+    /// Puts a file and its folders on the node's disk, synced, before the first start. A restart finds what the program has
+    /// left of it. A relative path begins at the working directory. A script with `#!` or an ELF file is executable.
+    pub fn file(mut self, path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> Program {
+        self.files.push(File { path: path.as_ref().to_owned(), content: content.as_ref().into() });
+        self
+    }
+
+    /// Sets the working directory, which is `/` by default. If this machine has the folder, it is
+    /// [readable](Program::readable). A relative path begins at the working directory of the test.
+    pub fn current_dir(self, folder: impl AsRef<Path>) -> Program {
+        Program { folder: Some(on_machine(folder.as_ref())), ..self }
+    }
+
+    /// Lets the program read a file or folder of this machine, at the same path. The node's own files lie over it, and
+    /// changes go to the node's disk. The system's folders, such as `/usr` and `/etc`, and the installation of the
+    /// program are always readable.
+    pub fn readable(mut self, path: impl AsRef<Path>) -> Program {
+        self.readable.push(on_machine(path.as_ref()));
+        self
+    }
+
+    /// Sets the number of the user and of the group, which is 1000 by default. Permissions of files are not checked.
+    pub fn user(self, user: u32) -> Program {
+        Program { user, ..self }
+    }
+
+    /// Makes the standard input a pipe that [`World::write_stdin`](crate::World::write_stdin) fills. By default it is empty.
+    pub fn piped_stdin(self) -> Program {
+        Program { has_input: true, ..self }
+    }
+
+    /// Calls `reader` with the bytes of the standard output and error, at the virtual time at which they are written.
+    pub fn on_output(mut self, reader: impl Fn(Stream, &[u8]) + 'static) -> Program {
+        self.on_output.push(Rc::new(reader));
+        self
+    }
+
+    /// Calls `reader` with each line of the standard output and error, without its `\n`, at the virtual time at which it is
+    /// complete. A last line without `\n` comes when the program ends, unless its node was stopped.
+    pub fn on_line(mut self, reader: impl Fn(Stream, &[u8]) + 'static) -> Program {
+        self.on_line.push(Rc::new(reader));
+        self
+    }
+
+    /// Calls `observer` each time that the program ends.
+    pub fn on_exit(mut self, observer: impl Fn(Exit) + 'static) -> Program {
+        self.on_exit.push(Rc::new(observer));
+        self
+    }
+
+    /// Returns the absolute path of the file that will run: one that [`file`](Program::file) has added, or one of this
+    /// machine. A name without a slash is searched in the test's `PATH`. A relative path begins at
+    /// [`current_dir`](Program::current_dir), or else at the working directory of the test.
+    ///
+    /// # Errors
+    /// If there is no such file, or it is not executable.
+    pub fn find(&self) -> Result<PathBuf, String> {
+        let (name, own) = (self.name.display(), self.on_node(&self.name));
+        if self.files.iter().any(|file| self.on_node(&file.path) == own) {
+            return Ok(own);
+        }
+        guard::suspend(|| {
+            if !self.name.as_os_str().as_encoded_bytes().contains(&b'/') {
+                let folders = std::env::var_os("PATH").unwrap_or_default();
+                let mut paths = std::env::split_paths(&folders).map(|it| on_machine(&it).join(&self.name));
+                let found = paths.find(|path| check_executable(path).is_ok());
+                return found
+                    .ok_or(format!("there is no program '{name}' in PATH; for a file, write './{name}'"));
+            }
+            let folder = self.folder.clone().unwrap_or_else(|| on_machine(Path::new(".")));
+            let path = normalized(&folder.join(&self.name));
+            check_executable(&path)
+                .map_err(|why| format!("cannot run {}: {why}", path.display()))
+                .map(|()| path)
+        })
+    }
+
+    /// Returns the working directory.
+    pub(super) fn folder(&self) -> &Path {
+        self.folder.as_deref().unwrap_or(Path::new("/"))
+    }
+
+    /// Returns the absolute path that a path means on the node.
+    pub(super) fn on_node(&self, path: &Path) -> PathBuf {
+        normalized(&self.folder().join(path))
+    }
+}
+
+fn check_executable(path: &Path) -> Result<(), String> {
+    let found = std::fs::metadata(path).map_err(|error| error.to_string())?;
+    #[cfg(unix)]
+    if std::os::unix::fs::MetadataExt::mode(&found) & 0o111 == 0 {
+        return Err("it is not executable; use chmod +x".to_owned());
+    }
+    if found.is_file() { Ok(()) } else { Err("it is not a file".to_owned()) }
+}
+
+/// Returns the absolute path that a path means for the test.
+fn on_machine(path: &Path) -> PathBuf {
+    normalized(&guard::suspend(std::env::current_dir).unwrap_or_default().join(path))
+}
+
+/// Removes `.` and `..` from an absolute path.
+fn normalized(path: &Path) -> PathBuf {
+    let mut result = PathBuf::new();
+    for part in path.components() {
+        match part {
+            Component::ParentDir => _ = result.pop(),
+            part => result.push(part),
+        }
+    }
+    result
+}
+
+impl fmt::Debug for Program {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Program")
+            .field("name", &self.name)
+            .field("options", &self.options)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,161 @@
+//! The code that the simulator puts into each real process: an ELF file of two pages, followed by the [`SharedPage`].
+//!
+//! The first page is all that Linux itself ever executes. It has the code with which the tracer makes real calls. The second
+//! page is a vDSO, which reads the node's clocks from the shared page without a stop.
+#![expect(unsafe_code, reason = "machine code is copied into other processes")]
+
+use std::arch::naked_asm;
+use std::mem::offset_of;
+use std::ops::Range;
+use std::sync::atomic::{AtomicI64, AtomicU64};
+
+use super::PAGE;
+
+/// Below position-independent programs, where sanitizers accept a mapping.
+const START: u64 = 0x5500_0000_0000;
+pub(super) const VDSO: u64 = START + PAGE;
+pub(super) const SHARED: u64 = VDSO + PAGE;
+pub(super) const ADDRESSES: Range<u64> = START..SHARED + PAGE;
+
+/// Makes the call that the registers describe, and stops.
+pub(super) const CALL: u64 = START + 0x100;
+/// Receives a descriptor, maps it as the registers describe, closes it, and stops.
+pub(super) const MAP_FILE: u64 = CALL + 3;
+
+/// The descriptors of a real process: the socket through which it receives files, the shared page, and a received file.
+pub(super) const SOCKET: u64 = 0;
+pub(super) const PAGE_FILE: u64 = 1;
+pub(super) const RECEIVED: u64 = 2;
+
+/// The number of the call with which the vDSO asks for more readings.
+pub(super) const MORE_READINGS: i64 = 0x5347;
+
+/// The memory that the tracer shares with all real processes of a node. Only one of them runs at a time.
+#[repr(C)]
+pub(super) struct SharedPage {
+    /// The last reading of the monotonic clock, in nanoseconds.
+    pub(super) now: AtomicU64,
+    /// The wall clock minus the monotonic one.
+    pub(super) wall_offset: AtomicU64,
+    /// The time that one reading takes.
+    pub(super) tick: AtomicU64,
+    /// The number of readings that are left.
+    pub(super) readings: AtomicI64,
+    /// A `msghdr`, and the room for its descriptor.
+    pub(super) message: [AtomicU64; 7],
+    pub(super) control: [AtomicU64; 3],
+    /// An `itimerval`.
+    pub(super) timer: [AtomicU64; 4],
+}
+
+/// Returns the ELF file.
+pub(super) fn file() -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for part in [launcher as *const u8, vdso as *const u8] {
+        // SAFETY: each of these functions is data that begins with its length, and code is readable.
+        bytes.extend(unsafe {
+            std::slice::from_raw_parts(part.add(8), part.cast::<usize>().read_unaligned())
+        });
+        bytes.resize(bytes.len().next_multiple_of(PAGE as usize), 0);
+    }
+    assert_eq!(bytes.len() as u64, SHARED - START);
+    bytes
+}
+
+#[unsafe(naked)]
+extern "C" fn launcher() {
+    naked_asm!(
+        ".quad 3f - 2f",
+        // The header of an executable, and its two segments: all of the file, and a stack that is not executable.
+        "2: .byte 0x7f, 0x45, 0x4c, 0x46, 2, 1, 1, 0; .quad 0",
+        ".short 2, 62; .long 1; .quad {call}, 64, 0; .long 0; .short 64, 56, 2, 0, 0, 0",
+        ".long 1, 5; .quad 0, {start}, {start}, 0x2000, 0x2000, 0x1000",
+        ".long 0x6474e551, 6; .quad 0, 0, 0, 0, 0, 16",
+        ".zero 0x100 - 64 - 2 * 56",
+        // CALL
+        "syscall; int3",
+        // MAP_FILE
+        "mov r12, rdi; mov r13, rsi; mov r14, rdx",
+        "mov edi, {socket}; movabs rsi, {message}; mov edx, {dont_wait}; mov eax, {recvmsg}; syscall",
+        "mov rdi, r12; mov rsi, r13; mov rdx, r14; mov r8d, {received}; mov eax, {mmap}; syscall",
+        "mov r12, rax; mov edi, {received}; mov eax, {close}; syscall",
+        "mov rax, r12; int3",
+        "3:",
+        start = const START,
+        call = const CALL,
+        socket = const SOCKET,
+        received = const RECEIVED,
+        message = const SHARED + offset_of!(SharedPage, message) as u64,
+        dont_wait = const libc::MSG_DONTWAIT,
+        recvmsg = const libc::SYS_recvmsg,
+        mmap = const libc::SYS_mmap,
+        close = const libc::SYS_close,
+    )
+}
+
+/// Its addresses equal its offsets, which glibc needs. Its symbols have versions, which Go needs.
+#[unsafe(naked)]
+extern "C" fn vdso() {
+    naked_asm!(
+        ".quad 99f - 20f",
+        // The header of a shared library, and its two segments: all of the file, and the dynamic section.
+        "20: .byte 0x7f, 0x45, 0x4c, 0x46, 2, 1, 1, 0; .quad 0",
+        ".short 3, 62; .long 1; .quad 0, 64, 0; .long 0; .short 64, 56, 2, 64, 0, 0",
+        ".long 1, 5; .quad 0, 0, 0, 0x1000, 0x1000, 0x1000",
+        ".long 2, 4; .quad 21f - 20b, 21f - 20b, 21f - 20b, 22f - 21f, 22f - 21f, 8",
+        // The dynamic section: name, hash table, strings and their size, symbols and their size, versions, definitions.
+        "21: .quad 14, 30f - 26f, 4, 23f - 20b, 5, 26f - 20b, 10, 36f - 26f, 6, 22f - 20b, 11, 24",
+        ".quad 0x6ffffff0, 25f - 20b, 0x6ffffffc, 24f - 20b, 0x6ffffffd, 2, 0, 0",
+        // The symbols: none, and four global functions.
+        "22: .zero 24",
+        ".long 32f - 26f; .byte 0x12, 0; .short 1; .quad 40f - 20b, 0",
+        ".long 33f - 26f; .byte 0x12, 0; .short 1; .quad 50f - 20b, 0",
+        ".long 34f - 26f; .byte 0x12, 0; .short 1; .quad 60f - 20b, 0",
+        ".long 35f - 26f; .byte 0x12, 0; .short 1; .quad 70f - 20b, 0",
+        // The hash table has one chain with all symbols.
+        "23: .long 1, 5, 1, 0, 2, 3, 4, 0",
+        // The definitions of versions, each with the hash of its name: the file's own, and that of all symbols.
+        "24: .short 1, 1, 1, 1; .long 0x0deebfa1, 20, 28, 30f - 26f, 0",
+        ".short 1, 0, 2, 1; .long 0x03ae75f6, 20, 0, 31f - 26f, 0",
+        "25: .short 0, 2, 2, 2, 2",
+        "26: .byte 0",
+        "30: .asciz \"linux-vdso.so.1\"",
+        "31: .asciz \"LINUX_2.6\"",
+        "32: .asciz \"__vdso_clock_gettime\"",
+        "33: .asciz \"__vdso_gettimeofday\"",
+        "34: .asciz \"__vdso_time\"",
+        "35: .asciz \"__vdso_getcpu\"",
+        "36:",
+        // clock_gettime. Bit n of the masks is the clock n: those that are read here, and the wall clocks.
+        "40: cmp edi, 7; ja 42f; mov eax, 0xf3; bt eax, edi; jnc 42f",
+        "mov r8d, 0x21; mov ecx, edi; shr r8d, cl; call 80f",
+        "mov [rsi], rax; mov [rsi + 8], rdx; xor eax, eax; ret",
+        "42: mov eax, {clock_gettime}; syscall; ret",
+        // gettimeofday
+        "50: test rsi, rsi; jz 52f; mov qword ptr [rsi], 0",
+        "52: test rdi, rdi; jz 53f; mov r8d, 1; call 80f; mov [rdi], rax",
+        "mov eax, edx; xor edx, edx; mov ecx, 1000; div ecx; mov [rdi + 8], rax",
+        "53: xor eax, eax; ret",
+        // time
+        "60: mov r8d, 1; call 80f; test rdi, rdi; jz 62f; mov [rdi], rax",
+        "62: ret",
+        // getcpu
+        "70: xor eax, eax; test rdi, rdi; jz 72f; mov [rdi], eax",
+        "72: test rsi, rsi; jz 73f; mov [rsi], eax",
+        "73: ret",
+        // Reads the wall clock if r8 is odd, or else the monotonic one: seconds in rax, nanoseconds in rdx.
+        "79: mov eax, {more}; syscall",
+        "80: movabs r9, {shared}; sub qword ptr [r9 + {readings}], 1; js 79b",
+        "mov rax, [r9 + {now}]; add rax, [r9 + {tick}]; mov [r9 + {now}], rax",
+        "test r8d, 1; jz 82f; add rax, [r9 + {wall_offset}]",
+        "82: xor edx, edx; mov ecx, 1000000000; div rcx; ret",
+        "99:",
+        shared = const SHARED,
+        now = const offset_of!(SharedPage, now),
+        wall_offset = const offset_of!(SharedPage, wall_offset),
+        tick = const offset_of!(SharedPage, tick),
+        readings = const offset_of!(SharedPage, readings),
+        more = const MORE_READINGS,
+        clock_gettime = const libc::SYS_clock_gettime,
+    )
+}

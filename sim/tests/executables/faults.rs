@@ -1,0 +1,87 @@
+//! Faults of nodes, and the end of their real processes.
+
+use std::time::Duration;
+
+use stormglass_sim::process::Exit;
+use stormglass_sim::{Seed, Sim, time};
+
+use crate::{Lines, run, sh};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn only_a_power_loss_takes_unsynced_files() {
+    let after = |seed, loses_power| {
+        let outcome = Sim::new(Seed(seed)).run(|world| async move {
+            let lines = Lines::default();
+            let script = "cat a b 2>/dev/null; echo synced >a; sync; echo cached >b; sleep 100";
+            let node = world.exec("job", lines.of(sh(script)));
+            time::sleep(SECOND).await;
+            if loses_power {
+                world.power_off(node)
+            } else {
+                world.crash(node)
+            }
+            assert_eq!(world.wait(node).await, Exit::Stopped);
+            world.restart(node);
+            time::sleep(SECOND).await;
+            lines.take()
+        });
+        outcome.unwrap()
+    };
+    assert_eq!(after(1, false), ["synced", "cached"]);
+    assert!((1..20).any(|seed| after(seed, true) == ["synced"]));
+}
+
+#[test]
+fn a_paused_node_gets_its_signal_later() {
+    run(|world| async move {
+        let node = world.exec("job", sh("trap 'exit 5' TERM; sleep 100 & wait"));
+        time::sleep(SECOND).await;
+        world.pause(node);
+        world.terminate(node);
+        time::sleep(SECOND).await;
+        assert_eq!(world.exit_of(node), None);
+        world.resume(node);
+        assert_eq!(world.wait(node).await, Exit::Code(5));
+    });
+}
+
+#[test]
+fn an_observer_can_stop_and_start_its_node() {
+    run(|world| async move {
+        let own = move || world.id("job").unwrap();
+        let program = sh("echo ready; sleep 100").on_line(move |_, _| world.crash(own()));
+        assert_eq!(world.wait(world.exec("job", program)).await, Exit::Stopped);
+        let again = sh("sleep 1").on_exit(move |_| world.restart(world.id("again").unwrap()));
+        let node = world.exec("again", again);
+        time::sleep(SECOND * 7 / 2).await;
+        assert_eq!(world.starts(node), 4);
+    });
+}
+
+/// Returns the number of real processes that this thread traces.
+fn traced() -> usize {
+    let own = std::fs::read_link("/proc/thread-self").unwrap();
+    let line = format!("TracerPid:\t{}\n", own.file_name().unwrap().display());
+    let statuses = std::fs::read_dir("/proc")
+        .unwrap()
+        .map(|it| std::fs::read_to_string(it.unwrap().path().join("status")));
+    statuses.flatten().filter(|status| status.contains(&line)).count()
+}
+
+#[test]
+fn no_real_process_outlives_its_node_or_its_world() {
+    let mut sim = Sim::new(Seed(1));
+    let started = sim.run(|world| async move {
+        let nodes = ["a", "b"].map(|name| world.exec(name, sh("sleep 100 & sleep 100 & wait")));
+        time::sleep(SECOND).await;
+        nodes
+    });
+    let [first, _] = started.unwrap();
+    assert_eq!(traced(), 6);
+    sim.run(|world| async move { world.crash(first) }).unwrap();
+    assert_eq!(traced(), 3);
+    drop(sim);
+    assert_eq!(traced(), 0);
+}

@@ -1,0 +1,59 @@
+//! Executables as nodes. They need only `sh`, coreutils and this program.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![expect(clippy::disallowed_methods, unsafe_code, reason = "programs use std and libc directly")]
+
+mod faults;
+mod programs;
+mod shell;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use stormglass_sim::process::{Exit, Program};
+use stormglass_sim::{Outcome, Seed, Sim, World};
+
+fn sh(script: &str) -> Program {
+    Program::new("/bin/sh").args(["-c", script])
+}
+
+/// The lines that programs have written.
+#[derive(Clone, Default)]
+struct Lines(Rc<RefCell<Vec<String>>>);
+
+impl Lines {
+    fn of(&self, program: Program) -> Program {
+        let lines = self.clone();
+        program.on_line(move |_, line| lines.0.borrow_mut().push(String::from_utf8_lossy(line).into_owned()))
+    }
+
+    fn take(&self) -> Vec<String> {
+        self.0.take()
+    }
+}
+
+fn run<T, F: Future<Output = T>>(test: impl FnOnce(World) -> F) -> T {
+    Sim::new(Seed(1)).run(test).unwrap()
+}
+
+#[derive(Debug, PartialEq)]
+struct Ended {
+    exit: Exit,
+    lines: Vec<String>,
+}
+
+/// Runs a program alone in a world.
+fn alone(seed: u64, program: Program) -> Outcome<Ended> {
+    Sim::new(Seed(seed)).run(|world| async move {
+        let lines = Lines::default();
+        let exit = world.wait(world.exec("job", lines.of(program))).await;
+        Ended { exit, lines: lines.take() }
+    })
+}
+
+/// Returns the lines of a program that must succeed.
+#[track_caller]
+fn output(program: Program) -> Vec<String> {
+    let Ended { exit, lines } = alone(1, program).unwrap();
+    assert!(exit.is_success(), "{exit}: {lines:#?}");
+    lines
+}
