@@ -15,6 +15,7 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::image::{self, SharedPage};
+use super::processor::Pinned;
 use super::raw::call;
 use super::tracee::Tracee;
 use super::{PAGE, describe, layout, spin};
@@ -27,6 +28,7 @@ pub(super) struct Launcher {
     page: *const SharedPage,
     sender: UnixDatagram,
     receiver: UnixDatagram,
+    _pinned: Option<Rc<Pinned>>,
 }
 
 /// What a new child needs before it has memory of its own, and why it has failed.
@@ -66,7 +68,7 @@ impl Launcher {
         let (sender, receiver) = UnixDatagram::pair()?;
         // SAFETY: maps a file at a free address.
         let page = unsafe { call(libc::SYS_mmap, shared_page(0, 0, page_file.as_raw_fd() as u64)) }?;
-        Ok(Launcher { image, page_file, page: page as *const SharedPage, sender, receiver })
+        Ok(Launcher { image, page_file, page: page as *const SharedPage, sender, receiver, _pinned: Pinned::here() })
     }
 
     pub(super) fn page(&self) -> &SharedPage {

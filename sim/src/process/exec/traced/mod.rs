@@ -2,7 +2,7 @@
 //!
 //! | files | subject |
 //! | --- | --- |
-//! | [`launcher`], [`tracee`], [`image`], [`raw`] | real processes under `ptrace` |
+//! | [`launcher`], [`tracee`], [`image`], [`processor`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
 //! | [`thread`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which take turns in them |
 //! | [`machine`], [`streams`] | one start of a node |
@@ -15,6 +15,7 @@ mod layout;
 mod life;
 mod loader;
 mod machine;
+mod processor;
 mod raw;
 mod record;
 mod space;
