@@ -58,7 +58,7 @@ pub(crate) struct Node {
     pub(crate) disk: Option<Box<crate::disk::Disk>>,
     pub(crate) disk_stream: StreamId,
     /// Its program, if it runs an executable.
-    pub(crate) executable: Option<Rc<crate::process::Handle>>,
+    pub(crate) executable: Option<Rc<dyn std::any::Any>>,
 }
 
 impl Node {

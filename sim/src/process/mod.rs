@@ -44,7 +44,6 @@ mod linked;
 mod linked;
 mod options;
 
-pub(crate) use exec::Handle;
 pub use exec::{Exit, Program, Stream, check_tracing};
 pub use options::Options;
 

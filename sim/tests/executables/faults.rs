@@ -34,6 +34,20 @@ fn only_a_power_loss_takes_unsynced_files() {
 }
 
 #[test]
+fn a_synced_directory_keeps_its_path() {
+    for seed in 1..8 {
+        let outcome = Sim::new(Seed(seed)).run(|world| async move {
+            let node = world.exec("job", sh("test -d a/b/c && exit; mkdir -p a/b/c; sync a/b/c; exit 1"));
+            assert_eq!(world.wait(node).await, Exit::Code(1));
+            world.power_off(node);
+            world.restart(node);
+            world.wait(node).await
+        });
+        assert_eq!(outcome.unwrap(), Exit::Code(0));
+    }
+}
+
+#[test]
 fn a_paused_node_gets_its_signal_later() {
     run(|world| async move {
         let node = world.exec("job", sh("trap 'exit 5' TERM; sleep 100 & wait"));

@@ -2,11 +2,13 @@
 
 use std::ffi::c_int;
 use std::fmt::Write;
+use std::path::Path;
 use std::rc::Rc;
 
 use super::path::{Entry, Last, Place, create_folders, decode, encode};
 use super::status::Status;
 use super::{Files, with_disk};
+use crate::disk::Calm;
 use crate::engine::with_world;
 use crate::kernel::caller::{Arguments, Caller};
 use crate::kernel::failure::{Result, ensure, errno, known_flags};
@@ -15,6 +17,9 @@ use crate::kernel::io::Transfer;
 
 /// The folder that `/dev/shm` leads to.
 pub(super) const SHARED_MEMORY: &str = "/run/shm";
+
+/// The home directory of the user of a node.
+const HOME: &str = "/home";
 
 /// A program that is open.
 pub(crate) struct Executable {
@@ -28,7 +33,6 @@ impl Files {
     pub(in crate::kernel) fn mount<'a>(
         &self,
         readable: impl Iterator<Item = &'a [u8]>,
-        home: &str,
         folder: &[u8],
         user: u32,
     ) -> Result<Place> {
@@ -46,7 +50,7 @@ impl Files {
         for path in ["/tmp", "/var/tmp", SHARED_MEMORY] {
             create(path, 0o1777, 0)?;
         }
-        create(home, 0o755, user)?;
+        create(HOME, 0o755, user)?;
         Place::of_inode(create(&super::host::resolved(&encode(folder)), 0o755, user)?)
     }
 }
@@ -85,6 +89,18 @@ impl Caller<'_> {
         self.map_file(&program.file, arguments)
     }
 
+    /// Answers `fsync` and `fdatasync`. That of a directory also makes the path to it durable. POSIX does not promise this, but
+    /// the file systems of Linux do it, and servers such as etcd rely on it for their new data directories.
+    pub(in crate::kernel) async fn fsync_with_path(&self, number: u64) -> Result {
+        let folder = self.folder(number).ok().filter(|folder| matches!(folder.entry, Entry::Disk(_)));
+        self.fsync(number).await?;
+        for above in folder.iter().flat_map(|folder| Path::new(&folder.path).ancestors().skip(1)) {
+            // It may have been moved meanwhile.
+            _ = with_disk(|disk| disk.sync_dir(above, &mut Calm))?;
+        }
+        Ok(0)
+    }
+
     /// Creates a file on the disk, and removes its name.
     pub(in crate::kernel) async fn memfd_create(&self, [_, flags, ..]: Arguments) -> Result {
         // As on a Linux without seals and huge pages. Programs then do without.
@@ -103,7 +119,19 @@ impl Caller<'_> {
     pub(super) fn configuration(&self, path: &str) -> Option<String> {
         let name = path.strip_prefix("/etc/").filter(|_| !self.process.is_linked())?;
         let user = self.kernel.programs.user.get();
-        let of_user = |line: String| if user == 0 { String::new() } else { line };
+        // The accounts of this machine, in which the node's user takes the place of any with its number or name.
+        let accounts = |own: String| {
+            let known = super::host::read(path).unwrap_or_default();
+            let is_other =
+                |line: &&str| !line.starts_with("user:") && line.split(':').nth(2) != Some(&user.to_string());
+            String::from_utf8_lossy(&known)
+                .lines()
+                .filter(is_other)
+                .chain([&*own])
+                .flat_map(|line| [line, "\n"])
+                .collect()
+        };
+        let own = if user == 0 { "root" } else { "user" };
         Some(match name {
             "hosts" => with_world(|world| {
                 let mut text = "127.0.0.1 localhost\n::1 ip6-localhost\n".to_owned();
@@ -118,13 +146,8 @@ impl Caller<'_> {
                 .map(|it| format!("{it}: files\n"))
                 .concat(),
             "resolv.conf" => "nameserver 127.0.0.1\noptions timeout:1 attempts:1\n".to_owned(),
-            "passwd" => {
-                let own = of_user(format!("user:x:{user}:{user}::/home/user:/bin/sh\n"));
-                format!(
-                    "root:x:0:0:root:/root:/bin/sh\n{own}nobody:x:65534:65534:nobody:/nonexistent:/bin/false\n"
-                )
-            }
-            "group" => format!("root:x:0:\n{}nogroup:x:65534:\n", of_user(format!("user:x:{user}:\n"))),
+            "passwd" => accounts(format!("{own}:x:{user}:{user}::{HOME}:/bin/sh")),
+            "group" => accounts(format!("{own}:x:{user}:")),
             _ => return None,
         })
     }

@@ -42,7 +42,6 @@ pub(crate) struct Boot<'a> {
     pub(crate) node: NodeId,
     pub(crate) last_pid: pid_t,
     pub(crate) user: u32,
-    pub(crate) home: &'a str,
     pub(crate) folder: &'a Path,
     /// The files and folders of this machine that it sees besides the system's.
     pub(crate) readable: &'a [PathBuf],
@@ -88,7 +87,7 @@ impl Kernel {
         let process = Process { family: Family::first(pid), ..Process::new(boot.node, pid, Vec::new()) };
         process.identity.set(Identity::of(boot.user));
         let readable = boot.readable.iter().map(|path| path.as_os_str().as_bytes());
-        let folder = self.files.mount(readable, boot.home, boot.folder.as_os_str().as_bytes(), boot.user)?;
+        let folder = self.files.mount(readable, boot.folder.as_os_str().as_bytes(), boot.user)?;
         process.folder.replace(folder);
         Ok(self.programs.add(process))
     }
@@ -176,6 +175,7 @@ impl Caller<'_> {
             libc::SYS_shmdt => self.shmdt(a),
             libc::SYS_shmctl => self.shmctl(arguments),
             libc::SYS_memfd_create => self.memfd_create(arguments).await,
+            libc::SYS_fsync | libc::SYS_fdatasync => self.fsync_with_path(a).await,
             libc::SYS_mprotect => self.mprotect(arguments),
             libc::SYS_sched_get_priority_min | libc::SYS_sched_get_priority_max => match a as c_int {
                 libc::SCHED_FIFO | libc::SCHED_RR => {

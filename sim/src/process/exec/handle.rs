@@ -20,7 +20,7 @@ use crate::process::options::{self, Change};
 const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// The executable of a node.
-pub(crate) struct Handle {
+pub(super) struct Handle {
     pub(super) program: Program,
     /// The file that runs.
     pub(super) path: PathBuf,
@@ -119,10 +119,6 @@ impl Handle {
         Ok(())
     }
 
-    pub(super) fn home(&self) -> &'static str {
-        if self.program.user == 0 { "/root" } else { "/home/user" }
-    }
-
     /// Returns the arguments, beginning with the program. Some find their installation by that path.
     pub(super) fn arguments(&self) -> Vec<OsString> {
         [self.path.clone().into()].into_iter().chain(self.program.options.arguments.iter().cloned()).collect()
@@ -139,7 +135,7 @@ impl Handle {
         path.push(SYSTEM_PATH);
         let user = if self.program.user == 0 { "root" } else { "user" };
         let fixed =
-            [("PATH", path), ("HOME", self.home().into()), ("USER", user.into()), ("LANG", "C.UTF-8".into())];
+            [("PATH", path), ("HOME", "/home".into()), ("USER", user.into()), ("LANG", "C.UTF-8".into())];
         let mut all: BTreeMap<OsString, OsString> = fixed.map(|(name, value)| (name.into(), value)).into();
         for change in &self.program.options.environment {
             match change {

@@ -20,11 +20,12 @@ mod traced;
 mod traced;
 
 pub use exit::Exit;
-pub(crate) use handle::Handle;
 pub use program::{Program, Stream};
 
 use std::future::poll_fn;
 use std::rc::Rc;
+
+use handle::Handle;
 
 use crate::engine::{with_shared_world, with_world};
 use crate::{NodeId, World, guard, world};
@@ -117,7 +118,7 @@ impl World {
 
     #[track_caller]
     fn executable(self, node: NodeId) -> Rc<Handle> {
-        match with_shared_world(|world| world.nodes[node.index()].executable.clone()) {
+        match with_shared_world(|world| world.nodes[node.index()].executable.clone()?.downcast().ok()) {
             Some(handle) => handle,
             None => panic!("node '{}' does not run an executable", self.name(node)),
         }

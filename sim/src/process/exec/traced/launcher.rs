@@ -68,7 +68,14 @@ impl Launcher {
         let (sender, receiver) = UnixDatagram::pair()?;
         // SAFETY: maps a file at a free address.
         let page = unsafe { call(libc::SYS_mmap, shared_page(0, 0, page_file.as_raw_fd() as u64)) }?;
-        Ok(Launcher { image, page_file, page: page as *const SharedPage, sender, receiver, _pinned: Pinned::here() })
+        Ok(Launcher {
+            image,
+            page_file,
+            page: page as *const SharedPage,
+            sender,
+            receiver,
+            _pinned: Pinned::here(),
+        })
     }
 
     pub(super) fn page(&self) -> &SharedPage {

@@ -118,7 +118,6 @@ impl Machine {
             node,
             last_pid: handle.last_pid.get().max(node.index() as i32 * 1000 - 1),
             user: program.user,
-            home: handle.home(),
             folder: program.folder(),
             readable: &handle.readable(),
         })?;
