@@ -151,16 +151,25 @@ impl Socket {
             if request.flags & MSG_WAITALL != 0 { request.limit } else { low_mark.min(request.limit) };
         let mut all = Received::default();
         let result = caller.block_on(file, request.is_nonblocking(), timeout, || {
-            let taken = if request.peeks() { 0 } else { all.bytes.len() };
-            let rest = Request { limit: request.limit - taken, continues: !all.bytes.is_empty(), ..request };
-            let mut next = ready!(self.try_receive(rest))?;
-            if taken > 0 {
-                all.bytes.append(&mut next.bytes);
-                (all.control, all.is_final) = (next.control, next.is_final);
-            } else {
-                all = next;
+            // Reading opens the window, so more may have arrived before this thread would wait for it.
+            loop {
+                let taken = if request.peeks() { 0 } else { all.bytes.len() };
+                let rest =
+                    Request { limit: request.limit - taken, continues: !all.bytes.is_empty(), ..request };
+                let mut next = ready!(self.try_receive(rest))?;
+                if taken > 0 {
+                    all.bytes.append(&mut next.bytes);
+                    (all.control, all.is_final) = (next.control, next.is_final);
+                } else {
+                    all = next;
+                }
+                if all.is_final || all.bytes.len() >= enough {
+                    return Poll::Ready(Ok(()));
+                }
+                if request.peeks() {
+                    return Poll::Pending;
+                }
             }
-            if all.is_final || all.bytes.len() >= enough { Poll::Ready(Ok(())) } else { Poll::Pending }
         });
         match result.await {
             Err(failure) if all.bytes.is_empty() => Err(failure),
