@@ -32,6 +32,13 @@ const SERVICES: [(&str, u16); 7] = [
     ("postgresql", 5432),
 ];
 
+/// The types of sockets with their protocols, from the last entry of a list to the first.
+const KINDS: [(c_int, c_int); 3] =
+    [(libc::SOCK_RAW, 0), (libc::SOCK_DGRAM, libc::IPPROTO_UDP), (libc::SOCK_STREAM, libc::IPPROTO_TCP)];
+
+/// glibc's error for an address of another family than the wanted one.
+const EAI_ADDRFAMILY: c_int = if cfg!(target_env = "gnu") { -9 } else { libc::EAI_NONAME };
+
 /// Looks a name up, as `getaddrinfo` does.
 ///
 /// # Safety
@@ -53,7 +60,7 @@ pub(super) unsafe fn look_up(
         if address.is_ipv6() || hints.ai_family == libc::AF_INET6 { libc::AF_INET6 } else { libc::AF_INET };
     let bytes = encode_address(address, family);
     let mut list = null_mut();
-    for (kind, protocol) in [(libc::SOCK_DGRAM, libc::IPPROTO_UDP), (libc::SOCK_STREAM, libc::IPPROTO_TCP)] {
+    for (kind, protocol) in KINDS {
         if ![0, kind].contains(&hints.ai_socktype) || ![0, protocol].contains(&hints.ai_protocol) {
             continue;
         }
@@ -82,6 +89,12 @@ pub(super) unsafe fn look_up(
 fn address(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Result<SocketAddr, c_int> {
     let has = |flag| hints.ai_flags & flag != 0;
     LINKED.unknown_name.take();
+    if hints.ai_flags & !0x7ff != 0 || (has(libc::AI_CANONNAME) && host.is_none() && service.is_some()) {
+        return Err(libc::EAI_BADFLAGS);
+    }
+    if hints.ai_socktype != 0 && KINDS.iter().all(|(kind, _)| *kind != hints.ai_socktype) {
+        return Err(libc::EAI_SOCKTYPE);
+    }
     let port = match service.map(|service| (service, service.parse())) {
         None if host.is_none() => return Err(libc::EAI_NONAME),
         None => 0,
@@ -89,10 +102,11 @@ fn address(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Resul
         Some(_) if has(libc::AI_NUMERICSERV) => return Err(libc::EAI_NONAME),
         Some((name, _)) => SERVICES.iter().find(|it| it.0 == name).ok_or(libc::EAI_SERVICE)?.1,
     };
-    let ip = match host.map(|host| (host, host.parse())) {
+    let numeric = host.and_then(numeric_address);
+    let ip = match host.map(|host| (host, numeric)) {
         None if has(libc::AI_PASSIVE) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         None => Ipv4Addr::LOCALHOST.into(),
-        Some((_, Ok(ip))) => ip,
+        Some((_, Some(ip))) => ip,
         Some(_) if has(libc::AI_NUMERICHOST) => return Err(libc::EAI_NONAME),
         Some((name, _)) => address_of(name).map_err(|why| {
             LINKED.unknown_name.replace(Some(why));
@@ -100,14 +114,30 @@ fn address(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Resul
         })?,
     };
     let ip = match (ip, hints.ai_family) {
+        (IpAddr::V4(_), libc::AF_INET6) if numeric.is_some() => {
+            Some(ip).filter(|_| has(libc::AI_V4MAPPED)).ok_or(EAI_ADDRFAMILY)?
+        }
         (IpAddr::V4(Ipv4Addr::LOCALHOST), libc::AF_INET6) => Ipv6Addr::LOCALHOST.into(),
         (IpAddr::V4(Ipv4Addr::UNSPECIFIED), libc::AF_INET6) => Ipv6Addr::UNSPECIFIED.into(),
         (IpAddr::V4(_), libc::AF_INET6) if !has(libc::AI_V4MAPPED) => return Err(libc::EAI_NONAME),
-        (IpAddr::V6(_), libc::AF_INET) => return Err(libc::EAI_NONAME),
+        (IpAddr::V6(ip), libc::AF_INET) => ip.to_ipv4_mapped().ok_or(EAI_ADDRFAMILY)?.into(),
         (ip, libc::AF_UNSPEC | libc::AF_INET | libc::AF_INET6) => ip,
         _ => return Err(libc::EAI_FAMILY),
     };
     Ok(SocketAddr::new(ip, port))
+}
+
+/// Parses an address, also in the older notations of IPv4, such as `127.1` and `0`.
+fn numeric_address(host: &str) -> Option<IpAddr> {
+    unsafe extern "C" {
+        fn inet_aton(text: *const c_char, address: *mut u32) -> c_int;
+    }
+    host.parse().ok().or_else(|| {
+        let (text, mut address) =
+            (CString::new(host).ok().filter(|_| !host.contains(char::is_whitespace))?, 0);
+        // SAFETY: the text ends in a zero byte, and the function writes only the address.
+        (unsafe { inet_aton(text.as_ptr(), &raw mut address) } != 0).then(|| address.to_ne_bytes().into())
+    })
 }
 
 interpose! {
