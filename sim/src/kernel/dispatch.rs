@@ -146,7 +146,7 @@ impl Caller<'_> {
             libc::SYS_truncate => self.truncate(arguments).await,
             libc::SYS_ftruncate => self.ftruncate(arguments).await,
             libc::SYS_fallocate => self.fallocate(arguments).await,
-            SYS_FADVISE | SYS_SYNC_FILE_RANGE | libc::SYS_readahead => self.advise(a),
+            SYS_FADVISE | SYS_SYNC_FILE_RANGE | libc::SYS_readahead => self.advise(number, arguments),
             SYS_SENDFILE => self.copy([b, c, a, 0, d, 0], false).await,
             libc::SYS_copy_file_range => self.copy(arguments, true).await,
             libc::SYS_getdents64 => self.getdents64(arguments).await,
@@ -199,6 +199,7 @@ impl Caller<'_> {
                 self.timer_by_id(a).and_then(|timer| self.set_timer(&timer, arguments))
             }
             libc::SYS_timer_gettime => self.timer_by_id(a).and_then(|timer| self.get_timer(&timer, b)),
+            libc::SYS_timer_getoverrun => self.timer_getoverrun(a),
             libc::SYS_timer_delete => self.timer_delete(a),
             _ => return None,
         })

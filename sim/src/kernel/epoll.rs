@@ -12,7 +12,7 @@ use libc::epoll_event;
 use super::caller::{Arguments, Caller, note_wait_for_events};
 use super::clock::ROUND;
 use super::failure::{Result, ensure, errno, known_flags};
-use super::file::{ERROR, File, HANG_UP, IN, Kind};
+use super::file::{ERROR, File, HANG_UP, IN, Kind, OUT};
 use super::memory::{bytes_of, plain, zeroed};
 use super::poll::with_aliases;
 use crate::time;
@@ -21,6 +21,9 @@ plain!(epoll_event);
 
 const EDGE: u32 = libc::EPOLLET as u32;
 const ONE_SHOT: u32 = libc::EPOLLONESHOT as u32;
+const EXCLUSIVE: u32 = libc::EPOLLEXCLUSIVE as u32;
+/// What `EPOLLEXCLUSIVE` can be combined with.
+const WITH_EXCLUSIVE: u32 = EXCLUSIVE | IN | OUT | ERROR | HANG_UP | EDGE | libc::EPOLLWAKEUP as u32;
 /// All events and modes. `EPOLLEXCLUSIVE` allows that several instances are woken.
 const KNOWN: c_int = 0x27ff | libc::EPOLLET | libc::EPOLLONESHOT | libc::EPOLLEXCLUSIVE | libc::EPOLLWAKEUP;
 
@@ -141,12 +144,17 @@ impl Caller<'_> {
         let event: epoll_event =
             if operation == libc::EPOLL_CTL_DEL { zeroed() } else { self.memory.get(event)? };
         let (instance, file) = (self.file(epoll)?, self.simulated_file(number, "epoll_ctl")?);
+        ensure(!file.is_path(), libc::EBADF)?;
         let is_always_ready =
             matches!(file.kind, Kind::Device(_) | Kind::Disk(_) | Kind::Host(_) | Kind::Text(_));
         ensure(!is_always_ready, libc::EPERM)?;
         ensure(!Rc::ptr_eq(&instance, &file), libc::EINVAL)?;
         let epoll = epoll_of(&instance)?;
         known_flags("epoll_ctl", event.events as c_int, KNOWN)?;
+        let may_be_exclusive = operation == libc::EPOLL_CTL_ADD
+            && event.events & !WITH_EXCLUSIVE == 0
+            && epoll_of(&file).is_err();
+        ensure(event.events & EXCLUSIVE == 0 || may_be_exclusive, libc::EINVAL)?;
         let key = Key { number: number as c_int, file: Rc::as_ptr(&file) };
         let known = epoll.interests.borrow().get(&key).cloned();
         let interest = match (operation, known) {
@@ -166,7 +174,9 @@ impl Caller<'_> {
                 interest
             }
             (libc::EPOLL_CTL_ADD, Some(_)) => return errno(libc::EEXIST),
-            (libc::EPOLL_CTL_MOD, Some(interest)) => interest,
+            (libc::EPOLL_CTL_MOD, Some(interest)) => {
+                ensure(interest.events.get() & EXCLUSIVE == 0, libc::EINVAL).map(|()| interest)?
+            }
             (libc::EPOLL_CTL_DEL, Some(interest)) => {
                 interest.remove();
                 file.watchers.borrow_mut().retain(|other| !Rc::ptr_eq(other, &interest));

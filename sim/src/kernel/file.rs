@@ -88,6 +88,11 @@ impl File {
         self.flags.get() & libc::O_NONBLOCK != 0
     }
 
+    /// Returns whether it was opened with `O_PATH`, and so only names a file.
+    pub(crate) fn is_path(&self) -> bool {
+        self.flags.get() & libc::O_PATH != 0
+    }
+
     pub(crate) fn can_read(&self) -> bool {
         matches!(self.flags.get() & (3 | libc::O_PATH), libc::O_RDONLY | libc::O_RDWR)
     }

@@ -27,6 +27,14 @@ impl Transfer {
         ensure(offset as i64 >= 0, libc::EINVAL).map(|()| Transfer { offset: Some(offset), flags: 0 })
     }
 
+    /// Fails if this many bytes would reach beyond the largest offset.
+    fn check_end(self, count: usize) -> Result<()> {
+        ensure(
+            self.offset.is_none_or(|offset| (offset as i64).checked_add_unsigned(count as u64).is_some()),
+            libc::EINVAL,
+        )
+    }
+
     /// Converts the arguments of `preadv2` and `pwritev2`.
     pub(super) fn with_flags(offset: u64, flags: u64) -> Result<Transfer> {
         let meanings = [
@@ -77,9 +85,15 @@ fn is_stream(file: &File) -> bool {
 }
 
 impl Caller<'_> {
+    /// Returns the file of a descriptor, unless it only names one.
+    pub(super) fn opened_file(&self, number: u64) -> Result<Rc<File>> {
+        self.file(number).and_then(|file| ensure(!file.is_path(), libc::EBADF).map(|()| file))
+    }
+
     pub(super) async fn read_from(&self, file: &Rc<File>, limit: usize, how: Transfer) -> Result<Vec<u8>> {
         ensure(how.offset.is_none() || !is_stream(file), libc::ESPIPE)?;
         ensure(file.can_read(), libc::EBADF)?;
+        how.check_end(limit)?;
         let at_position = |position: &Cell<u64>, bytes: Vec<u8>| {
             position.update(|at| at + if how.offset.is_none() { bytes.len() as u64 } else { 0 });
             bytes
@@ -110,6 +124,7 @@ impl Caller<'_> {
     async fn write_to(&self, file: &Rc<File>, bytes: &[u8], how: Transfer) -> Result<usize> {
         ensure(how.offset.is_none() || !is_stream(file), libc::ESPIPE)?;
         ensure(file.can_write(), libc::EBADF)?;
+        how.check_end(bytes.len())?;
         match &file.kind {
             Kind::Counter(counter) => self.block_on(file, false, None, || counter.write(file, bytes)).await,
             Kind::Device(device) => device.write(bytes),
@@ -135,10 +150,11 @@ impl Caller<'_> {
     /// Answers `copy_file_range` and `sendfile`. Each offset is an address, or null for the position of the file.
     pub(super) async fn copy(
         &self,
-        [from, from_offset, to, to_offset, limit, _]: Arguments,
+        [from, from_offset, to, to_offset, limit, flags]: Arguments,
         only_files: bool,
     ) -> Result {
         let (from, to) = (self.file(from)?, self.file(to)?);
+        ensure(flags as c_int == 0, libc::EINVAL)?;
         ensure(from.can_read() && to.can_write(), libc::EBADF)?;
         let Some(position) = position(&from) else { return errno(libc::EINVAL) };
         let appends = to.flags.get() & libc::O_APPEND != 0;
@@ -157,7 +173,8 @@ impl Caller<'_> {
     }
 
     pub(super) fn lseek(&self, [number, offset, whence, ..]: Arguments) -> Result {
-        let file = self.file(number)?;
+        let file = self.opened_file(number)?;
+        ensure((0..=libc::SEEK_HOLE).contains(&(whence as c_int)), libc::EINVAL)?;
         ensure(!matches!(file.kind, Kind::Pipe(_) | Kind::Socket(_)), libc::ESPIPE)?;
         let Some(position) = position(&file) else {
             return if matches!(file.kind, Kind::Device(_)) && is_stream(&file) {
@@ -194,6 +211,7 @@ impl Caller<'_> {
             (libc::F_GETFD, _) => Ok(descriptor.close_on_exec.into()),
             (libc::F_SETFD, _) => self.set_close_on_exec(number, value & libc::FD_CLOEXEC != 0),
             (libc::F_GETFL, _) => Ok(file.flags.get().into()),
+            _ if file.is_path() => errno(libc::EBADF),
             (libc::F_SETFL, _) if value & libc::O_ASYNC != 0 => {
                 refuse("O_ASYNC: files send no signals; use poll")
             }
@@ -224,9 +242,7 @@ impl Caller<'_> {
         const CLOSE_ON_EXEC: c_int = libc::FIOCLEX as c_int;
         const KEEP_ON_EXEC: c_int = libc::FIONCLEX as c_int;
         const UNSENT: c_int = libc::TIOCOUTQ as c_int;
-        let (file, request) = (self.file(number)?, request as c_int);
-        let put =
-            |count: u64| self.memory.put(argument, &(count.min(c_int::MAX as u64) as c_int)).map(|()| 0);
+        let (file, request) = (self.opened_file(number)?, request as c_int);
         match (request, &file.kind) {
             (NONBLOCKING, _) => {
                 let flag = if self.memory.get::<c_int>(argument)? != 0 { libc::O_NONBLOCK } else { 0 };
@@ -235,9 +251,11 @@ impl Caller<'_> {
             }
             (CLOSE_ON_EXEC | KEEP_ON_EXEC, _) => self.set_close_on_exec(number, request == CLOSE_ON_EXEC),
             (UNREAD | UNSENT, Kind::Socket(socket)) => socket.control(self, request, argument),
-            (UNREAD, Kind::Pipe(pipe)) => put(pipe.unread() as u64),
+            (UNREAD, Kind::Pipe(pipe)) => self.memory.put(argument, &(pipe.unread() as c_int)).map(|()| 0),
             (UNREAD, Kind::Disk(on_disk)) if on_disk.inode()?.file_type == FileType::Regular => {
-                put(length(&file)?.saturating_sub(on_disk.position.get()))
+                // Negative beyond the end.
+                let rest = length(&file)?.wrapping_sub(on_disk.position.get());
+                self.memory.put(argument, &(rest as c_int)).map(|()| 0)
             }
             (_, Kind::Socket(socket)) if (request >> 8) as u8 != b'T' => {
                 socket.control(self, request, argument)

@@ -17,6 +17,8 @@ const MAX_PAGES: usize = 256;
 
 /// What the ends of a pipe share.
 pub(super) struct Channel {
+    /// That of its name, if it has one.
+    inode: Option<u64>,
     pages: RefCell<VecDeque<Page>>,
     capacity: Cell<usize>,
     readers: Cell<usize>,
@@ -37,11 +39,14 @@ pub(crate) struct Pipe {
     channel: Rc<Channel>,
     reads: bool,
     writes: bool,
+    /// The number of writers that had all gone when this end was opened. Only a later one hangs up.
+    past_writers: u64,
 }
 
 impl Channel {
-    pub(super) fn new() -> Rc<Channel> {
+    pub(super) fn new(inode: Option<u64>) -> Rc<Channel> {
         Rc::new(Channel {
+            inode,
             pages: RefCell::default(),
             capacity: Cell::new(DEFAULT_PAGES),
             readers: Cell::default(),
@@ -57,7 +62,8 @@ impl Channel {
         self.writers.set(self.writers.get() + usize::from(writes));
         self.opens.update(|[read, write]| [read + u64::from(reads), write + u64::from(writes)]);
         self.notify(0);
-        let file = File::new(Kind::Pipe(Pipe { channel: self.clone(), reads, writes }), flags);
+        let past_writers = if self.writers.get() == 0 { self.opens.get()[1] } else { 0 };
+        let file = File::new(Kind::Pipe(Pipe { channel: self.clone(), reads, writes, past_writers }), flags);
         self.ends.borrow_mut().retain(|end| end.strong_count() > 0);
         self.ends.borrow_mut().push(Rc::downgrade(&file));
         file
@@ -92,11 +98,15 @@ impl Pipe {
         let pages = channel.pages.borrow().len();
         let all = [
             (self.reads && pages > 0, IN),
-            (self.reads && channel.writers.get() == 0 && channel.opens.get()[1] > 0, HANG_UP),
+            (self.reads && channel.writers.get() == 0 && channel.opens.get()[1] > self.past_writers, HANG_UP),
             (self.writes && pages < channel.capacity.get(), OUT),
             (self.writes && channel.readers.get() == 0, ERROR),
         ];
         all.iter().filter(|(is_set, _)| *is_set).fold(0, |events, (_, event)| events | event)
+    }
+
+    pub(super) fn inode(&self) -> Option<u64> {
+        self.channel.inode
     }
 
     pub(super) fn unread(&self) -> usize {
@@ -182,7 +192,7 @@ impl Caller<'_> {
     pub(super) fn pipe2(&self, [out, flags, ..]: Arguments) -> Result {
         let flags = flags as c_int;
         known_flags("pipe2", flags, libc::O_NONBLOCK | libc::O_CLOEXEC)?;
-        let channel = Channel::new();
+        let channel = Channel::new(None);
         let ends =
             [libc::O_RDONLY, libc::O_WRONLY].map(|access| channel.open(access | flags & libc::O_NONBLOCK));
         self.open_pair(ends, flags & libc::O_CLOEXEC != 0, out)

@@ -49,8 +49,8 @@ impl Caller<'_> {
 
     fn watched(&self, number: c_int, wanted: u32) -> Result<Watched> {
         match self.simulated_file(number as u64, "poll or select") {
-            Ok(file) => Ok(Watched { file: Some(file), wanted, present: 0 }),
-            Err(Failure::Errno(_)) => {
+            Ok(file) if !file.is_path() => Ok(Watched { file: Some(file), wanted, present: 0 }),
+            Ok(_) | Err(Failure::Errno(_)) => {
                 Ok(Watched { file: None, wanted, present: if number < 0 { 0 } else { INVALID } })
             }
             Err(refusal) => Err(refusal),

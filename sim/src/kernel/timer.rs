@@ -32,6 +32,8 @@ pub(crate) struct Timer {
     interval: Cell<Duration>,
     /// The expiries since a file was last read.
     expiries: Cell<u64>,
+    /// The expiries for which the last signal stands, besides its own.
+    overrun: Cell<u64>,
     sleep: RefCell<Option<Pin<Box<Sleep>>>>,
     waker: Waker,
 }
@@ -94,6 +96,7 @@ impl Timer {
             deadline: Cell::default(),
             interval: Cell::default(),
             expiries: Cell::default(),
+            overrun: Cell::default(),
             sleep: RefCell::default(),
             waker: Waker::from(Arc::new(Expires(Shared::new(this.clone())))),
         })
@@ -131,8 +134,9 @@ impl Timer {
             // Reading the file arms the timer again.
             Target::File(file) => _ = file.upgrade().inspect(|file| file.notify(IN)),
             Target::Signal { signal, tid } => {
-                self.expiries.set(0);
-                process.send_once(*signal, *tid);
+                let (expiries, is_new) = (self.expiries.take(), process.send_once(*signal, *tid));
+                self.overrun
+                    .update(|before| if is_new { expiries - 1 } else { before.saturating_add(expiries) });
                 self.arm();
             }
         }
@@ -155,7 +159,17 @@ impl Timer {
         self.deadline.set((!value.is_zero()).then(|| Clock::Monotonic.now() + delay));
         self.interval.set(interval);
         self.expiries.set(0);
-        self.arm();
+        self.overrun.set(0);
+        let late = self.clock.now().checked_sub(value).filter(|_| is_absolute && !value.is_zero());
+        if let Some(late) = late.filter(|_| !interval.is_zero()) {
+            // The periods count from the time in the past.
+            let part = Duration::from_nanos((late.as_nanos() % interval.as_nanos()) as u64);
+            self.deadline.set(Some(Clock::Monotonic.now() + interval - part));
+            self.expiries.set((late.as_nanos() / interval.as_nanos()) as u64 + 1);
+            self.waker.wake_by_ref();
+        } else {
+            self.arm();
+        }
         previous
     }
 
@@ -180,6 +194,14 @@ impl Caller<'_> {
     pub(super) fn timerfd_create(&self, [clock, flags, ..]: Arguments) -> Result {
         let flags = flags as c_int;
         ensure(flags & !(libc::TFD_NONBLOCK | libc::TFD_CLOEXEC) == 0, libc::EINVAL)?;
+        ensure(
+            matches!(
+                clock as c_int,
+                libc::CLOCK_REALTIME | libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME
+                    ..=libc::CLOCK_BOOTTIME_ALARM
+            ),
+            libc::EINVAL,
+        )?;
         let timer = Timer::new(self.process, Clock::from_id(clock)?, Target::Nothing);
         let file = File::new(Kind::Timer(timer.clone()), libc::O_RDWR | flags & libc::TFD_NONBLOCK);
         timer.target.replace(Target::File(Rc::downgrade(&file)));
@@ -231,6 +253,10 @@ impl Caller<'_> {
         self.memory.put(out, &id).map(|()| 0)
     }
 
+    pub(super) fn timer_getoverrun(&self, id: u64) -> Result {
+        Ok(self.timer_by_id(id)?.overrun.get().min(c_int::MAX as u64) as i64)
+    }
+
     pub(super) fn timer_delete(&self, id: u64) -> Result {
         self.timer_by_id(id)?;
         self.process.timers.by_id.borrow_mut().remove(&(id as c_int));
@@ -238,6 +264,7 @@ impl Caller<'_> {
     }
 
     fn alarm_timer(&self, which: u64) -> Result<Rc<Timer>> {
+        ensure((libc::ITIMER_REAL..=libc::ITIMER_PROF).contains(&(which as c_int)), libc::EINVAL)?;
         if which as c_int != libc::ITIMER_REAL {
             return refuse(
                 "setitimer for used processor time: computing takes no virtual time; turn the profiler off",

@@ -23,7 +23,7 @@ impl Caller<'_> {
         let is_open_file =
             path == 0 || (flags as c_int & libc::AT_EMPTY_PATH != 0 && self.memory.get::<u8>(path)? == 0);
         let entry = if is_open_file {
-            match &self.file(folder)?.kind {
+            match &if path == 0 { self.opened_file(folder) } else { self.file(folder) }?.kind {
                 Kind::Disk(file) => Entry::Disk(file.inode()?),
                 Kind::Host(file) => self.copy_to_disk(&file.place)?.entry,
                 // Nothing has the name of such a file, so its attributes protect nothing.

@@ -1,17 +1,19 @@
 //! An open file on the disk of a node.
 
 use std::cell::Cell;
-use std::ffi::c_int;
+use std::ffi::{c_int, c_long};
 use std::rc::Rc;
 
 use super::listing::Listing;
 use super::locks::{Locks, Owner};
+use super::path::{Entry, Place};
 use super::{FileId, with_disk};
 use crate::disk::{FileType, Inode};
 use crate::kernel::caller::{Arguments, Caller};
 use crate::kernel::clock::{Clock, ROUND};
 use crate::kernel::failure::{Result, ensure, errno};
 use crate::kernel::file::Kind;
+use crate::syscall::{SYS_FADVISE, SYS_SYNC_FILE_RANGE};
 use crate::{fs, time};
 
 /// The alignment that `O_DIRECT` demands of offsets and lengths.
@@ -159,6 +161,12 @@ pub(super) fn touch(inode: u64) -> Result<()> {
     })
 }
 
+/// Notes that a name of a file has changed now.
+pub(super) fn touch_status(place: &Place) -> Result<()> {
+    let (Entry::Disk(inode), now) = (&place.entry, Clock::Wall.now()) else { return Ok(()) };
+    with_disk(|disk| disk.attributes_mut(inode.number).into_iter().for_each(|it| it.changed = Some(now)))
+}
+
 impl Caller<'_> {
     /// Returns how many bytes the limit for the size of files allows from an offset on.
     fn room_below_limit(&self, offset: u64) -> Result<u64> {
@@ -171,7 +179,7 @@ impl Caller<'_> {
 
     pub(in crate::kernel) async fn ftruncate(&self, [number, length, ..]: Arguments) -> Result {
         ensure(length as i64 >= 0, libc::EINVAL)?;
-        let file = self.file(number)?;
+        let file = self.opened_file(number)?;
         match &file.kind {
             Kind::Disk(on_disk) if file.can_write() => on_disk.set_length(self, length).await,
             _ => errno(libc::EINVAL),
@@ -180,9 +188,7 @@ impl Caller<'_> {
 
     /// Answers `fsync` and `fdatasync`.
     pub(in crate::kernel) async fn fsync(&self, number: u64) -> Result {
-        let file = self.file(number)?;
-        ensure(file.flags.get() & libc::O_PATH == 0, libc::EBADF)?;
-        match &file.kind {
+        match &self.opened_file(number)?.kind {
             Kind::Disk(file) => file.sync(self).await,
             Kind::Host(_) => Ok(0),
             _ => errno(libc::EINVAL),
@@ -197,8 +203,12 @@ impl Caller<'_> {
 
     /// Answers `fadvise`, `readahead` and `sync_file_range`. None of them promises an effect: even after the last one, a
     /// power loss may take the data.
-    pub(in crate::kernel) fn advise(&self, number: u64) -> Result {
-        ensure(!matches!(self.file(number)?.kind, Kind::Pipe(_)), libc::ESPIPE).map(|()| 0)
+    pub(in crate::kernel) fn advise(&self, call: c_long, [number, _, _, how, ..]: Arguments) -> Result {
+        let file = self.opened_file(number)?;
+        ensure(call != SYS_SYNC_FILE_RANGE || how as c_int & !7 == 0, libc::EINVAL)?;
+        ensure(!matches!(file.kind, Kind::Pipe(_)), libc::ESPIPE)?;
+        ensure(call != SYS_FADVISE || (0..=libc::POSIX_FADV_NOREUSE).contains(&(how as c_int)), libc::EINVAL)
+            .map(|()| 0)
     }
 
     pub(in crate::kernel) async fn fallocate(&self, [number, mode, offset, length, ..]: Arguments) -> Result {
@@ -207,6 +217,7 @@ impl Caller<'_> {
         let file = self.file(number)?;
         ensure(offset as i64 >= 0 && length as i64 > 0, libc::EINVAL)?;
         ensure(file.can_write(), libc::EBADF)?;
+        ensure(!matches!(file.kind, Kind::Pipe(_)), libc::ESPIPE)?;
         let Kind::Disk(file) = &file.kind else { return errno(libc::ENODEV) };
         let (end, before) = (offset + length, file.inode()?.length);
         ensure(end as i64 >= 0, libc::EFBIG)?;
@@ -223,7 +234,7 @@ impl Caller<'_> {
                     file.file.write_all_at(&zeros, start).await?;
                     self.kernel.files.mappings.refresh(file.id, start..start + zeros.len() as u64);
                 }
-                Ok(0)
+                touch(file.id.inode).map(|()| 0)
             }
             // As on file systems without these modes.
             _ => errno(libc::EOPNOTSUPP),

@@ -80,6 +80,7 @@ impl Caller<'_> {
         let file = self.file(number)?;
         let (listing, position) = match &file.kind {
             Kind::Disk(file) if file.inode()?.file_type == FileType::Directory => {
+                ensure(file.inode()?.links > 0, libc::ENOENT)?;
                 (&file.listing, &file.position)
             }
             Kind::Host(file) => (&file.listing, &file.position),

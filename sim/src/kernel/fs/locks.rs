@@ -69,6 +69,20 @@ impl Locks {
         self.held.borrow_mut().extend(left.into_iter().filter(|lock| lock.start < lock.end));
     }
 
+    /// Replaces what the owner of a lock holds of its range, and joins it with its neighbours of the same kind.
+    fn add(&self, mut new: Lock) {
+        self.unlock(&new);
+        let wider = Lock { start: new.start.saturating_sub(1), end: new.end.saturating_add(1), ..new };
+        let joins = |it: &mut Lock| {
+            it.owner == wider.owner && it.is_exclusive == wider.is_exclusive && it.overlaps(&wider)
+        };
+        let mut held = self.held.borrow_mut();
+        for neighbour in held.extract_if(.., joins) {
+            (new.start, new.end) = (new.start.min(neighbour.start), new.end.max(neighbour.end));
+        }
+        held.push(new);
+    }
+
     fn obstacle(&self, wanted: &Lock) -> Option<Lock> {
         let excludes = |it: &&Lock| {
             it.owner != wanted.owner && it.overlaps(wanted) && (it.is_exclusive || wanted.is_exclusive)
@@ -89,13 +103,12 @@ impl Caller<'_> {
             }
         });
         free.await?;
-        locks.unlock(&wanted);
-        locks.held.borrow_mut().push(wanted);
+        locks.add(wanted);
         Ok(0)
     }
 
     pub(in crate::kernel) async fn flock(&self, [number, operation, ..]: Arguments) -> Result {
-        let (file, wanted) = (self.file(number)?, operation as c_int & !libc::LOCK_NB);
+        let (file, wanted) = (self.opened_file(number)?, operation as c_int & !libc::LOCK_NB);
         ensure([libc::LOCK_SH, libc::LOCK_EX, libc::LOCK_UN].contains(&wanted), libc::EINVAL)?;
         let Kind::Disk(DiskFile { id, owner, .. }) = &file.kind else { return errno(libc::ENOLCK) };
         let is_exclusive = wanted == libc::LOCK_EX;
@@ -120,10 +133,12 @@ impl Caller<'_> {
             if given.l_len == 0 { Some(u64::MAX) } else { from.checked_add_signed(given.l_len) }
         });
         let Some((from, to)) = from.zip(to) else { return errno(libc::EINVAL) };
+        ensure(given.l_len == 0 || to <= 1 << 63, libc::EOVERFLOW)?;
         let is_of_file = matches!(command, libc::F_OFD_GETLK | libc::F_OFD_SETLK | libc::F_OFD_SETLKW);
         let owner = if is_of_file { on_disk.owner } else { Owner::Process(self.process.pid) };
         let kind = c_int::from(given.l_type);
         ensure([libc::F_RDLCK, libc::F_WRLCK, libc::F_UNLCK].contains(&kind), libc::EINVAL)?;
+        ensure(command != libc::F_GETLK || kind != libc::F_UNLCK, libc::EINVAL)?;
         let is_exclusive = kind == libc::F_WRLCK;
         let lock = Lock {
             file: on_disk.id,

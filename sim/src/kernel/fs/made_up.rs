@@ -247,6 +247,9 @@ impl Caller<'_> {
                 Some(path.map_or(MadeUp::Descriptor(number), MadeUp::Link))
             }
             ["task"] => folder(tids()),
+            ["task", tid, "comm"] if tid == self.thread.tid.to_string() => Some(MadeUp::Text(|caller| {
+                caller.thread.name.get().into_iter().take_while(|byte| *byte != 0).chain(*b"\n").collect()
+            })),
             ["task", tid, ref rest @ ..] => {
                 tids().iter().find(|own| *own == tid).and_then(|_| self.of_process(rest))
             }

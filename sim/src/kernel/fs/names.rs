@@ -3,8 +3,8 @@
 use std::ffi::c_int;
 use std::path::Path;
 
-use super::disk_file::touch;
-use super::path::{Entry, Last, Place, decode, encode, parent};
+use super::disk_file::{touch, touch_status};
+use super::path::{Entry, Last, Place, decode, encode, parent, trimmed};
 use super::with_disk;
 use crate::disk::{Attributes, FileType, Inode};
 use crate::fs;
@@ -57,15 +57,14 @@ impl Caller<'_> {
 
     /// Returns a path at which nothing is yet, for anything but a directory.
     fn vacant(&self, folder: u64, path: &str) -> Result<String> {
-        let place = self.walk_to_create(folder, path, Last::Keep)?;
+        let place = self.walk_to_create(folder, trimmed(path), Last::Keep)?;
         ensure(!place.exists(), libc::EEXIST)?;
-        ensure(!place.must_be_folder, libc::ENOENT).map(|()| place.path)
+        ensure(!path.ends_with('/'), libc::ENOENT).map(|()| place.path)
     }
 
     pub(in crate::kernel) async fn mkdirat(&self, [folder, path, mode, ..]: Arguments) -> Result {
         let path = self.path(path)?;
-        let trimmed = Some(path.trim_end_matches('/')).filter(|it| !it.is_empty()).unwrap_or(&path);
-        let path = self.after_look_up(&path, self.vacant(folder, trimmed)).await?;
+        let path = self.after_look_up(&path, self.vacant(folder, trimmed(&path))).await?;
         fs::create_dir(&path).await?;
         self.created(&path, mode as u32)
     }
@@ -121,7 +120,7 @@ impl Caller<'_> {
         // Programs then copy the file.
         ensure(matches!(from.entry, Entry::Disk(_)), libc::EXDEV)?;
         fs::hard_link(Path::new(&from.path), Path::new(&to)).await?;
-        touch_parent(&to)
+        touch_status(&from).and(touch_parent(&to))
     }
 
     pub(in crate::kernel) fn readlinkat(&self, [folder, path, out, size, ..]: Arguments) -> Result {
@@ -137,10 +136,9 @@ impl Caller<'_> {
 
     /// Returns what has the last name of a path, which is not followed even before a slash.
     fn named(&self, folder: u64, path: &str) -> Result<Place> {
-        let trimmed = Some(path.trim_end_matches('/')).filter(|it| !it.is_empty()).unwrap_or(path);
-        let place = self.walk(folder, trimmed, Last::Keep)?;
+        let place = self.walk(folder, trimmed(path), Last::Keep)?;
         ensure(place.exists(), libc::ENOENT)?;
-        ensure(trimmed == path || place.is_folder(), libc::ENOTDIR).map(|()| place)
+        ensure(trimmed(path) == path || place.is_folder(), libc::ENOTDIR).map(|()| place)
     }
 
     pub(in crate::kernel) async fn unlinkat(&self, [folder, path, flags, ..]: Arguments) -> Result {
@@ -159,7 +157,7 @@ impl Caller<'_> {
             on_disk(&place)?;
             fs::remove_dir(&place.path).await?;
         }
-        touch_parent(&place.path)
+        touch_status(&place).and(touch_parent(&place.path))
     }
 
     pub(in crate::kernel) async fn renameat2(
@@ -190,6 +188,7 @@ impl Caller<'_> {
             }
             fs::rename(&from.path, &to.path).await?;
         }
+        touch_status(&from).and(touch_status(&to))?;
         touch_parent(&from.path).and(touch_parent(&to.path))
     }
 }

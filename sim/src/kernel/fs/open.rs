@@ -6,7 +6,7 @@ use std::rc::{Rc, Weak};
 
 use super::listing::Listing;
 use super::made_up::MadeUp;
-use super::path::{Entry, Last, Place, create_folders, parent};
+use super::path::{Entry, Last, Place, create_folders, parent, trimmed};
 use super::{Device, DiskFile, FileId, HostFile, Text, host, with_disk};
 use crate::disk::{Calm, FileType, Inode};
 use crate::fs::OpenOptions;
@@ -60,7 +60,9 @@ impl Caller<'_> {
         let is_exclusive = has(libc::O_CREAT | libc::O_EXCL);
         let last = if has(libc::O_NOFOLLOW) || is_exclusive { Last::Keep } else { Last::Follow };
         ensure(!has(libc::O_CREAT | libc::O_DIRECTORY), libc::EINVAL)?;
-        let found = if has(libc::O_CREAT) {
+        let found = if has(libc::O_CREAT) && trimmed(path) != path {
+            self.walk(folder, trimmed(path), Last::Keep).and(errno(libc::EISDIR))
+        } else if has(libc::O_CREAT) {
             self.walk_to_create(folder, path, last)
         } else {
             self.find(folder, path, last)
@@ -77,7 +79,7 @@ impl Caller<'_> {
         }
         let kind = match place.entry.clone() {
             Entry::Disk(inode) if inode.file_type == FileType::Fifo && !has(libc::O_PATH) => {
-                return self.open_pipe(&self.channel(inode), flags & STATUS).await;
+                return self.open_pipe(&self.channel(inode), flags & STATUS | LARGE_FILE).await;
             }
             Entry::Disk(inode) if inode.file_type == FileType::Socket && !has(libc::O_PATH) => {
                 return errno(libc::ENXIO);
@@ -151,7 +153,7 @@ impl Caller<'_> {
     fn channel(&self, inode: Inode) -> Rc<Channel> {
         let mut pipes = self.kernel.files.pipes.borrow_mut();
         let known = pipes.entry(FileId { node: self.process.node, inode: inode.number }).or_default();
-        let channel = Weak::upgrade(known).unwrap_or_else(Channel::new);
+        let channel = Weak::upgrade(known).unwrap_or_else(|| Channel::new(Some(inode.number)));
         *known = Rc::downgrade(&channel);
         channel
     }

@@ -81,6 +81,11 @@ pub(super) fn join(folder: &str, name: &str) -> String {
     [folder.trim_end_matches('/'), "/", name].concat()
 }
 
+/// Returns a path without the slashes after its last name.
+pub(super) fn trimmed(path: &str) -> &str {
+    Some(path.trim_end_matches('/')).filter(|it| !it.is_empty()).unwrap_or(path)
+}
+
 pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map(|(above, _)| above).filter(|above| !above.is_empty()).unwrap_or("/")
 }

@@ -80,9 +80,11 @@ impl Status {
             Kind::Disk(file) => Status::of_inode(file.inode()?),
             Kind::Host(file) => Status::of(&file.place)?,
             Kind::Text(file) => Status::of(&file.place)?,
-            Kind::Pipe(_) | Kind::Device(Device::Output | Device::Errors) => {
-                Status::in_memory(libc::S_IFIFO | 0o600, 1)
+            Kind::Pipe(pipe) => {
+                let inode = pipe.inode().and_then(|number| with_disk(|disk| disk.inode(number)).ok()?);
+                inode.map_or(Status::in_memory(libc::S_IFIFO | 0o600, 5), Status::of_inode)
             }
+            Kind::Device(Device::Output | Device::Errors) => Status::in_memory(libc::S_IFIFO | 0o600, 1),
             Kind::Device(_) => Status::in_memory(libc::S_IFCHR | 0o666, 2),
             Kind::Socket(_) => Status::in_memory(libc::S_IFSOCK | 0o777, 3),
             Kind::Counter(_) | Kind::Epoll(_) | Kind::Signals(_) | Kind::Timer(_) => {

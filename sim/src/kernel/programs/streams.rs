@@ -15,7 +15,7 @@ pub(crate) struct OuterEnd(Rc<File>);
 impl OuterEnd {
     /// Makes a standard stream of a process a pipe.
     pub(crate) fn connect(process: &Process, number: c_int) -> OuterEnd {
-        let channel = Channel::new();
+        let channel = Channel::new(None);
         let [reader, writer] = [libc::O_RDONLY, libc::O_WRONLY].map(|access| channel.open(access));
         let (file, outer) = if number == 0 { (reader, writer) } else { (writer, reader) };
         process.descriptors.borrow_mut().insert(number, Descriptor { file, close_on_exec: false });

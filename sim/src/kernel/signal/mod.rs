@@ -215,10 +215,12 @@ impl Process {
     }
 
     /// Sends the signal of a timer, unless its last one is pending.
-    pub(super) fn send_once(&self, signal: Signal, tid: Option<c_int>) {
-        if !self.signals.pending.borrow().iter().any(|other| other.signal == signal) {
+    pub(super) fn send_once(&self, signal: Signal, tid: Option<c_int>) -> bool {
+        let is_new = !self.signals.pending.borrow().iter().any(|other| other.signal == signal);
+        if is_new {
             self.send(signal, tid);
         }
+        is_new
     }
 }
 
