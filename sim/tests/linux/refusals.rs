@@ -1,0 +1,45 @@
+//! What is not simulated ends the run with a finding that names it and the node. These run only in a world.
+
+use std::ptr::null_mut;
+
+use libc::*;
+
+use crate::calls::{Fd, Plain};
+use crate::entrance;
+use crate::probe::{Probe, Transcript};
+use crate::sockets::socket::Socket;
+
+#[track_caller]
+fn is_refused(name: &str, body: fn(&Transcript)) {
+    let said = entrance::linked(Probe { name: "", body }, 1);
+    let names_it =
+        |line: &String| line.starts_with("finding") && line.contains(name) && line.contains("node");
+    assert!(said.iter().any(names_it), "{name} is not refused: {said:#?}");
+}
+
+#[test]
+fn calls() {
+    is_refused("io_uring_setup", |_| _ = call!(syscall(SYS_io_uring_setup, 0, 0_usize)));
+    is_refused("inotify_init1", |_| _ = call!(inotify_init1(0)));
+    is_refused("msgget", |_| _ = call!(msgget(-1, 0)));
+    is_refused("std::process::Command", |_| _ = std::process::Command::new("true").status());
+}
+
+#[test]
+fn flags_and_commands() {
+    is_refused("O_ASYNC", |_| _ = Fd::pipe(0)[0].control(F_SETFL, O_ASYNC));
+    is_refused("pipe2", |_| _ = Fd::pipe(O_DIRECT));
+    is_refused("fcntl", |_| _ = Fd::file("file", "").control(F_SETLEASE, F_WRLCK));
+    is_refused("setitimer", |_| {
+        _ = call!(syscall(SYS_setitimer, ITIMER_PROF, &itimerval::zeroed(), null_mut::<u8>()))
+    });
+    is_refused("MSG_OOB", |_| _ = Socket::tcp_pair()[0].send("x", MSG_OOB));
+}
+
+#[test]
+fn options_of_sockets() {
+    is_refused("SO_BROADCAST", |_| _ = Socket::udp().set(SOL_SOCKET, SO_BROADCAST, 1));
+    is_refused("SO_TIMESTAMP", |_| _ = Socket::udp().set(SOL_SOCKET, SO_TIMESTAMP, 1));
+    is_refused("IP_MULTICAST_TTL", |_| _ = Socket::udp().set(IPPROTO_IP, IP_MULTICAST_TTL, 2));
+    is_refused("TCP_MAXSEG", |_| _ = Socket::tcp().set(IPPROTO_TCP, TCP_MAXSEG, 500));
+}

@@ -1,0 +1,13 @@
+//! Sockets and names.
+
+mod local;
+mod names;
+mod options;
+pub(crate) mod socket;
+mod tcp;
+mod udp;
+
+/// Containers often have no IPv6, not even on loopback.
+fn has_ipv6() -> bool {
+    std::net::UdpSocket::bind("[::1]:0").is_ok()
+}

@@ -1,0 +1,97 @@
+//! The values of options.
+
+use libc::*;
+
+use super::socket::Socket;
+
+probe!(numbers_have_their_ranges, |t| {
+    let options = [
+        (
+            SOL_SOCKET,
+            vec![SO_REUSEADDR, SO_REUSEPORT, SO_KEEPALIVE, SO_OOBINLINE, SO_TYPE, SO_ERROR, SO_SNDLOWAT],
+        ),
+        (
+            IPPROTO_TCP,
+            vec![
+                TCP_NODELAY,
+                TCP_CORK,
+                TCP_KEEPIDLE,
+                TCP_KEEPINTVL,
+                TCP_KEEPCNT,
+                TCP_USER_TIMEOUT,
+                TCP_SYNCNT,
+            ],
+        ),
+        (IPPROTO_IP, vec![IP_TOS, IP_MTU_DISCOVER, IP_PKTINFO, IP_RECVTOS, IP_RECVTTL]),
+    ];
+    for (level, names) in options {
+        for name in names {
+            let socket = Socket::tcp();
+            for value in [1, 5, -1, 0, 200, 40_000] {
+                t.say(
+                    &format!("{level} {name} = {value}"),
+                    (socket.set(level, name, value), socket.get(level, name)),
+                );
+            }
+        }
+    }
+});
+
+probe!(buffers_are_doubled, |t| {
+    for socket in [Socket::tcp(), Socket::udp(), Socket::new(AF_UNIX, SOCK_STREAM)] {
+        for name in [SO_SNDBUF, SO_RCVBUF] {
+            t.say(
+                "sizes",
+                [10_000, 100_000]
+                    .map(|size| (socket.set(SOL_SOCKET, name, size), socket.get(SOL_SOCKET, name))),
+            );
+        }
+    }
+});
+
+probe!(a_socket_describes_itself, |t| {
+    for socket in [Socket::tcp(), Socket::udp(), Socket::new(AF_UNIX, SOCK_SEQPACKET)] {
+        let names = [
+            SO_TYPE,
+            SO_DOMAIN,
+            SO_PROTOCOL,
+            SO_ACCEPTCONN,
+            SO_BROADCAST,
+            SO_LINGER,
+            SO_PEERCRED,
+            SO_RCVTIMEO,
+        ];
+        t.say("values", names.map(|name| socket.get(SOL_SOCKET, name)));
+        for (level, name) in [(IPPROTO_TCP, TCP_NODELAY), (IPPROTO_IP, IP_TOS), (IPPROTO_IPV6, IPV6_V6ONLY)] {
+            t.say("level", (socket.set(level, name, 0), socket.get(level, name)));
+        }
+    }
+});
+
+probe!(values_of_other_sizes, |t| {
+    let socket = Socket::udp();
+    t.say("a byte", [socket.set(SOL_SOCKET, SO_KEEPALIVE, 1_u8), socket.set(IPPROTO_IP, IP_TTL, 9_u8)]);
+    t.say("read back", socket.get(IPPROTO_IP, IP_TTL));
+    t.say("a number for a struct", [SO_LINGER, SO_RCVTIMEO].map(|name| socket.set(SOL_SOCKET, name, 1)));
+    t.say(
+        "too many microseconds",
+        socket.set(SOL_SOCKET, SO_RCVTIMEO, timeval { tv_sec: 0, tv_usec: 1_000_000 }),
+    );
+    socket.set_timeout(SO_SNDTIMEO, 2500);
+    t.say("a timeout", socket.get(SOL_SOCKET, SO_SNDTIMEO));
+});
+
+probe!(a_connection_inherits_from_its_listener, |t| {
+    let options = [
+        (IPPROTO_TCP, TCP_NODELAY, 1),
+        (SOL_SOCKET, SO_KEEPALIVE, 1),
+        (IPPROTO_TCP, TCP_KEEPIDLE, 9),
+        (SOL_SOCKET, SO_RCVBUF, 9000),
+    ];
+    let listener = options
+        .iter()
+        .fold(Socket::listener(), |socket, &(level, name, value)| socket.with(level, name, value));
+    let _client = Socket::tcp().connected(&listener.name());
+    let server = listener.accept().unwrap();
+    t.say("options", options.map(|(level, name, _)| server.get(level, name)));
+});
