@@ -50,7 +50,7 @@
 //! Linux on x86-64 and aarch64 with a dynamically linked glibc or musl is covered ([`COVERED`]). Elsewhere
 //! the functions here do nothing, and such calls go unnoticed.
 //!
-//! Some calls are not answered on any platform, because they do not pass a libc function that a program can
+//! For ordinary nodes some calls are not answered on any platform, because they do not pass a libc function that a program can
 //! define: processor instructions (`rdtsc`, `rdrand`), system calls in inline assembly (the default of
 //! `rustix`), and calls within libc itself.
 //!

@@ -1,7 +1,7 @@
 //! Existing programs on simulated nodes, unmodified.
 //!
 //! [`World::process`] runs a program that uses tokio, threads and sockets directly. It gets a
-//! real tokio runtime on the node's clock, and the simulator answers its calls to libc:
+//! real tokio runtime on the node's clock, and a simulated kernel answers its system calls:
 //!
 //! | what the program uses | in a world |
 //! | --- | --- |
@@ -12,19 +12,16 @@
 //! | threads, `spawn_blocking`, locks, condition variables, channels | threads take turns: one runs until it waits. The seed decides which is next |
 //! | `exit`, `abort`, the end of `main` | ends the process: the node is down until it is restarted |
 //! | static variables | each process has its own, from its start on |
-//! | files | on the node's disk, except for system folders such as `/etc` and `/usr`. All have the same time |
+//! | files | on the node's disk, which lies over system folders such as `/etc` and `/usr` |
 //! | signals | [`World::terminate`] sends SIGTERM |
 //!
-//! A crash ends a process where it is: no destructor runs, and its memory is kept until the run ends. Therefore a
+//! A crash ends a process where it is: no destructor runs, and its memory stays valid until the run ends. Therefore a
 //! world with processes needs an operating system process of its own, which [`guard::in_fork`]
 //! provides. The harness `stormglass` does this by itself.
 //!
 //! [`World::process`] says with which static variables a process starts. The standard output has no buffer.
 //!
-//! Crates that call the kernel directly are not simulated. They read real files, and a change is [refused](guard#this-machine):
-//! let `rustix`, which `tempfile` uses, go through libc with its feature `use-libc`.
-//!
-//! Other calls that cannot be simulated are refused with a finding that names them.
+//! A call or a flag that is not simulated is refused with a finding that names it.
 
 mod exec;
 #[cfg(all(
@@ -200,6 +197,9 @@ impl World {
     ///   it may point to a value that does not exist there, and reading it is undefined behaviour. Send a clone.
     /// - In an executable without symbols, no static variable may own memory when the first process is created.
     /// - The variables of shared libraries are common to all processes.
+    /// - What a crashed process has allocated is not freed, since others may have it. At the restart, blocks of a megabyte or more
+    ///   move from RAM to a temporary file, if they are glibc's.
+    /// - Descriptors are numbered from 128, and no two processes use the same number: values that they exchange may contain one.
     ///
     /// # Panics
     /// If a node with this name exists. On platforms where [`guard::COVERED`] is false.

@@ -12,6 +12,7 @@ mod counter;
 mod files;
 mod life;
 mod machine;
+mod memory;
 mod network;
 mod options;
 mod same_code;

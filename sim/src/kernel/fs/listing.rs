@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 use super::host;
-use super::made_up::{self, MadeUp};
+use super::made_up::MadeUp;
 use super::path::{Entry, Place, decode, parent};
 use super::status::Status;
 use crate::disk::FileType;
@@ -60,8 +60,12 @@ impl Caller<'_> {
             Entry::MadeUp(MadeUp::Folder(own)) => names.extend(own.iter().cloned()),
             _ => {}
         }
+        // It is the first working directory, which programs take for their own. So what every node has is not listed.
         if folder.path == "/" {
-            names.extend(made_up::ROOTS.map(str::to_owned));
+            let is_used = crate::fs::read_dir("/tmp").await.is_ok_and(|entries| !entries.is_empty());
+            let is_on_disk =
+                |name: &str| self.child(folder, name).is_ok_and(|it| matches!(it.entry, Entry::Disk(_)));
+            names.retain(|name| is_on_disk(name) && (name != "tmp" || is_used));
         }
         let draw = || from_bytes(&random_bytes(8)).unwrap_or_default();
         let key = *self.kernel.files.orders.borrow_mut().entry(self.process.node).or_insert_with(draw);

@@ -179,7 +179,7 @@ fn uuid(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// The made-up directories in the root.
-pub(super) const ROOTS: [&str; 3] = ["dev", "proc", "sys"];
+const ROOTS: [&str; 3] = ["dev", "proc", "sys"];
 
 /// Returns whether a path is in a made-up directory.
 pub(super) fn covers(path: &str) -> bool {

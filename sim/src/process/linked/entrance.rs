@@ -115,7 +115,9 @@ unsafe fn system_call(call: Call) -> Option<c_long> {
         return Some(-c_long::from(libc::ENOENT));
     }
     // SAFETY: by this function's contract.
-    as_number(answer(|| unsafe { as_caller(async |caller| caller.call(call).await) }))
+    let answered = as_number(answer(|| unsafe { as_caller(async |caller| caller.call(call).await) }));
+    // SAFETY: as above.
+    answered.or_else(|| suspend(|| unsafe { thread::current().running.blocks.change(call) }))
 }
 
 /// Returns a result as Linux does, and reports a refusal. `None` passes the call to Linux.

@@ -11,6 +11,7 @@ use std::task::{Context, Poll};
 use futures::future::maybe_done;
 use tokio::runtime::Handle;
 
+use super::blocks::Blocks;
 use super::statics::{Initial, Statics};
 use super::thread::{Thread, Turns};
 use super::waiting::answer;
@@ -34,17 +35,27 @@ pub(super) struct Running {
     pub(super) statics: Statics,
     /// The tokio runtime of an ordinary node.
     pub(super) runtime: OnceCell<Handle>,
+    pub(super) blocks: Blocks,
     start: u64,
 }
 
 impl Running {
     fn new(node: NodeId, command_line: Vec<u8>, statics: Statics) -> Rc<Running> {
         let earlier = LINKED.processes.borrow_mut().remove(&node);
-        earlier.inspect(|earlier| earlier.release());
+        if let Some(earlier) = earlier {
+            earlier.release();
+            guard::suspend(|| earlier.blocks.evict());
+        }
         let process = guard::suspend(|| LINKED.kernel.start_process(node, command_line));
         // As the runtime of Rust does before `main`.
         process.signals.ignore(libc::SIGPIPE);
-        let running = Rc::new(Running { process, statics, runtime: OnceCell::new(), start: starts(node) });
+        let running = Rc::new(Running {
+            process,
+            statics,
+            runtime: OnceCell::new(),
+            blocks: Blocks::new(),
+            start: starts(node),
+        });
         LINKED.processes.borrow_mut().insert(node, running.clone());
         running
     }

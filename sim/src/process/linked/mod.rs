@@ -4,6 +4,7 @@
 //! processes. [`entrance`] passes system calls to the kernel. `calls/` has the functions of libc that do more than one of those.
 #![expect(unsafe_code, reason = "threads share the state of a world, and calls of libc pass pointers")]
 
+mod blocks;
 mod calls;
 mod entrance;
 mod environment;
