@@ -20,6 +20,9 @@ plain!(libc::rusage);
 /// would stop the clock that it waits for.
 pub(super) const ROUND: Duration = Duration::from_micros(10);
 
+/// By how much a sleep ends late, unless the thread has set another slack.
+const SLACK: Duration = Duration::from_micros(50);
+
 /// The number of clock readings in one step after which time advances, since such code is busy-waiting.
 const READINGS: u64 = 1000;
 
@@ -141,7 +144,10 @@ impl Caller<'_> {
         let time = duration_of(self.memory.get(time)?)?;
         let duration = if is_absolute { time.saturating_sub(clock.now()) } else { time };
         let end = Clock::Monotonic.now() + duration;
-        let slept = self.wait(Some(duration), |_| Poll::<Result<()>>::Pending).await;
+        // The loops in which some runtimes sleep for microseconds run as rarely as on Linux.
+        let slack =
+            if self.process.is_linked() { Duration::ZERO } else { self.thread.slack.get().unwrap_or(SLACK) };
+        let slept = self.wait(Some(duration + slack), |_| Poll::<Result<()>>::Pending).await;
         if slept == Err(Failure::Errno(libc::EINTR)) && !is_absolute {
             self.memory.put_optional(rest, &timespec_of(end.saturating_sub(Clock::Monotonic.now())))?;
         }

@@ -75,6 +75,18 @@ impl Numbers {
     }
 }
 
+impl Process {
+    /// Returns the lowest number from `least` on that this process does not use, or fails if it may open no more.
+    pub(super) fn free_descriptor(&self, least: c_int) -> Result<c_int> {
+        let descriptors = self.descriptors.borrow();
+        let taken = descriptors.range(least..).zip(least..).take_while(|((used, _), next)| *used == next);
+        let number = least + taken.count() as c_int;
+        // The numbers of a linked process have gaps that it cannot use.
+        let used = if self.is_linked() { descriptors.len() as u64 } else { number as u64 };
+        ensure(used < self.limits.open_files(), libc::EMFILE).map(|()| number)
+    }
+}
+
 impl Kernel {
     /// Returns the process that has a descriptor other than a standard stream.
     pub(crate) fn owner(&self, number: c_int) -> Option<Rc<Process>> {
@@ -99,17 +111,9 @@ impl Kernel {
         close_on_exec: bool,
         least: c_int,
     ) -> Result<c_int> {
-        let limit = process.limits.open_files();
-        let number = if process.is_linked() {
-            ensure((process.descriptors.borrow().len() as u64) < limit, libc::EMFILE)?;
-            let stream = (least..3).find(|number| !process.descriptors.borrow().contains_key(number));
-            stream.unwrap_or_else(|| self.numbers.take(least, process))
-        } else {
-            let descriptors = process.descriptors.borrow();
-            let taken = descriptors.range(least..).zip(least..).take_while(|((used, _), next)| *used == next);
-            let number = least + taken.count() as c_int;
-            ensure((number as u64) < limit, libc::EMFILE).map(|()| number)?
-        };
+        let lowest = process.free_descriptor(least)?;
+        let number =
+            if process.is_linked() && lowest > 2 { self.numbers.take(least, process) } else { lowest };
         process.descriptors.borrow_mut().insert(number, Descriptor { file, close_on_exec });
         Ok(number)
     }

@@ -202,7 +202,10 @@ impl Caller<'_> {
         let epoll = epoll_of(&file)?;
         self.mask_during_call(mask)?;
         let found = if timeout == Some(Duration::ZERO) {
-            time::sleep(ROUND).await;
+            // The calls of an executable take time anyway.
+            if self.process.is_linked() {
+                time::sleep(ROUND).await;
+            }
             epoll.collect(room)
         } else {
             let waited = self.wait(timeout, |cx| {

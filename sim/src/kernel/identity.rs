@@ -144,7 +144,11 @@ impl Caller<'_> {
             | libc::PR_SET_NO_NEW_PRIVS
             | libc::PR_SET_DUMPABLE
             | libc::PR_SET_THP_DISABLE => Ok(0),
-            libc::PR_SET_TIMERSLACK | libc::PR_CAPBSET_READ | libc::PR_GET_SECCOMP => Ok(0),
+            libc::PR_SET_TIMERSLACK => {
+                self.thread.slack.set((argument > 0).then(|| std::time::Duration::from_nanos(argument)));
+                Ok(0)
+            }
+            libc::PR_CAPBSET_READ | libc::PR_GET_SECCOMP => Ok(0),
             libc::PR_GET_SECUREBITS | libc::PR_GET_KEEPCAPS => Ok(0),
             libc::PR_CAP_AMBIENT if argument == libc::PR_CAP_AMBIENT_IS_SET as u64 => Ok(0),
             libc::PR_GET_NO_NEW_PRIVS => Ok(1),

@@ -49,6 +49,8 @@ pub(crate) struct Thread {
     pub(crate) alias: Cell<pid_t>,
     /// Its processor time, if it belongs to an executable.
     pub(super) used: Cell<std::time::Duration>,
+    /// By how much its sleeps may end late; `None` for the default.
+    pub(super) slack: Cell<Option<std::time::Duration>>,
     pub(super) niceness: Cell<c_int>,
     pub(crate) signals: ThreadSignals,
 }
@@ -112,6 +114,7 @@ impl Kernel {
         let thread = Rc::new(Thread { tid, ..Thread::default() });
         if let Some(creator) = creator {
             thread.name.set(creator.name.get());
+            thread.slack.set(creator.slack.get());
             thread.signals.mask.set(creator.signals.mask.get());
         } else {
             thread.set_name(with_world(|world| world.nodes[process.node.index()].name.clone()).as_bytes());

@@ -99,3 +99,28 @@ fn no_real_process_outlives_its_node_or_its_world() {
     drop(sim);
     assert_eq!(traced(), 0);
 }
+
+#[test]
+fn executables_run_next_to_linked_processes() {
+    use stormglass_sim::{guard, process};
+    // A fork needs a program with one thread, so this test runs again alone.
+    if std::env::var_os("IS_ALONE").is_none() {
+        let mut again = std::process::Command::new(std::env::current_exe().unwrap());
+        let ended = again
+            .args(["--exact", std::thread::current().name().unwrap()])
+            .env("IS_ALONE", "1")
+            .output()
+            .unwrap();
+        return assert!(ended.status.success(), "{ended:?}");
+    }
+    let story = |world: stormglass_sim::World| async move {
+        world.process("linked", || std::thread::sleep(SECOND * 9));
+        let node = world.exec("job", sh("getent hosts linked >/tmp/a && sleep 2"));
+        time::sleep(SECOND).await;
+        world.crash(node);
+        world.restart(node);
+        world.wait(node).await.to_string().into_bytes()
+    };
+    let ended = guard::in_fork(SECOND * 60, || run(|world| process::on_threads(story(world))));
+    assert_eq!(ended.unwrap(), b"exit code 0");
+}

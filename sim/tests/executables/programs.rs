@@ -150,3 +150,19 @@ fn a_call_that_is_not_simulated_is_named() {
         "{findings:?}"
     );
 }
+
+#[test]
+fn two_runs_differ_first_at_the_call_that_does() {
+    let trace = |word: &str| {
+        let config = stormglass_sim::Config { trace: true, ..Default::default() };
+        let program = crate::sh("sleep 1; echo $WORD").env("WORD", word).env_remove("PATH");
+        let outcome = stormglass_sim::Sim::with(stormglass_sim::Seed(1), config)
+            .run(|world| world.wait(world.exec("job", program)));
+        String::from_utf8(outcome.trace.unwrap()).unwrap()
+    };
+    let [one, other] = ["left", "west"].map(trace);
+    // The variable reaches the kernel first when `sleep` inherits it.
+    let (line, _) = one.lines().zip(other.lines()).find(|(one, other)| one != other).unwrap();
+    assert!(line.contains("execve(") && line.contains("/sleep"), "{line}");
+    assert!(one.contains(r#"= 5 with \"left"#));
+}

@@ -47,10 +47,7 @@ impl Caller<'_> {
         if flags & libc::O_PATH != 0 {
             flags &= libc::O_PATH | libc::O_DIRECTORY | libc::O_NOFOLLOW;
         }
-        ensure(
-            (self.process.descriptors.borrow().len() as u64) < self.process.limits.open_files(),
-            libc::EMFILE,
-        )?;
+        self.process.free_descriptor(0)?;
         let file = self.open_path(folder, &self.path(path)?, flags, mode as u32).await?;
         self.open(file, close_on_exec)
     }

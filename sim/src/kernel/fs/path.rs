@@ -193,6 +193,11 @@ impl Caller<'_> {
         ensure(folder.is_folder(), libc::ENOTDIR)?;
         ensure(name.len() <= MAX_NAME || decode(name).len() <= MAX_NAME, libc::ENAMETOOLONG)?;
         let path = join(&folder.path, name);
+        if path == "/dev/ptmx" {
+            return crate::kernel::failure::refuse(
+                "a pseudo-terminal: terminals are not simulated; use a pipe",
+            );
+        }
         if made_up::covers(&path) {
             let entry = self.made_up(&path).map_or(Entry::Missing, Entry::MadeUp);
             return Ok(Place::new(path, entry));

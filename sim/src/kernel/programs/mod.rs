@@ -176,6 +176,8 @@ impl Caller<'_> {
             libc::SYS_shmctl => self.shmctl(arguments),
             libc::SYS_memfd_create => self.memfd_create(arguments).await,
             libc::SYS_fsync | libc::SYS_fdatasync => self.fsync_with_path(a).await,
+            // Programs then use pids.
+            libc::SYS_pidfd_open | libc::SYS_pidfd_send_signal => errno(libc::ENOSYS),
             libc::SYS_mprotect => self.mprotect(arguments),
             libc::SYS_sched_get_priority_min | libc::SYS_sched_get_priority_max => match a as c_int {
                 libc::SCHED_FIFO | libc::SCHED_RR => {

@@ -20,6 +20,7 @@ use crate::kernel::file::ANY;
 
 /// The longest backlog: the default of `net.core.somaxconn`.
 const MAX_BACKLOG: u32 = 4096;
+const QIPCRTR: c_int = 42;
 
 fn create(caller: &Caller<'_>, family: c_int, kind: c_int, number: c_int) -> Result<Socket> {
     ensure(kind & !(0xf | SOCK_NONBLOCK | SOCK_CLOEXEC) == 0, libc::EINVAL)?;
@@ -36,6 +37,22 @@ fn create(caller: &Caller<'_>, family: c_int, kind: c_int, number: c_int) -> Res
         }
         // libc tries it to learn the interfaces, and does without.
         (libc::AF_NETLINK, ..) => return errno(libc::EAFNOSUPPORT),
+        // These are modules that many kernels lack, so programs ask for them before they use them.
+        (AF_INET | AF_INET6, _, libc::IPPROTO_SCTP | libc::IPPROTO_UDPLITE) => {
+            return errno(libc::EPROTONOSUPPORT);
+        }
+        (
+            libc::AF_CAN
+            | libc::AF_RDS
+            | libc::AF_TIPC
+            | libc::AF_BLUETOOTH
+            | libc::AF_ALG
+            | libc::AF_VSOCK
+            | QIPCRTR,
+            ..,
+        ) => {
+            return errno(libc::EAFNOSUPPORT);
+        }
         _ => {
             return refuse(format!(
                 "a socket of family {family}, type {kind} and protocol {number}: nodes have only TCP, UDP and local sockets"

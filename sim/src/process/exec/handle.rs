@@ -1,8 +1,4 @@
 //! What the test and the starts of an executable share.
-#![cfg_attr(
-    not(all(target_os = "linux", target_arch = "x86_64", not(target_feature = "crt-static"))),
-    expect(dead_code, reason = "other platforms start no executable")
-)]
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};

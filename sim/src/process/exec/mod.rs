@@ -1,4 +1,8 @@
 //! Executables as nodes: what a test sees of them. [`traced`] runs them.
+#![cfg_attr(
+    not(all(target_os = "linux", target_arch = "x86_64", not(target_feature = "crt-static"))),
+    expect(dead_code, reason = "other platforms start no executable")
+)]
 
 mod exit;
 mod handle;

@@ -157,6 +157,20 @@ fn shared_page(address: u64, flags: c_int, file: u64) -> [u64; 6] {
     [address, PAGE, (libc::PROT_READ | libc::PROT_WRITE) as u64, (libc::MAP_SHARED | flags) as u64, file, 0]
 }
 
+/// Turns a limit on the addresses of this process, such as that of a campaign's worker, into one on its writable memory.
+/// Runtimes reserve far more addresses than they use.
+fn limit_used_memory() -> Result {
+    let (mut addresses, mut data) = ([0_u64; 2], [0_u64; 2]);
+    // SAFETY: each pointer is to a soft and a hard limit.
+    unsafe {
+        call(libc::SYS_getrlimit, [libc::RLIMIT_AS as u64, addresses.as_mut_ptr() as u64])?;
+        call(libc::SYS_getrlimit, [libc::RLIMIT_DATA as u64, data.as_mut_ptr() as u64])?;
+        (data[0], addresses[0]) = (data[0].min(addresses[0]), addresses[1]);
+        call(libc::SYS_setrlimit, [libc::RLIMIT_DATA as u64, data.as_ptr() as u64])?;
+        call(libc::SYS_setrlimit, [libc::RLIMIT_AS as u64, addresses.as_ptr() as u64])
+    }
+}
+
 extern "C" fn run_child(child: *mut c_void) -> c_int {
     // SAFETY: the value of `spawn`, whose thread waits.
     let child = unsafe { &mut *child.cast::<Child<'_>>() };
@@ -184,6 +198,7 @@ impl Child<'_> {
             call(libc::SYS_dup2, [page_file.as_raw_fd() as u64, image::PAGE_FILE])?;
             _ = call(libc::SYS_close, [image::RECEIVED]);
             _ = call(libc::SYS_close_range, [3, u32::MAX.into(), libc::CLOSE_RANGE_CLOEXEC.into()]);
+            limit_used_memory()?;
             self.step = "it does not let rdtsc fault";
             call(libc::SYS_prctl, [libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64])?;
             self.step = TRACING;

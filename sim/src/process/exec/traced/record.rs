@@ -19,24 +19,27 @@ const SHOWN: usize = 64;
 pub(super) struct Recorder<'a> {
     space: &'a Space,
     read: Cell<u64>,
+    /// Whether what it reads is data, and not a struct.
+    writes: bool,
     /// The start of the first path or buffer, if there is a trace.
     shown: Option<OnceCell<Vec<u8>>>,
 }
 
 impl<'a> Recorder<'a> {
-    pub(super) fn new(space: &'a Space) -> Recorder<'a> {
+    pub(super) fn new(space: &'a Space, call: Call) -> Recorder<'a> {
         Recorder {
             space,
             read: Cell::new(0),
+            writes: matches!(call.number, libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto),
             shown: with_world(|world| world.trace.is_some()).then(OnceCell::new),
         }
     }
 
-    fn note(&self, bytes: &[u8]) {
+    fn note(&self, bytes: &[u8], is_shown: bool) {
         self.read.set(hash((self.read.get(), bytes)));
-        self.shown
-            .as_ref()
-            .inspect(|shown| _ = shown.get_or_init(|| bytes[..bytes.len().min(SHOWN)].to_vec()));
+        if let Some(shown) = self.shown.as_ref().filter(|_| is_shown) {
+            shown.get_or_init(|| bytes[..bytes.len().min(SHOWN)].to_vec());
+        }
     }
 
     /// Records that a call has returned.
@@ -57,12 +60,10 @@ impl<'a> Recorder<'a> {
                 }
                 _ = write!(text, ") = {value}");
                 if let Some(shown) = self.shown.as_ref().and_then(OnceCell::get) {
-                    _ = write!(
-                        text,
-                        ", reading \"{}\" (hash {:08x})",
-                        shown.escape_ascii(),
-                        self.read.get() as u32
-                    );
+                    _ = write!(text, " with \"{}\"", shown.escape_ascii());
+                }
+                if self.read.get() != 0 {
+                    _ = write!(text, " (input {:08x})", self.read.get() as u32);
                 }
                 line.field("thread", tid as u64).text("message", &text);
             });
@@ -103,7 +104,9 @@ fn hash(value: impl Hash) -> u64 {
 
 impl Memory for Recorder<'_> {
     fn read(&self, address: u64, length: usize, bytes: &mut Vec<u8>) -> Result<()> {
-        self.space.read(address, length, bytes).map(|()| self.note(&bytes[bytes.len() - length..]))
+        self.space
+            .read(address, length, bytes)
+            .map(|()| self.note(&bytes[bytes.len() - length..], self.writes))
     }
 
     fn write(&self, address: u64, bytes: &[u8]) -> Result<()> {
@@ -111,7 +114,7 @@ impl Memory for Recorder<'_> {
     }
 
     fn text(&self, address: u64, limit: usize) -> Result<Vec<u8>> {
-        self.space.text(address, limit).inspect(|text| self.note(text))
+        self.space.text(address, limit).inspect(|text| self.note(text, true))
     }
 
     fn space(&self, address: u64) -> u64 {

@@ -19,7 +19,7 @@ use crate::kernel::Result;
 /// The processor time between the interruptions of a real process.
 pub(super) const TICK: Duration = Duration::from_millis(8);
 /// The processor time for which a thread may run without a call.
-pub(super) const LIMIT: Duration = Duration::from_secs(20);
+pub(super) const LIMIT: Duration = Duration::from_secs(10);
 
 /// The steps of a search for a loop, for each tick so far. This bounds the share of time that searches take.
 const STEPS_PER_TICK: usize = 64;

@@ -172,7 +172,7 @@ impl Thread {
         self.pace.spins = 0;
         self.catch_up(call).await;
         let (space, began) = (self.space.clone(), self.machine.now());
-        let memory = Recorder::new(&space);
+        let memory = Recorder::new(&space, call);
         let result = match call.number {
             libc::SYS_exit | libc::SYS_exit_group => Ok(0),
             _ => self.answer(call, &memory).await,
@@ -254,8 +254,8 @@ impl Thread {
                 Ok(0)
             }
             libc::SYS_mincore => memory.change(call.number, call.arguments),
-            // Programs then use older calls.
-            libc::SYS_clone3 | libc::SYS_pidfd_open => errno(libc::ENOSYS),
+            // Programs then use `clone`.
+            libc::SYS_clone3 => errno(libc::ENOSYS),
             _ => match self.caller(memory).call(call).await {
                 Err(Failure::Native) => memory.change(call.number, call.arguments),
                 result => result,
