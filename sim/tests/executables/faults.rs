@@ -34,10 +34,12 @@ fn only_a_power_loss_takes_unsynced_files() {
 }
 
 #[test]
-fn a_synced_directory_keeps_its_path() {
+fn synced_directories_and_new_files_keep_their_paths() {
     for seed in 1..8 {
         let outcome = Sim::new(Seed(seed)).run(|world| async move {
-            let node = world.exec("job", sh("test -d a/b/c && exit; mkdir -p a/b/c; sync a/b/c; exit 1"));
+            let script = "test -d /tmp/a/b && test -f d/f && exit
+                mkdir -p /tmp/a/b d; sync /tmp/a/b; dd if=/dev/null of=d/f conv=fsync; exit 1";
+            let node = world.exec("job", sh(script));
             assert_eq!(world.wait(node).await, Exit::Code(1));
             world.power_off(node);
             world.restart(node);

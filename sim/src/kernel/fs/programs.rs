@@ -89,12 +89,16 @@ impl Caller<'_> {
         self.map_file(&program.file, arguments)
     }
 
-    /// Answers `fsync` and `fdatasync`. That of a directory also makes the path to it durable. POSIX does not promise this, but
-    /// the file systems of Linux do it, and servers such as etcd rely on it for their new data directories.
+    /// Answers `fsync` and `fdatasync`. That of a directory, and the first one of a new file, also make the path to it durable.
+    /// POSIX does not promise this, but the file systems of Linux do it, and servers such as etcd rely on it.
     pub(in crate::kernel) async fn fsync_with_path(&self, number: u64) -> Result {
-        let folder = self.folder(number).ok().filter(|folder| matches!(folder.entry, Entry::Disk(_)));
+        let file = self.file(number)?;
+        let Kind::Disk(on_disk) = &file.kind else { return self.fsync(number).await };
+        let place =
+            Place::of_inode(on_disk.id.inode).ok().filter(|it| it.is_folder() || on_disk.is_new.get());
         self.fsync(number).await?;
-        for above in folder.iter().flat_map(|folder| Path::new(&folder.path).ancestors().skip(1)) {
+        on_disk.is_new.set(false);
+        for above in place.iter().flat_map(|place| Path::new(&place.path).ancestors().skip(1)) {
             // It may have been moved meanwhile.
             _ = with_disk(|disk| disk.sync_dir(above, &mut Calm))?;
         }
