@@ -61,7 +61,9 @@ impl Channel {
         self.readers.set(self.readers.get() + usize::from(reads));
         self.writers.set(self.writers.get() + usize::from(writes));
         self.opens.update(|[read, write]| [read + u64::from(reads), write + u64::from(writes)]);
-        self.notify(0);
+        // The first reader and the first writer are an edge for those who read.
+        let is_first = (reads && self.readers.get() == 1) || (writes && self.writers.get() == 1);
+        self.notify(if is_first { IN } else { 0 });
         let past_writers = if self.writers.get() == 0 { self.opens.get()[1] } else { 0 };
         let file = File::new(Kind::Pipe(Pipe { channel: self.clone(), reads, writes, past_writers }), flags);
         self.ends.borrow_mut().retain(|end| end.strong_count() > 0);
@@ -69,8 +71,12 @@ impl Channel {
         file
     }
 
+    /// Reports input to the ends that read, and room to those that write. The threads of all ends are woken.
     fn notify(&self, events: u32) {
-        self.ends.borrow().iter().filter_map(Weak::upgrade).for_each(|end| end.notify(events));
+        for end in self.ends.borrow().iter().filter_map(Weak::upgrade) {
+            let is_concerned = (events & IN != 0 && end.can_read()) || (events & OUT != 0 && end.can_write());
+            end.notify(if is_concerned { events } else { 0 });
+        }
     }
 
     /// Appends as many bytes as fit, and returns their number.
@@ -173,6 +179,10 @@ impl Pipe {
             if written == bytes.len() { Poll::Ready(Ok(())) } else { Poll::Pending }
         });
         let result = result.await;
+        if written == 0 && result == errno(libc::EAGAIN) {
+            // Even a write that finds no room is an edge for the readers.
+            self.channel.notify(IN);
+        }
         if written > 0 { Ok(written) } else { result.map(|()| 0) }
     }
 }

@@ -6,7 +6,7 @@ use std::rc::{Rc, Weak};
 
 use super::listing::Listing;
 use super::made_up::MadeUp;
-use super::path::{Entry, Last, Place, create_folders, parent, trimmed};
+use super::path::{Entry, Last, Place, create_folders, parent};
 use super::{Device, DiskFile, FileId, HostFile, Text, host, with_disk};
 use crate::disk::{Calm, FileType, Inode};
 use crate::fs::OpenOptions;
@@ -57,10 +57,9 @@ impl Caller<'_> {
         let is_exclusive = has(libc::O_CREAT | libc::O_EXCL);
         let last = if has(libc::O_NOFOLLOW) || is_exclusive { Last::Keep } else { Last::Follow };
         ensure(!has(libc::O_CREAT | libc::O_DIRECTORY), libc::EINVAL)?;
-        let found = if has(libc::O_CREAT) && trimmed(path) != path {
-            self.walk(folder, trimmed(path), Last::Keep).and(errno(libc::EISDIR))
-        } else if has(libc::O_CREAT) {
-            self.walk_to_create(folder, path, last)
+        let found = if has(libc::O_CREAT) {
+            let creates = last == Last::Follow || path.ends_with('/');
+            self.walk_to_create(folder, path, if creates { Last::Create } else { last })
         } else {
             self.find(folder, path, last)
         };

@@ -41,6 +41,8 @@ pub(super) enum Entry {
 pub(super) enum Last {
     Follow,
     Keep,
+    /// It is followed to create a file, so no slash may come after the last name.
+    Create,
 }
 
 impl Last {
@@ -232,7 +234,8 @@ impl Caller<'_> {
                 continue;
             }
             let next = self.child(&place, &name)?;
-            let follows = !rest.is_empty() || last == Last::Follow || must_be_folder;
+            ensure(last != Last::Create || !rest.is_empty() || !must_be_folder, libc::EISDIR)?;
+            let follows = !rest.is_empty() || last != Last::Keep || must_be_folder;
             let Some(target) = follows.then(|| next.link_target()).transpose()?.flatten() else {
                 place = next;
                 continue;

@@ -257,6 +257,10 @@ impl Local {
     pub(super) fn set_peer(&self, peer: Option<Rc<Local>>) -> Result<()> {
         ensure(peer.as_ref().is_none_or(|peer| peer.admits(self)), libc::EPERM)?;
         let earlier = self.peer.replace(peer.clone());
+        if earlier.is_some() {
+            // It no longer waits for room at that one.
+            self.notify(OUT);
+        }
         if let Some(earlier) = earlier.filter(|it| !peer.is_some_and(|peer| Rc::ptr_eq(it, &peer)))
             && self.discard_inbox()
             && earlier.peer().is_some_and(|it| std::ptr::eq(&*it, self))

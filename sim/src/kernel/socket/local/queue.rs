@@ -114,12 +114,8 @@ impl Local {
         if self.charged.get() >= self.send_buffer.get() {
             return Poll::Pending;
         }
-        if receiver.is_closed.get() && !self.has_connections() {
-            self.set_peer(None)?;
-            return Poll::Ready(errno(libc::ECONNREFUSED));
-        }
-        ensure(receiver.admits(self), libc::EPERM)?;
-        ensure(!receiver.shutdown.get().read, libc::EPIPE)?;
+        // A message that is turned away has left the send buffer, too.
+        self.is_taken_by(&receiver).inspect_err(|_| self.notify(OUT))?;
         if receiver.delays(self) {
             return Poll::Pending;
         }
@@ -128,6 +124,14 @@ impl Local {
         receiver.inbox.borrow_mut().push_back(Parcel { bytes, read: 0, files, sender: self.clone() });
         receiver.notify(IN);
         Poll::Ready(Ok(count))
+    }
+
+    fn is_taken_by(&self, receiver: &Local) -> Result<()> {
+        if receiver.is_closed.get() && !self.has_connections() {
+            return self.set_peer(None).and(errno(libc::ECONNREFUSED));
+        }
+        ensure(receiver.admits(self), libc::EPERM)?;
+        ensure(!receiver.shutdown.get().read, libc::EPIPE)
     }
 
     /// Returns the socket that a message is for, if this one may send it.
@@ -150,7 +154,9 @@ impl Local {
             report_error()?;
         }
         ensure(!self.shutdown.get().write, libc::EPIPE)?;
-        name.map_or(peer.map_or(errno(libc::ENOTCONN), Ok), |name| self.find(caller, &name))
+        name.map_or(peer.map_or(errno(libc::ENOTCONN), Ok), |name| {
+            self.find(caller, &name).inspect_err(|_| self.notify(OUT))
+        })
     }
 
     pub(in crate::kernel::socket) fn receive(&self, request: Request) -> Poll<Result<Received>> {
@@ -193,6 +199,14 @@ impl Local {
             if !is_stream || received.bytes.len() == request.limit || !received.control.files.is_empty() {
                 break;
             }
+        }
+        if is_stream
+            && request.flags & libc::MSG_WAITALL != 0
+            && received.bytes.len() < request.limit
+            && received.control.files.is_empty()
+        {
+            // The error ends the wait for more, and is lost.
+            self.error.take();
         }
         for _ in 0..finished {
             let parcel = self.inbox.borrow_mut().pop_front();

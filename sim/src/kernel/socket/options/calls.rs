@@ -172,6 +172,12 @@ impl Socket {
             (Name::V6Only, Protocol::Tcp(tcp)) => ensure(!tcp.is_bound(), libc::EINVAL)?,
             (Name::V6Only, Protocol::Udp(udp)) => ensure(!udp.is_bound(), libc::EINVAL)?,
             (Name::ReusePort, Protocol::Local(_)) => ensure(value == 0, libc::EOPNOTSUPP)?,
+            (Name::QuickAck, _) if value == 0 => {
+                return refuse(
+                    "setsockopt with TCP_QUICKACK off: acknowledgements are never delayed; leave it on",
+                );
+            }
+            (Name::FastOpen, Protocol::Tcp(tcp)) => ensure(tcp.peer().is_err(), libc::EINVAL)?,
             (Name::Cork, Protocol::Tcp(tcp)) if value == 0 => tcp.uncork(),
             (Name::NoDelay, Protocol::Tcp(tcp)) if value == 1 => tcp.uncork(),
             // TCP keeps the bits of ECN for itself.

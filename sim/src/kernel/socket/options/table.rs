@@ -25,9 +25,9 @@ pub(in crate::kernel::socket) enum Name {
     SynRetries,
     DeferAccept,
     UnsentLowMark,
-    /// Off, it only allows delayed acknowledgements. The model has none.
+    /// Always on, since the model has no delayed acknowledgements.
     QuickAck,
-    /// Has no effect with the default of `net.ipv4.tcp_fastopen`.
+    /// Has no effect on Linux either with the default of `net.ipv4.tcp_fastopen`, and no client can ask for it.
     FastOpen,
     TimeToLive,
     Service,

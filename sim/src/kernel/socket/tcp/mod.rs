@@ -36,6 +36,8 @@ pub(super) struct Tcp {
     /// What the program has shut down.
     shutdown: Cell<Shutdown>,
     is_within_node: Cell<bool>,
+    /// Whether it was shut down after an attempt to connect had failed, and before `connect` had said so.
+    is_given_up: Cell<bool>,
 }
 
 impl Tcp {
@@ -46,6 +48,7 @@ impl Tcp {
             state: Cell::new(State::Unconnected),
             shutdown: Cell::default(),
             is_within_node: Cell::default(),
+            is_given_up: Cell::default(),
         }
     }
 
@@ -175,6 +178,7 @@ impl Tcp {
                 state: Cell::new(State::Connected(key)),
                 shutdown: Cell::default(),
                 is_within_node: Cell::new(endpoint.ends.node == endpoint.ends.peer),
+                is_given_up: Cell::default(),
             })
         });
         accepted.map_or(Poll::Pending, |accepted| Poll::Ready(Ok(accepted)))
@@ -182,6 +186,7 @@ impl Tcp {
 
     /// Begins to connect. Returns `false` if an earlier call has done so.
     pub(super) fn connect(&self, file: &File, raw: &RawAddress, options: &Options) -> Result<bool> {
+        ensure(!self.is_given_up.get(), libc::EINVAL)?;
         match self.state.get() {
             State::Unconnected => {}
             State::Connecting(_) => return Ok(false),
@@ -234,6 +239,7 @@ impl Tcp {
         let origin = self.origin.get();
         self.end(true, origin.requested.port() == 0);
         self.shutdown.take();
+        self.is_given_up.take();
         let ip = origin.requested.ip();
         self.origin.set(Origin { address: SocketAddr::new(ip, origin.address.port()), ..origin });
         with_world(|world| {

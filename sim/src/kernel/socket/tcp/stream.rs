@@ -192,6 +192,9 @@ impl Tcp {
             }
             return Ok(());
         }
+        if phase == Phase::Closed && matches!(self.state.get(), State::Connecting(_)) {
+            self.is_given_up.set(true);
+        }
         let shutdown = self.shutdown.get().with(how);
         self.shutdown.set(shutdown);
         with_network(|world| {
