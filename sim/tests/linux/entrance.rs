@@ -1,19 +1,22 @@
 //! The places where a probe runs. Each returns the lines that it has said, and how it has ended if it has not returned.
 
 use std::future::Future;
-use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{Command, Stdio};
-use std::ptr::null_mut;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::os::unix::process::ExitStatusExt;
+use std::panic::AssertUnwindSafe;
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use std::{env, fs, io};
+use std::{env, fs};
 
+use stormglass_sim::process::{Program, check_tracing};
 use stormglass_sim::{Config, Seed, Sim, World, guard, time};
 
-use crate::probe::{Probe, Transcript};
+use crate::probe::{Probe, Transcript, skip};
 
 /// With this variable, the test of a probe only runs it and prints what it says.
 const SERVE: &str = "STORMGLASS_RUN_PROBE";
+/// Sets the number of random sequences of each subject.
+pub(crate) const SEQUENCES: &str = "STORMGLASS_SEQUENCES";
 const PREFIX: &str = "probe> ";
 /// The real time after which a probe counts as stuck. Long enough for the busiest machine.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -26,32 +29,37 @@ fn alone() -> MutexGuard<'static, ()> {
 
 /// Makes this program an executable that runs one probe, if it was started for that.
 pub(crate) fn serve(probe: Probe) {
-    if env::var_os(SERVE).is_some() {
-        std::thread::spawn(|| {
-            std::thread::sleep(PATIENCE);
-            std::process::exit(2);
-        });
-        // The other threads still block all signals.
-        set_mask(0).expect("a valid mask");
-        probe.run(&Transcript(Box::new(|line| println!("\n{PREFIX}{line}"))));
-        std::process::exit(0);
+    let Some(place) = env::var_os(SERVE) else { return };
+    let transcript = Transcript(Box::new(|line| println!("\n{PREFIX}{line}")));
+    // The probe has a process in which no other thread takes its signals.
+    let child = call!(fork()).expect("a process") as libc::pid_t;
+    if child == 0 {
+        let result = std::panic::catch_unwind(AssertUnwindSafe(|| probe.run(&transcript)));
+        std::process::exit(result.is_err().into());
     }
+    if place == "machine" {
+        std::thread::spawn(move || {
+            std::thread::sleep(PATIENCE);
+            call!(kill(child, libc::SIGKILL))
+        });
+    }
+    let mut status = 0;
+    call!(waitpid(child, &raw mut status, 0)).expect("its end");
+    let status = ExitStatus::from_raw(status);
+    status.signal().into_iter().for_each(|signal| transcript.0(format!("signal {signal}")));
+    std::process::exit(status.code().unwrap_or(0));
 }
 
-fn set_mask(byte: u8) -> io::Result<()> {
-    let mask = [u64::from_ne_bytes([byte; 8]); 16];
-    let result = call!(sigprocmask(libc::SIG_SETMASK, mask.as_ptr().cast(), null_mut()));
-    result.map(drop).map_err(|errno| io::Error::from_raw_os_error(errno.0))
+/// Returns the arguments with which this program runs the test of a probe.
+fn arguments(probe: Probe) -> [&'static str; 3] {
+    ["--exact", probe.name.split_once("::").expect("the name of the program").1, "--nocapture"]
 }
 
 /// Runs a probe on Linux itself, in an empty folder.
 pub(crate) fn machine(probe: Probe) -> Vec<String> {
     let folder = tempfile::tempdir().expect("a scratch folder");
-    let (_, test) = probe.name.split_once("::").expect("the name of the program");
     let mut command = Command::new(env::current_exe().expect("the path of the program"));
-    command.args(["--exact", test, "--nocapture"]).env(SERVE, "1").current_dir(&folder);
-    // SAFETY: `sigprocmask` may be called between `fork` and `exec`.
-    unsafe { command.pre_exec(|| set_mask(0xff)) };
+    command.args(arguments(probe)).env(SERVE, "machine").current_dir(&folder);
     let child = {
         let _alone = alone();
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
@@ -59,12 +67,45 @@ pub(crate) fn machine(probe: Probe) -> Vec<String> {
     let output = child.and_then(|child| child.wait_with_output()).expect("the program runs");
     let text = String::from_utf8_lossy(&output.stdout);
     let said = text.lines().filter_map(|line| line.strip_prefix(PREFIX)).map(str::to_owned);
-    let end = match output.status.signal() {
-        Some(signal) => Some(format!("signal {signal}")),
-        None if output.status.success() => None,
-        None => Some(format!("{}: {:?}", output.status, String::from_utf8_lossy(&output.stderr))),
-    };
-    said.chain(end).collect()
+    let failure = format!("{}: {:?}", output.status, String::from_utf8_lossy(&output.stderr));
+    said.chain((!output.status.success()).then_some(failure)).collect()
+}
+
+/// A way into the simulated kernel, and what a probe has said there.
+pub(crate) struct Run {
+    pub(crate) entrance: &'static str,
+    pub(crate) lines: Vec<String>,
+}
+
+/// Runs a probe through each entrance that this machine has.
+pub(crate) fn worlds(probe: Probe) -> Vec<Run> {
+    static CAN_TRACE: LazyLock<bool> = LazyLock::new(|| {
+        let _alone = alone();
+        check_tracing().inspect_err(|why| skip("the probes as executables", why)).is_ok()
+    });
+    let linked = Run { entrance: "a linked process", lines: linked(probe, 1) };
+    let executable = CAN_TRACE.then(|| Run { entrance: "an executable", lines: executable(probe, 1) });
+    [linked].into_iter().chain(executable).collect()
+}
+
+/// Runs a probe as an executable in a world, in an empty folder.
+fn executable(probe: Probe, seed: u64) -> Vec<String> {
+    let mut program = Program::new(env::current_exe().expect("the path of the program"));
+    for (name, value) in env::vars_os().filter(|(name, _)| name == SEQUENCES) {
+        program = program.env(name, value);
+    }
+    let program = program.args(arguments(probe)).env(SERVE, "world").current_dir("/stormglass-scratch");
+    in_world(seed, |world, lines| async move {
+        let said = lines.clone();
+        let program = program.on_line(move |_, line| {
+            String::from_utf8_lossy(line)
+                .strip_prefix(PREFIX)
+                .into_iter()
+                .for_each(|it| said.push(it.to_owned()));
+        });
+        world.wait(world.exec("node", program)).await;
+        world.errors().into_iter().for_each(|error| lines.push(error));
+    })
 }
 
 /// Runs a probe as a process that is linked into the test, in an empty folder.

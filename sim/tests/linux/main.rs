@@ -23,6 +23,7 @@ mod instructions;
 mod pipes;
 mod process;
 mod refusals;
+mod sequences;
 mod signals;
 mod sockets;
 mod threads;

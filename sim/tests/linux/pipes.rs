@@ -6,7 +6,7 @@ use libc::*;
 
 use crate::calls::{Fd, c};
 
-fn has_small_pages() -> bool {
+pub(crate) fn has_small_pages() -> bool {
     call!(sysconf(_SC_PAGESIZE)) == Ok(4096)
 }
 

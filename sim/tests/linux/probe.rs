@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use crate::entrance;
+use crate::entrance::{self, Run};
 
 /// Defines a test whose code must say the same on this machine and in a world.
 macro_rules! probe {
@@ -10,7 +10,7 @@ macro_rules! probe {
         #[test]
         fn $name() {
             $(if !$condition() {
-                return crate::probe::skip(stringify!($name), stringify!($condition));
+                return crate::probe::skip(stringify!($name), concat!(stringify!($condition), " is false on this machine"));
             })?
             let name = concat!(module_path!(), "::", stringify!($name));
             crate::probe::Probe { name, body: |$t| $body }.compare();
@@ -48,16 +48,19 @@ impl Probe {
 
     pub(crate) fn compare(self) {
         entrance::serve(self);
-        let world = entrance::linked(self, 1);
-        let mut machine = Vec::new();
+        let (mut worlds, mut machine) = (entrance::worlds(self), Vec::new());
         for _ in 0..ATTEMPTS {
             machine = entrance::machine(self);
-            if machine == world {
+            worlds.retain(|world| world.lines != machine);
+            if worlds.is_empty() {
                 let is_whole = machine.last().is_some_and(|last| last == END || last.starts_with("signal"));
                 return assert!(is_whole && machine.len() > 1, "the probe is broken: {machine:#?}");
             }
         }
-        panic!("a world differs from Linux:\n{}", differences(&machine, &world));
+        let report = |world: &Run| {
+            format!("{} differs from Linux:\n{}", world.entrance, differences(&machine, &world.lines))
+        };
+        panic!("{}", worlds.iter().map(report).collect::<String>());
     }
 }
 
@@ -72,7 +75,7 @@ fn differences(machine: &[String], world: &[String]) -> String {
 }
 
 /// Says that this machine cannot run a probe, although the output of passing tests is captured.
-pub(crate) fn skip(name: &str, condition: &str) {
+pub(crate) fn skip(name: &str, why: &str) {
     use std::io::Write;
-    _ = writeln!(std::io::stderr(), "SKIPPED: {name}, since {condition} is false on this machine");
+    _ = writeln!(std::io::stderr(), "SKIPPED: {name}: {why}");
 }

@@ -3,6 +3,6 @@
 mod attributes;
 mod content;
 mod folders;
-mod locks;
+pub(crate) mod locks;
 mod mappings;
 mod names;

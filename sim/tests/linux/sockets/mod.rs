@@ -1,5 +1,6 @@
 //! Sockets and names.
 
+mod endings;
 mod local;
 mod names;
 mod options;

@@ -95,3 +95,22 @@ probe!(a_connection_inherits_from_its_listener, |t| {
     let server = listener.accept().unwrap();
     t.say("options", options.map(|(level, name, _)| server.get(level, name)));
 });
+
+probe!(options_without_an_effect_on_one_interface, |t| {
+    let listener = Socket::listener().with(IPPROTO_TCP, TCP_FASTOPEN, 5);
+    let client = Socket::tcp()
+        .with(SOL_SOCKET, SO_PRIORITY, 6)
+        .with(SOL_SOCKET, SO_OOBINLINE, 1)
+        .connected(&listener.name());
+    let server = listener.accept().unwrap().with(IPPROTO_TCP, TCP_QUICKACK, 1);
+    t.say(
+        "values",
+        [
+            client.get(SOL_SOCKET, SO_PRIORITY),
+            listener.get(IPPROTO_TCP, TCP_FASTOPEN),
+            server.get(IPPROTO_TCP, TCP_QUICKACK),
+        ],
+    );
+    t.say("too late", client.set(IPPROTO_TCP, TCP_FASTOPEN, 5));
+    t.say("transfer", (client.send("x", 0), server.receive(9, 0)));
+});
