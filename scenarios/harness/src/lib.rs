@@ -5,6 +5,7 @@
 //! subcommand).
 
 mod campaign;
+mod caller;
 mod check;
 mod cli;
 mod error;

@@ -251,7 +251,7 @@ fn unsimulated(number: c_long) -> Result {
     let name = Call::name(number).unwrap_or("without a name");
     let advice = match name {
         _ if number > LAST => return errno(libc::ENOSYS),
-        "rseq" | "openat2" | "get_mempolicy" | "set_mempolicy" | "mbind" | "pkey_alloc" => {
+        "rseq" | "openat2" | "pidfd_open" | "get_mempolicy" | "set_mempolicy" | "mbind" | "pkey_alloc" => {
             return errno(libc::ENOSYS);
         }
         "splice" | "tee" => return errno(libc::EINVAL),
