@@ -10,7 +10,8 @@ pub(crate) fn caller(backtrace: &str) -> Option<String> {
         let (number, function) = line.split_once(": ")?;
         // Functions of C have no path.
         let (owner, _) = function.trim_start_matches(['<', '&']).split_once("::")?;
-        (number.parse::<u32>().is_ok() && !PASSING.contains(&owner) && !owner.contains(' ')).then_some(function)
+        (number.parse::<u32>().is_ok() && !PASSING.contains(&owner) && !owner.contains(' '))
+            .then_some(function)
     })?;
     Some(match lines.next().and_then(|line| line.strip_prefix("at ")) {
         Some(line) => format!("{function} ({line})"),

@@ -4,8 +4,8 @@
 //! To read the source, start with `run` (one run), `campaign` (many runs in worker processes) and `cli` (one file per
 //! subcommand).
 
-mod campaign;
 mod caller;
+mod campaign;
 mod check;
 mod cli;
 mod error;

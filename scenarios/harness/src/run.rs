@@ -268,7 +268,8 @@ fn violation(finding: &Finding) -> (Verdict, Violation) {
     let claim = claim.map_or_else(|| first_line(text), str::to_owned);
     let witness = if oracle == "panic" || claim != head { message } else { detail };
     let caller = finding.backtrace.as_deref().filter(|_| oracle == "refused").and_then(crate::caller::caller);
-    let witness = caller.map_or_else(|| witness.to_owned(), |caller| format!("{witness} (called by {caller})"));
+    let witness =
+        caller.map_or_else(|| witness.to_owned(), |caller| format!("{witness} (called by {caller})"));
     let mut violation = Violation::new(oracle, claim, witness);
     violation.node = finding.node.clone();
     violation.place = place.map(str::to_owned);

@@ -93,13 +93,13 @@ impl Earlier {
     }
 }
 
-/// All that is unsynced in a file at one moment.
+/// A snapshot of a file's changes since its last sync.
 #[derive(Debug)]
 pub(super) struct Unsynced {
     pub(super) len: u64,
     /// The minimum length since the last sync.
     pub(super) floor: u64,
-    /// The dirty blocks that hold data.
+    /// The blocks that were written since the last sync, without holes.
     pub(super) blocks: Blocks,
     pub(super) earlier: Earlier,
 }
@@ -165,7 +165,7 @@ impl History {
         self.truncated.items.len()
     }
 
-    /// Takes a state before a truncation. They are numbered from the oldest.
+    /// Removes and returns the state that the file had before one of its unsynced truncations; 0 is the oldest.
     pub(super) fn take_truncated(&mut self, number: usize) -> Unsynced {
         self.truncated.items.remove(number)
     }

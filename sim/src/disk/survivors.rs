@@ -63,7 +63,7 @@ impl Pages {
         outage.earlier(DiskDetail::WriteBack, lengths.len()).map(|number| lengths[number])
     }
 
-    /// Returns the bytes on the platter after the last whole block.
+    /// Returns the durable content of the file's last, partial block.
     fn tail(&self) -> Vec<u8> {
         let mut tail = vec![0; to_usize(self.platter_len % self.size)];
         if let Some(block) = self.platter.get(&(self.platter_len / self.size)) {

@@ -121,6 +121,10 @@ impl Caller<'_> {
             libc::SYS_mmap => self.mmap(arguments),
             libc::SYS_munmap => self.munmap(arguments),
             libc::SYS_mremap => self.mremap(arguments),
+            // These two take real pages of the machine out of use.
+            libc::SYS_madvise if matches!(arguments[2] as c_int, 100 | 101) => {
+                refuse("madvise with MADV_HWPOISON or MADV_SOFT_OFFLINE: memory faults are not simulated")
+            }
             libc::SYS_brk | libc::SYS_mprotect | libc::SYS_madvise | libc::SYS_membarrier => {
                 Err(Failure::Native)
             }

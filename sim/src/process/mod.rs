@@ -187,8 +187,8 @@ impl World {
     /// | a `OnceLock` of the test's own crate; one that the closure `main` borrows from; one of C code | is shared with the test |
     /// | any other: a logger, a `LazyLock`, a `Mutex<Vec<_>>`, a panic hook | starts as in a new program. In a library, so do the variables of its module |
     ///
-    /// With mimalloc, jemalloc, snmalloc or tcmalloc as the global allocator, processes share the variables of C code. With
-    /// an unknown allocator they share all. The run says so.
+    /// An allocator's own state must not be copied. So if the global allocator is mimalloc, jemalloc, snmalloc or tcmalloc, all
+    /// processes share the static variables of C code; if it is an unknown one, they share all static variables. The run says so.
     ///
     /// # Limits of one address space
     /// A program that these affect needs an executable of its own.

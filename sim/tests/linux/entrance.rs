@@ -19,7 +19,7 @@ const SERVE: &str = "STORMGLASS_RUN_PROBE";
 pub(crate) const SEQUENCES: &str = "STORMGLASS_SEQUENCES";
 const PREFIX: &str = "probe> ";
 /// The real time after which a probe counts as stuck. Long enough for the busiest machine.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// One test at a time forks: what another thread has locked would stay locked in the fork.
 fn alone() -> MutexGuard<'static, ()> {
@@ -39,7 +39,7 @@ pub(crate) fn serve(probe: Probe) {
     }
     if place == "machine" {
         std::thread::spawn(move || {
-            std::thread::sleep(PATIENCE);
+            std::thread::sleep(TIMEOUT);
             call!(kill(child, libc::SIGKILL))
         });
     }
@@ -148,7 +148,7 @@ pub(crate) fn in_world<F: Future<Output = ()>>(
     test: impl FnOnce(World, Lines) -> F,
 ) -> Vec<String> {
     let _alone = alone();
-    let said = guard::in_fork(PATIENCE, || {
+    let said = guard::in_fork(TIMEOUT, || {
         let (lines, config) = (Lines::default(), Config { max_time: None, ..Config::default() });
         let outcome = Sim::with(Seed(seed), config).run(|world| test(world, lines.clone()));
         outcome.findings.iter().for_each(|finding| lines.push(format!("finding: {finding}")));

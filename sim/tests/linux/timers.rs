@@ -102,7 +102,7 @@ probe!(alarms, |t| {
     let period = timeval { tv_sec: 0, tv_usec: 2000 };
     let (often, mut old) = (itimerval { it_value: period, it_interval: period }, itimerval::zeroed());
     call!(syscall(SYS_setitimer, ITIMER_REAL, &raw const often, &raw mut old)).unwrap();
-    t.say("again and again", [(); 3].map(|()| take(&[SIGALRM], 20_000).map(|it| (it.si_signo, it.si_code))));
+    t.say("repeatedly", [(); 3].map(|()| take(&[SIGALRM], 20_000).map(|it| (it.si_signo, it.si_code))));
     t.say("read", (call!(syscall(SYS_getitimer, ITIMER_REAL, &raw mut old)), old.it_interval.tv_usec));
     t.say("of no kind", call!(syscall(SYS_getitimer, 9, &raw mut old)));
 });

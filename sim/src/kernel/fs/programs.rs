@@ -105,7 +105,7 @@ impl Caller<'_> {
         Ok(0)
     }
 
-    /// Creates a file on the disk, and removes its name.
+    /// Simulates an anonymous file by creating one on the node's disk and unlinking it.
     pub(in crate::kernel) async fn memfd_create(&self, [_, flags, ..]: Arguments) -> Result {
         // As on a Linux without seals and huge pages. Programs then do without.
         if flags as u32 & !libc::MFD_CLOEXEC != 0 {

@@ -15,7 +15,7 @@ use table::Table;
 const LENGTH: usize = 60;
 const START: &str = "sequence";
 
-/// Makes one call, or a few that belong together, and describes them with their results.
+/// One step of a random sequence: makes one or a few system calls, and returns them and their results as text.
 type Step = fn(&mut Table) -> Option<String>;
 
 fn count() -> usize {

@@ -17,7 +17,7 @@ pub(super) struct Layout {
     /// The start and end of each free range. No two touch.
     free: BTreeMap<u64, u64>,
     shared: Vec<Shared>,
-    /// The memory of `brk`. Its end is not rounded to a page.
+    /// The heap that `brk` grows. It ends at the program break, which need not be page-aligned.
     pub(super) heap: Range<u64>,
 }
 

@@ -186,7 +186,7 @@ impl Tracee {
         Ok((!is_step).then_some(stop))
     }
 
-    /// Lets Linux make a call in the process. Overwrites its registers, but not the vector registers.
+    /// Makes a real system call in the traced process. Clobbers its general-purpose registers, not its vector registers.
     pub(super) fn call(&self, number: c_long, arguments: Arguments) -> Result {
         self.run_image(image::CALL, number, arguments)
     }
