@@ -15,10 +15,12 @@ mod history;
 #[doc(hidden)]
 pub mod internal;
 pub mod lies;
+mod maelstrom;
 mod mutants;
 mod outcome;
 mod output;
 mod page;
+mod prefix;
 mod report;
 mod run;
 mod seeds;

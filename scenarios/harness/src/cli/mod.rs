@@ -10,6 +10,7 @@ mod explore;
 mod fuzz;
 mod html;
 mod list;
+mod maelstrom;
 mod merge;
 mod mutants;
 mod progress;
@@ -76,6 +77,8 @@ enum Command {
     Determinism(determinism::Determinism),
     /// Check recorded histories, for linearizability or other consistency levels
     Check(check::Check),
+    /// Test nodes that are written for Maelstrom, in virtual time
+    Maelstrom(maelstrom::Maelstrom),
     /// Run seeds for a parent process
     #[command(hide = true)]
     Worker(Limits),
@@ -100,6 +103,7 @@ impl Harness {
             Command::Mutants(mutants) => mutants.execute(stories),
             Command::Determinism(determinism) => determinism.execute(stories),
             Command::Check(check) => check.execute(),
+            Command::Maelstrom(maelstrom) => maelstrom.execute(),
             Command::Worker(limits) => serve(stories, limits),
         }
     }

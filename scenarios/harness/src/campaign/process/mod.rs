@@ -105,6 +105,7 @@ impl Worker {
         let mut command = Command::new(program);
         command
             .arg0(name)
+            .args(crate::prefix::prefix())
             .arg("worker")
             // The former name, which other builds also know.
             .arg(format!("--patience={}ms", limits.timeout.as_millis().max(1)))

@@ -1,0 +1,111 @@
+//! The operations of a run, for the checker and as Jepsen's `history.edn`.
+
+use serde_json::Value as Json;
+use stormglass_checker::ClientNames;
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::{Operation, Outcome};
+
+#[derive(Default)]
+pub(super) struct History {
+    pub(super) operations: Vec<Operation>,
+    /// The client that runs each process. After an unknown outcome a client continues as a new process.
+    pub(super) names: ClientNames,
+    events: Vec<Event>,
+    /// The latest time, in nanoseconds. Each event has its own, because the checker takes equal times as concurrent.
+    latest: u64,
+}
+
+enum Event {
+    Call(usize),
+    End { operation: usize, at: u64, error: Option<String> },
+    Nemesis { at: u64, f: String, what: String },
+}
+
+impl History {
+    pub(super) fn time(&mut self, now: std::time::Duration) -> u64 {
+        self.latest = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX).max(self.latest + 1);
+        self.latest
+    }
+
+    /// Records a call, and returns its index.
+    pub(super) fn call(&mut self, mut operation: Operation) -> usize {
+        self.events.push(Event::Call(self.operations.len()));
+        operation.line = self.events.len() as u64;
+        self.operations.push(operation);
+        self.operations.len() - 1
+    }
+
+    pub(super) fn end(&mut self, operation: usize, at: u64, outcome: Outcome, error: Option<String>) {
+        self.operations[operation].outcome = outcome;
+        self.events.push(Event::End { operation, at, error });
+    }
+
+    pub(super) fn nemesis(&mut self, at: u64, f: String, what: String) {
+        self.events.push(Event::Nemesis { at, f, what });
+    }
+
+    /// Returns the reason why the last operation with this name did not succeed.
+    pub(super) fn last_error(&self, f: &str) -> Option<&str> {
+        self.events.iter().rev().find_map(|event| match event {
+            Event::End { operation, error, .. } if self.operations[*operation].f == f => error.as_deref(),
+            _ => None,
+        })
+    }
+
+    pub(super) fn edn(&self) -> String {
+        let line = |(index, event): (usize, &Event)| {
+            let (at, rest) = match event {
+                Event::Call(operation) => {
+                    let operation = &self.operations[*operation];
+                    (operation.call, fields(operation, "invoke", &operation.value))
+                }
+                Event::End { operation, at, error } => {
+                    let operation = &self.operations[*operation];
+                    let mut rest = match &operation.outcome {
+                        Outcome::Ok { answer, .. } => fields(operation, "ok", answer),
+                        Outcome::Failed { .. } => fields(operation, "fail", &operation.value),
+                        Outcome::Unknown => fields(operation, "info", &operation.value),
+                    };
+                    rest.extend(error.clone().map(|error| format!(", :error {}", Value::Text(error))));
+                    (*at, rest)
+                }
+                Event::Nemesis { at, f, what } => (
+                    *at,
+                    format!(":type :info, :process :nemesis, :f :{f}, :value {}", Value::Text(what.clone())),
+                ),
+            };
+            format!("{{:index {index}, :time {at}, {rest}}}\n")
+        };
+        self.events.iter().enumerate().map(line).collect()
+    }
+}
+
+fn fields(operation: &Operation, kind: &str, value: &Value) -> String {
+    let value = operation.key.as_ref().map_or_else(|| value.to_string(), |key| format!("[{key} {value}]"));
+    let last = if operation.is_final { ", :final? true" } else { "" };
+    format!(":type :{kind}, :process {}, :f :{}, :value {value}{last}", operation.client, operation.f)
+}
+
+pub(super) fn edn(json: &Json) -> Value {
+    match json {
+        Json::Null => Value::Nil,
+        Json::Bool(value) => Value::Bool(*value),
+        Json::Number(number) => number.as_i64().map_or_else(|| Value::Number(number.to_string()), Value::Int),
+        Json::String(text) => Value::Text(text.clone()),
+        Json::Array(items) => Value::List(items.iter().map(edn).collect()),
+        Json::Object(fields) => {
+            Value::Map(fields.iter().map(|(key, value)| (Value::Text(key.clone()), edn(value))).collect())
+        }
+    }
+}
+
+/// Converts a list of micro-operations, each of which begins with its name.
+pub(super) fn micro_operations(json: &Json) -> Value {
+    let part = |(at, part): (usize, &Json)| match part {
+        Json::String(name) if at == 0 => Value::Keyword(name.clone()),
+        _ => edn(part),
+    };
+    let one =
+        |parts: &Json| Value::List(parts.as_array().into_iter().flatten().enumerate().map(part).collect());
+    Value::List(json.as_array().into_iter().flatten().map(one).collect())
+}

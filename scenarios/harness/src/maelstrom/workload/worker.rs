@@ -1,0 +1,173 @@
+//! A client of one node. It performs one operation at a time, and records it.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::{Operation, Outcome};
+
+use super::{Op, Workload};
+use crate::maelstrom::client::{Client, Failure, Field};
+use crate::maelstrom::history::{edn, micro_operations};
+use crate::maelstrom::message::Message;
+use crate::maelstrom::settings::Settings;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(in crate::maelstrom) struct Worker {
+    pub(in crate::maelstrom) client: Client,
+    /// The name of its node.
+    node: String,
+    settings: Rc<Settings>,
+    /// Its number in the history.
+    process: Cell<u64>,
+    /// For `kafka`, the next offset of each assigned key.
+    pub(super) positions: RefCell<BTreeMap<String, i64>>,
+}
+
+impl Worker {
+    pub(in crate::maelstrom) fn new(client: Client, index: usize, settings: Rc<Settings>) -> Worker {
+        let node = settings.nodes[index % settings.nodes.len()].clone();
+        Worker { process: Cell::new(client.number), client, node, settings, positions: RefCell::default() }
+    }
+
+    /// Performs an operation on the client's node. Returns whether its outcome is known.
+    pub(in crate::maelstrom) async fn perform(&self, op: Op, is_final: bool) -> bool {
+        let (world, journal) = (self.client.network.world, &self.client.network.journal);
+        let mut operation = call_of(&op, self.process.get());
+        operation.is_final = is_final;
+        world.client_event(self.client.number, "call", &operation.to_string());
+        let index = {
+            let history = &mut journal.borrow_mut().history;
+            operation.call = history.time(world.now());
+            history.names.insert(operation.client, format!("c{}", self.client.number));
+            history.call(operation.clone())
+        };
+        let result = self.execute(&op).await;
+        let history = &mut journal.borrow_mut().history;
+        let at = history.time(world.now());
+        let error = result.as_ref().err().map(Failure::text);
+        let only_reads = matches!(op, Op::Read | Op::Get { .. } | Op::Assign(_));
+        let outcome = match result {
+            Ok(answer) => Outcome::Ok { at, answer: answer.unwrap_or(operation.value) },
+            Err(failure) if failure.is_definite() || only_reads => Outcome::Failed { at },
+            Err(_) => Outcome::Unknown,
+        };
+        let is_known = outcome != Outcome::Unknown;
+        history.end(index, at, outcome, error);
+        if is_known {
+            world.client_event(self.client.number, "return", &history.operations[index].to_string());
+        } else {
+            self.process.set(self.process.get() + self.settings.clients as u64);
+            self.positions.take();
+        }
+        is_known
+    }
+
+    /// Reads once more, after the faults have ended.
+    pub(in crate::maelstrom) async fn read_finally(&self) {
+        match self.settings.workload {
+            Workload::Kafka => self.poll_everything().await,
+            _ => _ = self.perform(Op::Read, true).await,
+        }
+    }
+
+    pub(super) async fn call(&self, body: Json, field: Option<Field>) -> Result<Message, Failure> {
+        let within = match self.settings.workload {
+            Workload::LinKv => Duration::from_millis((10 * self.settings.latency).max(1000)),
+            _ => TIMEOUT,
+        };
+        self.client.call(&self.node, body, field, within).await
+    }
+
+    /// Returns the answer, or `None` if it only acknowledges the operation.
+    async fn execute(&self, op: &Op) -> Result<Option<Value>, Failure> {
+        let tell = async |body| self.call(body, None).await.map(|_| None);
+        let ask =
+            async |body, field: Field| Ok(Some(edn(&self.call(body, Some(field)).await?.body[field.name])));
+        match op {
+            Op::Echo(text) => ask(json!({"type": "echo", "echo": text}), Field::any("echo")).await,
+            Op::Generate => {
+                let reply = self.call(json!({"type": "generate"}), Some(Field::any("id"))).await?;
+                Ok(Some(edn(&reply.exact_body()["id"])))
+            }
+            Op::Broadcast(message) => tell(json!({"type": "broadcast", "message": message})).await,
+            Op::AddElement(element) => tell(json!({"type": "add", "element": element})).await,
+            Op::AddDelta(delta) => tell(json!({"type": "add", "delta": delta})).await,
+            Op::Read if self.settings.workload.is_set() => {
+                let name = if self.settings.workload == Workload::Broadcast { "messages" } else { "value" };
+                // Go encodes an empty slice as null, which Maelstrom takes as an empty list.
+                let field = Field { name, form: "a list", fits: |value| value.is_array() || value.is_null() };
+                let answer = ask(json!({"type": "read"}), field).await?;
+                Ok(answer.filter(|answer| *answer != Value::Nil).or(Some(Value::List(Vec::new()))))
+            }
+            Op::Read => {
+                ask(json!({"type": "read"}), Field { name: "value", form: "an integer", fits: Json::is_i64 })
+                    .await
+            }
+            Op::Get { key } => ask(json!({"type": "read", "key": key}), Field::any("value")).await,
+            Op::Write { key, value } => tell(json!({"type": "write", "key": key, "value": value})).await,
+            Op::Cas { key, from, to } => {
+                tell(json!({"type": "cas", "key": key, "from": from, "to": to})).await
+            }
+            Op::Txn(steps) => self.transaction(steps).await.map(Some),
+            Op::Send { key, message } => self.send(key, *message).await.map(Some),
+            Op::Poll => self.poll().await.map(Some),
+            Op::Assign(keys) => self.assign(keys).await.map(|()| None),
+            Op::Crash => Err(Failure::Error { code: 13, text: "the client has crashed".into() }),
+        }
+    }
+
+    async fn transaction(&self, steps: &Json) -> Result<Value, Failure> {
+        let request = json!({"type": "txn", "txn": steps});
+        let reply = self
+            .call(request.clone(), Some(Field { name: "txn", form: "a list", fits: Json::is_array }))
+            .await?;
+        let has_lists = self.settings.workload == Workload::TxnListAppend;
+        let completes = |(asked, done): (&Json, &Json)| {
+            let fits = !has_lists || done[2].is_array() || done[2].is_null();
+            done == asked || asked[0] == "r" && fits && *done == json!(["r", asked[1], done[2]])
+        };
+        let (asked, done) = (steps.as_array(), reply.body["txn"].as_array());
+        if asked
+            .zip(done)
+            .is_some_and(|(asked, done)| asked.len() == done.len() && asked.iter().zip(done).all(completes))
+        {
+            return Ok(micro_operations(&reply.body["txn"]));
+        }
+        let read = if has_lists { "a list or null" } else { "its value or null" };
+        let expected =
+            format!("expected \"txn\" with the same operations in the same order, each read with {read}");
+        self.client.reject(&request, &reply, &expected).await
+    }
+}
+
+/// Returns an operation as Jepsen records its call.
+fn call_of(op: &Op, process: u64) -> Operation {
+    let plain = |f: &str, value: Json| Operation::new(process, f, edn(&value), 0);
+    let steps = |f: &str, steps: &Json| Operation::new(process, f, micro_operations(steps), 0);
+    let keyed = |f: &str, key: &u64, value: Json| {
+        let mut operation = plain(f, value);
+        operation.key = Some(edn(&json!(key)));
+        operation
+    };
+    match op {
+        Op::Echo(text) => plain("echo", json!(text)),
+        Op::Generate => plain("generate", Json::Null),
+        Op::Broadcast(message) => plain("broadcast", json!(message)),
+        Op::AddElement(element) => plain("add", json!(element)),
+        Op::AddDelta(delta) => plain("add", json!(delta)),
+        Op::Read => plain("read", Json::Null),
+        Op::Get { key } => keyed("read", key, Json::Null),
+        Op::Write { key, value } => keyed("write", key, json!(value)),
+        Op::Cas { key, from, to } => keyed("cas", key, json!([from, to])),
+        Op::Txn(txn) => steps("txn", txn),
+        Op::Send { key, message } => steps("send", &json!([["send", key, message]])),
+        Op::Poll => steps("poll", &json!([["poll"]])),
+        Op::Assign(keys) => plain("assign", json!(keys)),
+        Op::Crash => plain("crash", Json::Null),
+    }
+}

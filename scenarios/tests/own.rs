@@ -1,0 +1,122 @@
+//! The examples of the guide "Test your own": nodes for Maelstrom's workloads. With the
+//! variable `ROLE` this program is one of them.
+
+#[path = "../examples/maelstrom_node.rs"]
+mod node;
+
+use std::path::Path;
+use std::process::{Command, ExitCode};
+use std::{env, fs};
+
+const ROLE: &str = "STORMGLASS_TEST_ROLE";
+
+/// Each workload, with flags under which the mistake of its node shows, and what the failure then says.
+const WORKLOADS: [[&str; 3]; 10] = [
+    ["echo", "", "wrong-echo"],
+    ["unique-ids", "--availability total --nemesis partition", "duplicated"],
+    ["broadcast", "--nemesis partition,loss --topology tree4", "lost"],
+    ["g-set", "--nemesis partition,loss", "lost"],
+    ["g-counter", "--nemesis duplicate,pause", "final read"],
+    ["pn-counter", "--nemesis partition,clock", "final read"],
+    ["lin-kv", "--nemesis crash --nemesis-interval 1", "not-linearizable"],
+    ["txn-list-append", "--latency 20", "not-isolated"],
+    ["txn-rw-register", "--latency 20 --consistency-models serializable", "not-isolated"],
+    ["kafka", "--latency 20", "inconsistent-offsets"],
+];
+
+fn main() -> ExitCode {
+    match env::var(ROLE).as_deref() {
+        Ok("node") => node::main(),
+        _ if env::args().any(|word| word == "--list") => {}
+        _ => {
+            let folder = tempfile::tempdir().unwrap();
+            wrong_flags_are_refused_by_name(folder.path());
+            if let Err(why) = stormglass::sim::process::check_tracing() {
+                println!("SKIPPED: the nodes for Maelstrom: {why}");
+                return ExitCode::SUCCESS;
+            }
+            right_nodes_pass_and_mistakes_are_found(folder.path());
+            a_seed_repeats(folder.path());
+            a_breach_of_the_protocol_is_explained(folder.path());
+        }
+    }
+    ExitCode::SUCCESS
+}
+
+#[track_caller]
+fn expect(command: &mut Command, code: i32, text: &str) {
+    let output = command.output().unwrap();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(
+        output.status.code() == Some(code) && printed.contains(text),
+        "{command:?}: {}\n{printed}",
+        output.status
+    );
+}
+
+fn maelstrom(folder: &Path, line: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    command.arg("maelstrom").args(line.split_whitespace()).current_dir(folder);
+    command
+}
+
+fn test_of_node(folder: &Path, workload: &str, flags: &str) -> Command {
+    let common = "--node-count 3 --time-limit 3 --rate 40 --seed 1";
+    let mut command =
+        maelstrom(folder, &format!("test -w {workload} {common} {flags} --env {ROLE}=node --bin"));
+    command.arg(env::current_exe().unwrap()).arg(workload);
+    command
+}
+
+fn wrong_flags_are_refused_by_name(folder: &Path) {
+    for flags in ["--ssh-private-key x", "--nemesis flood", "--rate fast", "--concurrency 0n", "--nodes c1"] {
+        expect(
+            &mut maelstrom(folder, &format!("test --bin /bin/sh {flags}")),
+            254,
+            flags.split(' ').next().unwrap(),
+        );
+    }
+    expect(&mut maelstrom(folder, "test --bin missing"), 254, "--bin missing");
+}
+
+fn right_nodes_pass_and_mistakes_are_found(folder: &Path) {
+    for [workload, flags, anomaly] in WORKLOADS {
+        expect(&mut test_of_node(folder, workload, flags), 0, "per operation");
+        expect(test_of_node(folder, workload, flags).arg("mistake").args(["--seeds", "2"]), 1, anomaly);
+    }
+    let log = fs::read_to_string(folder.join("store/echo/1/node-logs/n2.log")).unwrap();
+    assert_eq!(log, "\"n2\" has started\n");
+    for [workload, ..] in WORKLOADS {
+        let mut check = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        check.args(["check", &format!("store/{workload}/1/history.edn"), "--workload", workload]);
+        expect(check.current_dir(folder), 0, "");
+    }
+}
+
+fn a_seed_repeats(folder: &Path) {
+    let messages = || {
+        expect(&mut test_of_node(folder, "g-set", "--nemesis partition,duplicate"), 0, "stable latency");
+        fs::read(folder.join("store/latest/messages.log")).unwrap()
+    };
+    assert!(messages() == messages());
+    expect(&mut maelstrom(folder, "with store/echo/2 shrink maelstrom/echo:1"), 1, "after:");
+}
+
+fn a_breach_of_the_protocol_is_explained(folder: &Path) {
+    let reply =
+        |body: &str| format!(r#"read a; echo '{{"src":"n1","dest":"c0","body":{{{body}}}}}'; read b"#);
+    let cases = [
+        ("echo starting; read a; read b".to_owned(), 1, "n1 printed: starting"),
+        ("read a; read b".to_owned(), 255, "flush standard output"),
+        ("echo no config >&2; exit 3".to_owned(), 255, "no config"),
+        (reply(r#""type":"init_ok""#), 255, "expected \"in_reply_to\""),
+        (reply(r#""type":"init","in_reply_to":1"#), 1, "expected the type \"init_ok\""),
+    ];
+    for (script, code, text) in cases {
+        expect(
+            maelstrom(folder, "test -w echo --nodes n1 --seed 1 --bin /bin/sh -- -c").arg(script),
+            code,
+            text,
+        );
+    }
+}
