@@ -46,7 +46,7 @@ fn missing_command(words: &[String]) -> Option<String> {
 /// Adds to the error about an unknown story where to find it.
 fn with_advice(error: CommandError) -> CommandError {
     let CommandError::NoStory { name, .. } = &error else { return error };
-    let own = "A story of your own runs in the program that passes it to `stormglass::cli`";
+    let own = "A story of your own is a file that ends in .toml, or runs in the program that passes it to `stormglass::cli`";
     match name {
         Some(name) => match name.split('/').next().filter(|system| is_left_out(system)) {
             Some(system) => CommandError::Usage(how_to_get(system)),

@@ -97,6 +97,16 @@ impl<M: Model> History<M> {
         operation.returned = Some(checker::Returned { at, output });
     }
 
+    /// Returns the checker's number for a client.
+    pub(crate) fn number(&self, client: &str) -> u64 {
+        self.0.number(client)
+    }
+
+    /// Replaces the input of a call, if only its answer shows which operation it was.
+    pub(crate) fn revise(&self, call: &Call, input: M::Input) {
+        self.0.records.borrow_mut()[call.0].input = input;
+    }
+
     /// Runs an operation and records call and answer. `None` means that the outcome is unknown.
     pub async fn record(
         &self,

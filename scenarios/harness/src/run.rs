@@ -60,9 +60,33 @@ pub(crate) struct Unit {
     /// The processor time, in seconds, after which a run with a mutant counts as hanging.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cpu_limit: Option<u64>,
+    /// The program of `stormglass exec`, which is the story.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<Command>,
+    /// Whether a story of executables prints their output.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) shows_logs: bool,
     /// A number by which the sender recognizes the unit. It is not sent.
     #[serde(skip)]
     pub(crate) tag: usize,
+}
+
+/// A program that runs in the current folder.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Command {
+    pub(crate) program: PathBuf,
+    pub(crate) arguments: Vec<String>,
+    pub(crate) environment: Vec<Variable>,
+    pub(crate) readable: Vec<PathBuf>,
+    /// The virtual time in which it must end.
+    pub(crate) deadline: Duration,
+}
+
+/// An environment variable.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Variable {
+    pub(crate) name: String,
+    pub(crate) value: String,
 }
 
 impl Unit {
@@ -77,7 +101,10 @@ impl Unit {
 
     /// Returns the name for files about this run: story, seed, bug, schedule.
     pub(crate) fn name(&self) -> String {
-        let mut name = format!("{}-{}", self.story.replace('/', "."), self.seed);
+        // The name of a story may be a path.
+        let story =
+            self.story.replace('/', ".").replace(|c: char| !c.is_alphanumeric() && c != '.' && c != '-', "_");
+        let mut name = format!("{}-{}", story.trim_start_matches(['.', '-']), self.seed);
         if let Some(bug) = &self.bug {
             name.push_str(&format!("-{bug}"));
         }

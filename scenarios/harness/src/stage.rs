@@ -296,13 +296,18 @@ impl Stage {
     /// Describes the clients that have not finished, with what each waits for.
     fn unfinished(&self) -> String {
         let record = self.record.borrow();
-        let waiting: Vec<String> = record
-            .clients
+        let waiting = record.clients.iter().filter(|client| !client.task.is_finished());
+        self.describe_waits(&Vec::from_iter(waiting.map(|client| client.name.clone())))
+    }
+
+    /// Describes what each of these clients waits for.
+    pub(crate) fn describe_waits(&self, clients: &[String]) -> String {
+        let record = self.record.borrow();
+        let waiting: Vec<String> = clients
             .iter()
-            .filter(|client| !client.task.is_finished())
             .map(|client| {
-                let operation = record.describe_wait.iter().find_map(|describe| describe(&client.name));
-                operation.unwrap_or_else(|| format!("{} has not finished", client.name))
+                let operation = record.describe_wait.iter().find_map(|describe| describe(client));
+                operation.unwrap_or_else(|| format!("{client} has not finished"))
             })
             .collect();
         waiting.join("; ")
@@ -321,7 +326,8 @@ impl Stage {
         steps.into_iter().filter(move |_| stream.happens())
     }
 
-    fn end(&self, verdict: Verdict, violation: Violation) {
+    /// Ends the run with a violation.
+    pub(crate) fn end(&self, verdict: Verdict, violation: Violation) {
         let message = format!("{}: {}", violation.claim, violation.witness);
         self.record.borrow_mut().violation.get_or_insert((verdict, violation));
         self.world.fail(message);

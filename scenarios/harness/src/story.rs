@@ -135,6 +135,11 @@ impl Story {
         &self.sometimes
     }
 
+    /// Gives the story a name that [`new`](Story::new) does not allow: the path of its file.
+    pub(crate) fn named(self, name: &'static str) -> Story {
+        Story { name, ..self }
+    }
+
     /// Returns the value set by [`min_seeds`](Story::min_seeds).
     pub(crate) fn seeds_needed(&self) -> u64 {
         self.min_seeds

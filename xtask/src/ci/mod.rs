@@ -122,6 +122,11 @@ impl Ci {
                 skipped.push("the tests of the pages in a browser, since no Chromium is installed");
             }
         }
+        if scope.has("stormglass-harness") && !has_redis() {
+            skipped.push(
+                "the example with Redis, which needs Linux on x86-64 and Debian's redis-server and python3",
+            );
+        }
         if scope.has("stormglass-checker") {
             timed("cargo xtask conformance", conformance::beside_the_repository)?;
             if env::var_os("STORMGLASS_HISTORIES").is_none() {
@@ -145,6 +150,12 @@ impl Ci {
             .with("CARGO_PROFILE_DEV_DEBUG", "0")
             .with("CARGO_PROFILE_DEV_CODEGEN_UNITS", "2")
     }
+}
+
+fn has_redis() -> bool {
+    let is_installed = |path: &&str| std::path::Path::new(path).is_file();
+    cfg!(all(target_os = "linux", target_arch = "x86_64"))
+        && ["/usr/bin/redis-server", "/usr/bin/python3"].iter().all(is_installed)
 }
 
 fn has_browser() -> bool {

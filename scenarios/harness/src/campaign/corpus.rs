@@ -52,7 +52,8 @@ impl Corpus {
                 corpus.planted += 1;
             } else if chosen.iter().any(|story| story.name() == finding.story) {
                 corpus.findings.push((path, finding));
-            } else if all.iter().all(|story| story.name() != finding.story) {
+            } else if !is_story_file(&finding.story) && all.iter().all(|story| story.name() != finding.story)
+            {
                 corpus.without_story += 1;
                 print_note(format!(
                     "{}: not run: there is no story `{}`; if it was renamed, change `story` in this file",
@@ -110,6 +111,10 @@ impl Corpus {
         }
         Ok(summary)
     }
+}
+
+fn is_story_file(name: &str) -> bool {
+    crate::programs::is_file(name) && Path::new(name).is_file()
 }
 
 /// Returns the streams that the finding overrides but its run does not use, a sign that the program has

@@ -12,6 +12,7 @@ use super::format::FORMAT;
 use super::reworded::is_same_failure;
 use super::{Unit, build, write_atomically};
 use crate::outcome::{Outcome, is_default};
+use crate::programs::{self, Hashes};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -46,6 +47,16 @@ pub struct Finding {
     /// The outcome. A replay is compared with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected: Option<Outcome>,
+}
+
+/// The content of a finding's file.
+#[derive(Serialize)]
+struct Stored<'a> {
+    #[serde(flatten)]
+    finding: &'a Finding,
+    /// What a story file ran.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    programs: Option<&'a Hashes>,
 }
 
 impl Finding {
@@ -119,9 +130,17 @@ impl Finding {
 
     /// Returns the content of the file.
     pub(crate) fn text(&self) -> io::Result<Vec<u8>> {
-        let mut text = serde_json::to_vec_pretty(self)?;
+        let mut text =
+            serde_json::to_vec_pretty(&Stored { finding: self, programs: programs::hashes(&self.story) })?;
         text.push(b'\n');
         Ok(text)
+    }
+
+    /// Names the programs and files of `story` that have changed since the finding at `path` was written.
+    pub(crate) fn changed_programs(path: &Path, story: &str) -> Option<String> {
+        let now = programs::hashes(story)?;
+        let mut file: serde_json::Value = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+        programs::changes(&serde_json::from_value(file.get_mut("programs")?.take()).ok()?, now)
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.

@@ -37,7 +37,8 @@ impl Part {
     /// Returns an error unless both are parts of the same campaign, of the same build except if `mixed_builds`.
     fn ensure_same_campaign(&self, first: &Part, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
-        let whole = |plan: &Plan| Plan { shard: None, stormglass: String::new(), ..plan.clone() };
+        let whole =
+            |plan: &Plan| Plan { shard: None, stormglass: String::new(), programs: None, ..plan.clone() };
         let (file, first_file) = (&self.file, &first.file);
         let error = if whole(own) != whole(other) {
             format!(
@@ -55,6 +56,11 @@ impl Part {
                 "{file} and {first_file} come from different builds, {} and {}, in which a seed may mean different runs; build \
                  the program once for all parts, or merge them nevertheless with --mixed-builds",
                 own.stormglass, other.stormglass
+            )
+        } else if own.programs != other.programs && !mixed_builds {
+            format!(
+                "{file} and {first_file} ran different story files or programs, with which a seed means different runs; \
+                 --mixed-builds merges them nevertheless"
             )
         } else {
             return Ok(());

@@ -55,6 +55,7 @@ use std::time::Duration;
 
 use crate::error::CommandError;
 use crate::outcome::Outcome;
+use crate::programs;
 pub(crate) use crate::run::Unit;
 use crate::story::Story;
 
@@ -167,6 +168,12 @@ impl Campaign {
         stories: &[Story],
     ) -> Result<Campaign, CommandError> {
         let (chosen, shard) = (find_stories(&state.plan, stories)?, state.plan.shard.unwrap_or(Shard::WHOLE));
+        if state.plan.programs != programs::common_hash(&state.plan.stories) {
+            return Err(CommandError::usage(format!(
+                "{}: a story file or one of its programs has changed since the campaign began; start a new one",
+                file.display()
+            )));
+        }
         let read = |corpus: &PathBuf| Corpus::read(corpus, stories, &chosen, shard);
         let corpus = state.corpus.as_ref().map(read).transpose()?;
         let folder = file.parent().unwrap_or(Path::new("")).to_owned();
@@ -334,6 +341,9 @@ fn is_running(state: &Path) -> CommandError {
 /// Returns the stories of the plan.
 fn find_stories<'a>(plan: &Plan, stories: &'a [Story]) -> Result<Vec<&'a Story>, CommandError> {
     let find = |name: &String| {
+        if programs::is_file(name) {
+            return programs::story(name).map_err(CommandError::Usage);
+        }
         let found = stories.iter().find(|story| story.name() == name);
         found.ok_or_else(|| {
             CommandError::usage(format!(

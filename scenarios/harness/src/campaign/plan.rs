@@ -11,6 +11,9 @@ use super::{Schedules, Shard, StoryTally};
 pub(crate) struct Plan {
     /// The version of Stormglass and a hash of the program: a seed means the same run only in the same build.
     pub(crate) stormglass: String,
+    /// A hash of the story files among the stories, with their programs and files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) programs: Option<String>,
     /// The names of the stories.
     #[serde(rename = "names")]
     pub(crate) stories: Vec<String>,
@@ -71,6 +74,7 @@ pub(super) mod tests {
     pub(crate) fn plan() -> Plan {
         Plan {
             stormglass: super::super::build().into(),
+            programs: None,
             stories: vec!["kv/x".into(), "kv/y".into()],
             from: 10,
             seeds: Some(3),

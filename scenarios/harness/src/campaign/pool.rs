@@ -37,6 +37,8 @@ pub(crate) struct Pool {
     program: Option<PathBuf>,
     /// Whether the output of the code under test is shown.
     shows_output: bool,
+    /// Whether its stdout is shown on stdout.
+    keeps_streams: bool,
     /// The number of workers that were started.
     started: u64,
     /// Processor time of the answered runs, in seconds.
@@ -61,6 +63,7 @@ impl Pool {
             limits,
             program: None,
             shows_output: false,
+            keeps_streams: false,
             started: 0,
             cpu_seconds: Rc::default(),
             returned: VecDeque::new(),
@@ -75,6 +78,11 @@ impl Pool {
     /// Shows the output of the code under test on stderr.
     pub(crate) fn with_output(self) -> Pool {
         Pool { shows_output: true, ..self }
+    }
+
+    /// Shows the output of the code under test, each stream on the same one of this process.
+    pub(crate) fn with_streams(self) -> Pool {
+        Pool { keeps_streams: true, ..self.with_output() }
     }
 
     /// Starts the workers from another build of this program, if one is given.
@@ -175,8 +183,11 @@ impl Pool {
 
     fn show(&self, event: &Event) {
         if let Some(text) = event.output().filter(|_| self.shows_output) {
-            // Stderr may be closed.
-            _ = writeln!(io::stderr(), "{text}");
+            // The stream may be closed.
+            _ = match event {
+                Event::Stdout(..) if self.keeps_streams => writeln!(io::stdout(), "{text}"),
+                _ => writeln!(io::stderr(), "{text}"),
+            };
         }
     }
 

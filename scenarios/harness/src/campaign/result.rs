@@ -70,7 +70,7 @@ impl CampaignResult {
             self.stories.iter().any(|tally| tally.story == story.name() && tally.runs >= story.seeds_needed())
         };
         let is_whole = self.plan.is_whole() && self.is_complete() && self.plan.stormglass == build();
-        if is_whole && self.plan.bug.is_none() && stories.iter().all(ran_enough) {
+        if is_whole && self.plan.bug.is_none() && !stories.is_empty() && stories.iter().all(ran_enough) {
             let seen = |name: &str| self.stories.iter().any(|tally| tally.seen.contains_key(name));
             let unseen = stated().into_iter().filter(|stated| !seen(stated.name));
             self.unreached = unseen.map(|stated| format!("{} ({})", stated.name, stated.module)).collect();
@@ -116,6 +116,7 @@ mod tests {
         });
         let plan = Plan {
             stormglass: build().into(),
+            programs: None,
             stories: names.map(str::to_owned).into(),
             from: 0,
             seeds: None,

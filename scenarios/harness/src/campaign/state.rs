@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::format::{FORMAT, ensure_known, first_format};
-use super::program::hash;
 use super::{Plan, StoryTally, write_atomically};
 use crate::error::CommandError;
+use crate::hash::hash;
 use crate::wall::Stopwatch;
 
 /// Real time between two writes of the state.

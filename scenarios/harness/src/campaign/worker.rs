@@ -17,6 +17,7 @@ use super::limits::Limits;
 use crate::error::CommandError;
 use crate::fork;
 use crate::outcome::{Outcome, Verdict, Violation};
+use crate::programs;
 use crate::run::Unit;
 use crate::story::Story;
 use crate::wall::cpu_time;
@@ -127,7 +128,13 @@ fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
         let lost = |verdict, violation| unit.lost(verdict, violation);
         return fork::run_alone(unit.cpu_limit, || run(stories, unit, false), lost);
     }
-    let Some(story) = stories.iter().find(|story| story.name() == unit.story) else {
+    let of_programs = match programs::story_of(unit).transpose() {
+        Ok(story) => story,
+        Err(why) => return broken("the worker knows the story", why),
+    };
+    let Some(story) =
+        of_programs.as_ref().or_else(|| stories.iter().find(|story| story.name() == unit.story))
+    else {
         return broken(
             "the worker knows the story",
             format!("no story is called `{}` in this process", unit.story),

@@ -21,7 +21,7 @@ use crate::terminal::{print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct Determinism {
-    /// Stories by name or prefix, or one run: STORY:SEED, STORY:SEED:BUG, or a file from findings/ [default:
+    /// Stories by name or prefix, TOML files, or one run: STORY:SEED, STORY:SEED:BUG, or a file from findings/ [default:
     /// all stories]
     #[arg(value_name = "STORY | STORY:SEED[:BUG] | FILE")]
     stories: Vec<String>,
@@ -114,6 +114,7 @@ impl Determinism {
     fn units(&self, stories: &[Story]) -> Result<Vec<Unit>, CommandError> {
         let bug = self.bug.as_deref();
         if let [what] = &self.stories[..]
+            && !crate::programs::is_file(what)
             && (what.contains(':') || Path::new(what).is_file())
         {
             return match bug {

@@ -60,6 +60,11 @@ struct Report<'a> {
 
 impl Explore {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
+        if crate::programs::is_file(&self.story) {
+            return Err(CommandError::usage(
+                "executables have too many orders of events to explore: use `fuzz`",
+            ));
+        }
         let story = select::story(stories, &self.story)?;
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
         let unit = Unit::new(story.name(), self.seed, self.bug.as_deref()).under(Schedule::Asynchronous);

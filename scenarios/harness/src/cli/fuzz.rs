@@ -24,7 +24,7 @@ const SEEDS: u64 = 1000;
 
 #[derive(Args)]
 pub(crate) struct Fuzz {
-    /// Stories by name or prefix [default: all]
+    /// Stories by name or prefix, or TOML files [default: all]
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
     /// Number of seeds per story [default: 1000, or unlimited with --time]
@@ -124,9 +124,11 @@ impl Fuzz {
         if self.from.is_none() {
             print_line(&format!("seeds from {from}"))?;
         }
+        let stories: Vec<String> = chosen.iter().map(|story| story.name().to_owned()).collect();
         Ok(Plan {
             stormglass: build().into(),
-            stories: chosen.iter().map(|story| story.name().to_owned()).collect(),
+            programs: crate::programs::common_hash(&stories),
+            stories,
             from,
             seeds: self.seeds.or(if self.time.is_some() { None } else { Some(SEEDS) }),
             time_ms: self.time.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),

@@ -5,6 +5,7 @@ mod bugs;
 mod campaign_pages;
 mod check;
 mod determinism;
+mod exec;
 mod explain;
 mod explore;
 mod fuzz;
@@ -59,6 +60,8 @@ enum Command {
     Run(run::Run),
     /// Run many seeds on all cores; each failure is saved as a file that replays
     Fuzz(fuzz::Fuzz),
+    /// Run one program under many seeds, in virtual time, and print those at which it fails
+    Exec(exec::Exec),
     /// Merge the results of a campaign that ran in parts
     Merge(merge::Merge),
     /// Repeat a run exactly, and write its trace
@@ -94,6 +97,7 @@ impl Harness {
             Command::List(list) => list.execute(stories),
             Command::Run(run) => run.execute(stories),
             Command::Fuzz(fuzz) => fuzz.execute(stories),
+            Command::Exec(exec) => exec.execute(),
             Command::Merge(merge) => merge.execute(stories),
             Command::Replay(replay) => replay.execute(stories),
             Command::Shrink(shrink) => shrink.execute(stories),

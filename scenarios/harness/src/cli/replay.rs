@@ -13,6 +13,7 @@ use crate::error::CommandError;
 use crate::outcome::{Outcome, Verdict};
 use crate::output::{is_stdout, output_file};
 use crate::page::Page;
+use crate::programs;
 use crate::story::Story;
 use crate::terminal::{print_json, print_line, print_note};
 use crate::units::span;
@@ -32,6 +33,9 @@ pub(crate) struct Replay {
     /// Write a page that explains the run to FILE
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+    /// Show the output of the programs of a TOML file on stderr, with virtual times
+    #[arg(long)]
+    logs: bool,
     /// Print the outcome as JSON
     #[arg(long)]
     json: bool,
@@ -50,8 +54,12 @@ pub(super) struct Subject {
 /// exist.
 pub(super) fn subject(stories: &[Story], what: &str) -> Result<Subject, CommandError> {
     let path = Path::new(what);
+    if programs::is_file(what) {
+        return Err(CommandError::usage(format!("`{what}` is a story; a run of it is written {what}:SEED")));
+    }
     let mut subject = if path.is_file() {
-        let finding = Finding::load(path).map_err(CommandError::Usage)?;
+        let mut finding = Finding::load(path).map_err(CommandError::Usage)?;
+        finding.story = story_near(path, finding.story);
         Subject { unit: finding.unit(), file: Some((path.to_owned(), finding)) }
     } else {
         Subject { unit: reference(what)?, file: None }
@@ -59,7 +67,21 @@ pub(super) fn subject(stories: &[Story], what: &str) -> Result<Subject, CommandE
     let story = select::story(stories, &subject.unit.story)?;
     select::with_bug(stories, vec![story], subject.unit.bug.as_deref())?;
     subject.unit.story = story.name().into();
+    if let Some(changes) = Finding::changed_programs(path, story.name()) {
+        print_note(format!("changed since {what} was written: {changes}"));
+    }
     Ok(subject)
+}
+
+/// Returns the story of a finding. A story file that is not where the finding says is searched from the folders above
+/// the finding, since the command may run in another folder than the campaign did.
+fn story_near(finding: &Path, story: String) -> String {
+    if !programs::is_file(&story) || Path::new(&story).is_file() {
+        return story;
+    }
+    let finding = std::path::absolute(finding).unwrap_or_default();
+    let found = finding.ancestors().skip(1).map(|folder| folder.join(&story)).find(|path| path.is_file());
+    found.and_then(|path| path.to_str().map(str::to_owned)).unwrap_or(story)
 }
 
 impl Subject {
@@ -94,9 +116,10 @@ impl Replay {
             std::fs::create_dir_all(folder)
                 .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))?;
         }
+        let shown = Unit { shows_logs: select::with_logs(&unit.story, self.logs)?, ..unit.clone() };
         let (outcome, text) = match &self.html {
-            Some(_) => run_with_trace(unit.clone(), self.limits, Some(&trace))?,
-            None => (run_traced(unit.clone(), self.limits, &trace)?, None),
+            Some(_) => run_with_trace(shown, self.limits, Some(&trace))?,
+            None => (run_traced(shown, self.limits, &trace)?, None),
         };
         let replay = if file.is_some() { self.what } else { outcome.reference() };
         if self.json {
@@ -116,7 +139,8 @@ impl Replay {
             write_page(path, stories, &replay, text.as_deref(), page)?;
         }
         let Some((path, finding)) = file else { return Ok(outcome.verdict.exit_code()) };
-        let Some(mut difference) = difference(&finding, &outcome) else {
+        let has_same_programs = Finding::changed_programs(&path, &unit.story).is_none();
+        let Some(mut difference) = difference(&finding, &outcome, has_same_programs) else {
             return Ok(outcome.verdict.exit_code());
         };
         if let Some(removed) = removed_schedule(&path, &finding) {
@@ -156,6 +180,10 @@ fn trace_lines(outcome: &Outcome, trace: &Path) -> Result<String, CommandError> 
 
 /// Parses `STORY:SEED[:BUG]`.
 fn reference(text: &str) -> Result<Unit, CommandError> {
+    if let Some((file, seed)) = text.rsplit_once(':').filter(|(file, _)| programs::is_file(file)) {
+        let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
+        return Ok(Unit::new(file, seed, None));
+    }
     let mut parts = text.splitn(3, ':');
     let (story, seed, bug) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
     let Some(seed) = seed else {
@@ -181,7 +209,7 @@ fn is_fixed(finding: &Finding, outcome: &Outcome) -> bool {
 }
 
 /// Returns what differs between the outcome in the file and that of the run, if anything does.
-fn difference(finding: &Finding, outcome: &Outcome) -> Option<String> {
+fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> Option<String> {
     let expected = finding.expected.as_ref()?;
     let (what, then, now) = if expected.verdict != outcome.verdict {
         ("verdict", expected.verdict.to_string(), outcome.verdict.to_string())
@@ -202,7 +230,7 @@ fn difference(finding: &Finding, outcome: &Outcome) -> Option<String> {
     } else {
         return None;
     };
-    let is_same_build = finding.stormglass == build();
+    let is_same_build = finding.stormglass == build() && has_same_programs;
     if is_fixed(finding, outcome) {
         let failure = expected.portable_signature().unwrap_or_default();
         let why = if is_same_build {
@@ -215,6 +243,8 @@ fn difference(finding: &Finding, outcome: &Outcome) -> Option<String> {
     }
     let why = if is_same_build {
         "this program wrote the file, so the run is not deterministic: `determinism` finds out why".to_owned()
+    } else if !has_same_programs {
+        "with other programs or files the seed means another run".to_owned()
     } else {
         format!("another build wrote the file ({}), and the code may have changed since", finding.stormglass)
     };

@@ -22,7 +22,7 @@ use crate::terminal::{print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct Run {
-    /// Name of the story, or a prefix that no other story has
+    /// Name of the story, a prefix that no other story has, or a TOML file
     story: String,
     /// Seed; without it a random one is chosen and printed
     #[arg(long, value_parser = args::seed)]
@@ -39,6 +39,9 @@ pub(crate) struct Run {
     /// Write a page that explains the run to FILE
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+    /// Show the output of the programs of a TOML file on stderr, with virtual times
+    #[arg(long)]
+    logs: bool,
     /// Print the outcome as JSON
     #[arg(long)]
     json: bool,
@@ -48,7 +51,9 @@ pub(crate) struct Run {
 
 impl Run {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
-        if let Some((story, seed)) = self.story.split_once(':') {
+        if let Some((story, seed)) =
+            self.story.split_once(':').filter(|_| !crate::programs::is_file(&self.story))
+        {
             return Err(CommandError::usage(format!(
                 "`run` takes the seed as an option: `run {story} --seed {seed}`; or `replay {}`",
                 self.story
@@ -58,10 +63,11 @@ impl Run {
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
         let unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
+        let shown = Unit { shows_logs: select::with_logs(story.name(), self.logs)?, ..unit.clone() };
         let (outcome, trace) = match (&self.trace, &self.html) {
-            (trace, Some(_)) => run_with_trace(unit.clone(), self.limits, trace.as_deref())?,
-            (Some(path), None) => (run_traced(unit.clone(), self.limits, path)?, None),
-            (None, None) => (run_one(unit.clone(), self.limits)?, None),
+            (trace, Some(_)) => run_with_trace(shown, self.limits, trace.as_deref())?,
+            (Some(path), None) => (run_traced(shown, self.limits, path)?, None),
+            (None, None) => (run_one(shown, self.limits)?, None),
         };
         if self.json {
             print_json(&outcome)?;

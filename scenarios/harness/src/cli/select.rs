@@ -4,12 +4,27 @@
 use std::collections::BTreeSet;
 
 use crate::error::CommandError;
+use crate::programs;
 use crate::story::Story;
 
 /// Returns the stories that any of the patterns names, or all of them without a pattern.
 ///
-/// A pattern is a whole name, a system (`raft`), or a prefix; `-` may stand for `_`.
+/// A pattern is a whole name, a system (`raft`), a prefix, or a story file; `-` may stand for `_`.
 pub(crate) fn stories<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Story>, CommandError> {
+    let (files, names): (Vec<String>, Vec<String>) =
+        patterns.iter().cloned().partition(|it| programs::is_file(it));
+    let mut chosen =
+        if names.is_empty() && !files.is_empty() { Vec::new() } else { by_name(stories, &names)? };
+    for file in files {
+        let story = programs::story(&file).map_err(CommandError::Usage)?;
+        if chosen.iter().all(|other| other.name() != story.name()) {
+            chosen.push(story);
+        }
+    }
+    Ok(chosen)
+}
+
+fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Story>, CommandError> {
     if stories.is_empty() {
         let text = "there are no stories to run".to_owned();
         return Err(CommandError::NoStory { name: patterns.first().cloned(), text });
@@ -53,6 +68,16 @@ pub(crate) fn story<'a>(all: &'a [Story], pattern: &str) -> Result<&'a Story, Co
             )))
         }
     }
+}
+
+/// Checks the option `--logs`.
+pub(crate) fn with_logs(story: &str, logs: bool) -> Result<bool, CommandError> {
+    if logs && !programs::is_file(story) {
+        return Err(CommandError::usage(
+            "--logs shows the output of the programs of a TOML file; this story is none",
+        ));
+    }
+    Ok(logs)
 }
 
 /// Returns every bug and harmless variant of a system. Each can be planted in all stories of that system.

@@ -29,9 +29,9 @@ pub(crate) struct Shrink {
     /// File for the smaller run; - is stdout [default: next to the given file, or in findings/]
     #[arg(long, short, value_name = "FILE", value_parser = output_file())]
     output: Option<PathBuf>,
-    /// Maximum number of runs
-    #[arg(long, value_name = "RUNS", default_value_t = 5000, value_parser = clap::value_parser!(u64).range(1..))]
-    budget: u64,
+    /// Maximum number of runs [default: 5000; 200 for a TOML file]
+    #[arg(long, value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..))]
+    budget: Option<u64>,
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
@@ -57,7 +57,10 @@ struct Report<'a> {
 impl Shrink {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
         let subject = subject(stories, &self.what)?.under(self.schedule)?;
-        let effort = Effort { workers: self.workers, budget: self.budget };
+        // A run of executables takes seconds.
+        let budget =
+            self.budget.unwrap_or(if crate::programs::is_file(&subject.unit.story) { 200 } else { 5000 });
+        let effort = Effort { workers: self.workers, budget };
         let progress = Progress::searching();
         let shrunk = shrink(subject.unit, &effort, &mut |size| progress.message(size.to_string()))?;
         drop(progress);

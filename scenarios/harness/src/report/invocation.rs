@@ -1,23 +1,16 @@
 //! How this program was invoked, so that a printed command can be copied and run.
 
-use std::ffi::OsString;
 use std::path::Path;
 
 use crate::prefix::prefix;
-
-/// Returns a word as a shell reads it, followed by a space.
-fn shell_word(word: &OsString) -> String {
-    let word = word.to_string_lossy();
-    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
-    if is_plain { format!("{word} ") } else { format!("'{}' ", word.replace('\'', r"'\''")) }
-}
+use crate::shell::shell_word;
 
 /// Returns a command line of this program with these arguments: through `cargo run` if cargo started it,
 /// since the binary is then not on the path.
 pub fn command(arguments: &str) -> String {
     let program = std::env::args_os().next().unwrap_or_else(|| "stormglass".into());
     let by_cargo = std::env::var_os("CARGO").is_some();
-    let prefix: String = prefix().iter().map(shell_word).collect();
+    let prefix: String = prefix().iter().map(|word| shell_word(&word.to_string_lossy()) + " ").collect();
     spell(Path::new(&program), by_cargo, &(prefix + arguments))
 }
 

@@ -181,6 +181,7 @@ pub(super) mod tests {
         let held = StoryTally::new(&Story::new("kvonce/y", "c", |_| async {}));
         let plan = Plan {
             stormglass: "0".into(),
+            programs: None,
             stories: Vec::new(),
             from: 0,
             seeds: Some(1),

@@ -18,6 +18,7 @@ mod check_workloads;
 mod checks;
 mod commands;
 mod dying;
+mod executables;
 mod explaining;
 mod findings;
 mod fragile;
@@ -66,6 +67,7 @@ fn main() -> ExitCode {
         checks::TESTS,
         commands::TESTS,
         dying::TESTS,
+        executables::TESTS,
         findings::TESTS,
         old_names::TESTS,
         parts::TESTS,

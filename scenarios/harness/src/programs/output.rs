@@ -1,0 +1,70 @@
+//! What programs print: the last lines for a witness, and all of them for a person.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::io::{self, Write};
+use std::rc::Rc;
+
+use stormglass_sim::process::{Exit, Program, Stream};
+use stormglass_sim::{World, guard};
+
+use crate::terminal::printable;
+
+/// The number of lines in a witness, and the most bytes of each.
+const LINES: usize = 20;
+const LINE_LENGTH: usize = 300;
+
+/// The last lines of both outputs of a program.
+#[derive(Default)]
+struct Tail(RefCell<VecDeque<Vec<u8>>>);
+
+impl Tail {
+    fn push(&self, line: &[u8]) {
+        let mut lines = self.0.borrow_mut();
+        if lines.len() == LINES {
+            lines.pop_front();
+        }
+        lines.push_back(line[..line.len().min(LINE_LENGTH)].to_vec());
+    }
+
+    /// Returns the lines, each after a line break, and forgets them.
+    fn take(&self) -> String {
+        self.0.take().iter().flat_map(|line| ["\n| ".to_owned(), shown(line)]).collect()
+    }
+}
+
+/// Calls `observer` with each end of a program and its last lines.
+pub(super) fn on_end(program: Program, observer: impl Fn(Exit, String) + 'static) -> Program {
+    let tail = Rc::new(Tail::default());
+    let filled = tail.clone();
+    program.on_line(move |_, line| filled.push(line)).on_exit(move |exit| observer(exit, tail.take()))
+}
+
+/// Shows each line on stderr, with its virtual time and its node.
+pub(super) fn with_logs(program: Program, world: World, name: &'static str) -> Program {
+    program.on_line(move |_, line| {
+        print(Stream::Stderr, &format!("{:10.6} {name}: {}", world.now().as_secs_f64(), shown(line)));
+    })
+}
+
+/// Shows each line on the stream to which the program wrote it.
+pub(super) fn with_output(program: Program) -> Program {
+    // These two characters mark the messages of a worker.
+    program.on_line(|stream, line| {
+        print(stream, &String::from_utf8_lossy(line).replace(['\u{1}', '\u{2}'], "\u{fffd}"))
+    })
+}
+
+fn print(stream: Stream, line: &str) {
+    let line = format!("{line}\n");
+    // If the parent is gone, the worker ends by itself.
+    _ = guard::suspend(|| match stream {
+        Stream::Stdout => io::stdout().write_all(line.as_bytes()),
+        Stream::Stderr => io::stderr().write_all(line.as_bytes()),
+    });
+}
+
+/// Returns a line as text that cannot control a terminal.
+pub(super) fn shown(line: &[u8]) -> String {
+    printable(&String::from_utf8_lossy(line.trim_ascii_end()).replace('\t', "    "))
+}

@@ -1,0 +1,185 @@
+//! Stories in TOML files, and `exec`. The programs are shell scripts, and Redis if it is installed.
+
+use std::fs;
+use std::path::Path;
+
+use stormglass::sim::process::{Program, check_tracing};
+use tempfile::TempDir;
+
+use crate::Test;
+use crate::shell::{Finished, call, command, finish};
+
+pub(crate) const TESTS: &[Test] = &[
+    ("executables::a_file_is_a_story", a_file_is_a_story),
+    ("executables::a_wrong_file_is_named", a_wrong_file_is_named),
+    ("executables::a_program_that_fails_is_a_failure", a_program_that_fails_is_a_failure),
+    ("executables::a_node_with_restart_starts_again", a_node_with_restart_starts_again),
+    ("executables::printed_operations_are_checked", printed_operations_are_checked),
+    ("executables::a_finding_knows_its_programs", a_finding_knows_its_programs),
+    ("executables::parts_must_have_the_same_programs", parts_must_have_the_same_programs),
+    ("executables::exec_finds_and_repeats_a_seed", exec_finds_and_repeats_a_seed),
+    ("executables::redis_keeps_writes_only_if_it_syncs", redis_keeps_writes_only_if_it_syncs),
+];
+
+const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
+
+/// Exits with 1 in about half of the seeds.
+const COIN: &str = "n=$(od -An -N1 -tu1 /dev/urandom); echo drew $n; [ $n -lt 128 ]";
+
+/// Returns a folder with `s.toml` and `c.sh`; `None` where executables cannot run.
+fn story(toml: &str, script: &str) -> Option<TempDir> {
+    check_tracing().inspect_err(|why| println!("SKIPPED: {why}")).ok()?;
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("s.toml"), toml).unwrap();
+    fs::write(folder.path().join("c.sh"), script).unwrap();
+    Some(folder)
+}
+
+fn run(toml: &str, script: &str) -> Option<Finished> {
+    story(toml, script).map(|folder| call(folder.path(), "run s.toml --seed 1 --logs"))
+}
+
+fn a_file_is_a_story() {
+    let toml = "[[client]]\nname = 'c'\ncount = 2\nrun = ['sh', 'c.sh', '{name}', '${name}']\n\
+                env = { N = '{index}' }\nfiles = { '/etc/c.conf' = 'conf/{name}', lib = 'conf' }";
+    let Some(folder) = story(toml, "sleep 60; echo $1 $2 $N $(cat /etc/c.conf) *; ls lib >made") else {
+        return;
+    };
+    let folder = folder.path();
+    fs::create_dir(folder.join("conf")).unwrap();
+    fs::write(folder.join("conf/c1"), "one").unwrap();
+    fs::write(folder.join("conf/c2"), "two").unwrap();
+    let first = call(folder, "run s.toml --seed 1 --logs --trace t.jsonl").code(0).stdout("holds after 60");
+    let first = first.stderr("c1: c1 ${name} 1 one c.sh lib\n").stderr("c2: c2 ${name} 2 two c.sh lib\n");
+    assert!(!folder.join("made").exists());
+    assert_eq!(call(folder, "run ./s.toml --seed 1").out, first.out, "the new trace changes nothing");
+    call(folder, "determinism s.toml --seeds 2").code(0).stdout("no difference");
+    call(folder, "list s.toml").code(0).stdout("every client exits with 0");
+}
+
+fn a_wrong_file_is_named() {
+    for (toml, expected) in [
+        ("", "s.toml: a story needs a [[node]] or a [[client]]"),
+        (
+            "[[node]]\nname = 'n'\nrun = ['no-such-program']",
+            "[[node]] `n`: there is no program 'no-such-program'",
+        ),
+        ("[[node]]\nname = 'n'\nrun = []", "`run` needs a program"),
+        ("[[node]]\nname = 'a b'\nrun = ['sh']", "a name is a host name"),
+        ("[[node]]\nname = 'n'\nrun = ['sh']\ncount = 0", "`count` must be from 1"),
+        ("[[node]]\nname = 'n'\nrun = ['sh']\nfiles = { a = 'gone' }", "cannot copy"),
+        (
+            "[[node]]\nname = 'n'\nrun = ['sh']\nfile = {}",
+            "s.toml:4: unknown key `file`, did you mean `files`?",
+        ),
+        (&CLIENT.repeat(2), "two nodes or clients are called `c`"),
+    ] {
+        run(toml, "").map(|ran| ran.code(64).stderr(expected));
+    }
+}
+
+fn a_program_that_fails_is_a_failure() {
+    let Some(ran) = run(CLIENT, "printf 'no \\033[2J luck\\n'; exit 3") else { return };
+    ran.code(1).stdout("c ended with exit code 3\n  | no \\u{1b}[2J luck").stdout("replay s.toml:1");
+    let node = CLIENT.replace("client", "node");
+    run(&node, "kill -SEGV $$").unwrap().code(1).stdout("c ended by itself with signal 11");
+    run(&format!("{node}[faults]"), "sleep 100").unwrap().code(0).stdout("holds after 20 s");
+    run(&format!("deadline = '5s'\n{CLIENT}"), "sleep 6").unwrap().code(2).stdout("c has not finished");
+    run(&format!("{CLIENT}[faults]"), "sleep 2").unwrap().code(0).stdout("holds after 2");
+}
+
+fn a_node_with_restart_starts_again() {
+    let toml = format!("{}restart = '3s'", CLIENT.replace("client", "node"));
+    let Some(ran) = run(&toml, "echo x >>starts; wc -l <starts; exit 1") else { return };
+    assert!(!ran.code(0).stderr("c: 4\n").err.contains("c: 5"));
+}
+
+fn printed_operations_are_checked() {
+    let toml = format!("{CLIENT}[check]\nmodel = 'kv'");
+    let (put, get) = (r#"{"op":"put","key":"x","value":1}"#, r#"{"op":"get","key":"x"}"#);
+    let (done, found, missing) = (r#"{"return":true}"#, r#"{"output":1}"#, r#"{"output":null}"#);
+    let whole = r#"{"client":"c","op":"put","key":"x","value":1,"call":7,"return":9}"#;
+    let cases: [(&[&str], i32, &str); 10] = [
+        (&[put, "a remark", done, get, found], 0, "holds"),
+        (&[put, whole, get, found], 0, "holds"),
+        (&[put, get, missing, get, found], 0, "holds"),
+        (&[put, done, get, missing], 1, "NOT LINEARIZABLE"),
+        (&[put], 3, "no operation returned"),
+        (&[whole], 70, "an answer without a call"),
+        (&[get, whole], 70, "not of the client's latest call"),
+        (&[put, r#"{"retrun":true}"#], 70, "expected a call"),
+        (&[get, done], 70, "\n  expected \"output\""),
+        (&[&format!("{put}\n{done}")], 70, "flush stdout"),
+    ];
+    for (lines, code, expected) in cases {
+        let script: String = lines.iter().map(|line| format!("echo '{line}'\n")).collect();
+        run(&toml, &script).map(|ran| ran.code(code).stdout(expected));
+    }
+}
+
+fn first_finding(folder: &Path) -> String {
+    let names = fs::read_dir(folder.join("findings")).unwrap().map(|entry| entry.unwrap().file_name());
+    format!("findings/{}", names.min().unwrap().display())
+}
+
+fn a_finding_knows_its_programs() {
+    let Some(folder) = story(CLIENT, COIN) else { return };
+    let folder = folder.path();
+    call(folder, "fuzz s.toml --from 1 --seeds 12").code(1).stdout("replay s.toml:");
+    let finding = first_finding(folder);
+    assert!(fs::read_to_string(folder.join(&finding)).unwrap().contains("\"program sh\": "));
+    assert_eq!(call(folder, &format!("replay {finding}")).code(1).err, "");
+    assert_eq!(call(&folder.join("findings"), &format!("replay ../{finding}")).code(1).err, "");
+    call(folder, &format!("shrink {finding} --budget 10")).code(1).stdout("after:");
+    call(folder, &format!("explain {finding} --moments 2 --futures 2")).stdout("probability of this failure");
+    fs::write(folder.join("c.sh"), "true").unwrap();
+    call(folder, &format!("replay {finding}")).code(0).stderr("was written: the file c.sh\n");
+}
+
+fn parts_must_have_the_same_programs() {
+    let Some(folder) = story(CLIENT, "true") else { return };
+    let folder = folder.path();
+    let part =
+        |n| call(folder, &format!("fuzz s.toml --from 1 --seeds 4 --shard {n}/2 --json {n}.json")).code(0);
+    _ = [1, 2].map(part);
+    call(folder, "merge 1.json 2.json").code(0).stdout("s.toml");
+    fs::write(folder.join("c.sh"), ":").unwrap();
+    part(2);
+    call(folder, "merge 1.json 2.json").code(64).stderr("different story files or programs");
+}
+
+fn exec_finds_and_repeats_a_seed() {
+    let Some(folder) = story("", COIN) else { return };
+    let folder = folder.path();
+    let all = call(folder, "exec --seeds 12 --from 1 -- sh c.sh").code(1).stdout("  | drew ");
+    let failed: Vec<&str> = all.out.trim_end().rsplit_once("failed: ").unwrap().1.split(' ').collect();
+    for seed in (1..=12).map(|seed| seed.to_string()) {
+        let one = call(folder, &format!("exec --seed {seed} -- sh c.sh"));
+        assert!(one.code(failed.contains(&seed.as_str()).into()).out.starts_with("drew "));
+    }
+    let script = "sleep 60; echo $A; echo b >&2; echo c >made";
+    let ran = finish(command(folder, "exec --seed 1 --env A=a -- sh -c").arg(script));
+    assert_eq!(ran.code(0).stderr("b\n").stderr("passed after 60").out, "a\n");
+    assert!(!folder.join("made").exists());
+    let late = finish(command(folder, "exec --seeds 1 --from 5 --deadline 1s -- sh -c").arg("sleep 2"));
+    late.code(2).stdout("exec --seed 5 --deadline=1s -- sh -c 'sleep 2'");
+    call(folder, "exec -- ./gone").code(64).stderr("cannot run");
+}
+
+/// The example of the guide. `cargo xtask ci` says when it is skipped.
+fn redis_keeps_writes_only_if_it_syncs() {
+    if ["/usr/bin/redis-server", "/usr/bin/python3"].iter().any(|path| Program::new(path).find().is_err()) {
+        return println!("SKIPPED: Debian's redis-server and python3 are not installed");
+    }
+    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples/servers");
+    let toml = fs::read_to_string(examples.join("redis.toml")).unwrap();
+    let Some(folder) = story(&toml, "") else { return };
+    let folder = folder.path();
+    fs::copy(examples.join("redis_client.py"), folder.join("redis_client.py")).unwrap();
+    let fuzz = |line: &str| finish(command(folder, line).env("PATH", "/usr/bin"));
+    fuzz("fuzz s.toml --from 1 --seeds 4 --timeout 5m").code(0);
+    // Only power losses, so that a few seeds are enough.
+    let lazy = toml.replace("\"always\"]", "\"everysec\"]").replace("\"crashes\", ", "");
+    fs::write(folder.join("s.toml"), lazy).unwrap();
+    fuzz("fuzz s.toml --from 1 --seeds 8 --timeout 5m").code(1).stdout("NOT LINEARIZABLE");
+}
