@@ -101,7 +101,13 @@ fn build(
     copies: &[Copied],
 ) -> Result<Result<PathBuf, Vec<Diagnostic>>, String> {
     let mut command = cargo();
-    command.args(["build", "--message-format=json", &format!("--{}={}", request.kind, request.name)]);
+    command.args(if request.is_test { &["test", "--no-run"][..] } else { &["build"] });
+    let target = if request.kind == "lib" {
+        "--lib".to_owned()
+    } else {
+        format!("--{}={}", request.kind, request.name)
+    };
+    command.args(["--message-format=json", &target]);
     for setting in crates.iter().flat_map(|of| settings(&request.arguments, &of.package.name)) {
         command.args(["--config", &setting]);
     }

@@ -13,9 +13,12 @@ use crate::{compile, numbering, since, subcrates};
 pub(crate) struct Request {
     /// The folder in which cargo runs.
     pub(crate) folder: PathBuf,
-    /// The program with the stories: `example` or `bin`, and its name.
+    /// The program with the stories: `example`, `bin`, `test` or `lib`, and its name.
     pub(crate) kind: String,
     pub(crate) name: String,
+    /// Whether the stories are its tests.
+    #[serde(default)]
+    pub(crate) is_test: bool,
     /// More arguments for `cargo build`.
     pub(crate) arguments: Vec<String>,
     /// The packages to change; none means those that their manifest names.

@@ -41,7 +41,8 @@ pub(crate) fn retain_built(
     if crates.iter().all(|of| of.package.subcrate.is_none()) {
         return Ok(());
     }
-    let edges = if request.kind == "example" { "--edges=normal,dev" } else { "--edges=normal" };
+    let edges =
+        if request.kind == "example" || request.is_test { "--edges=normal,dev" } else { "--edges=normal" };
     let mut command = cargo();
     command.args(["tree", "--prefix=none", edges, "--package", &workspace.with_stories(request)?.name]);
     command.args(request.arguments.iter().filter(|argument| !argument.starts_with("--profile")));

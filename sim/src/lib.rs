@@ -198,7 +198,9 @@ pub mod coverage {
 
 #[doc(hidden)]
 pub mod property {
-    pub use crate::engine::property::{Stated, buggified, observe, register, stated, violated};
+    pub use crate::engine::property::{
+        Stated, buggified, observe, register, stated, stormglass_failure, violated,
+    };
 }
 
 /// Scheduling: the choice of the next event among those that can happen.

@@ -2,37 +2,39 @@
 //!
 //! Several calls and answers may happen at one instant. The history gives each a different time, in the order
 //! in which they are recorded, because the checker takes equal times as concurrent.
+#![expect(
+    clippy::disallowed_types,
+    reason = "the threads of processes take turns, so the lock is never contended"
+)]
 
-use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::future::Future;
-use std::rc::Rc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use stormglass_checker::{self as checker, Budget, Model, Operation, Verdict as HistoryVerdict};
-use stormglass_sim::World;
+use stormglass_sim::{World, guard};
 
 use crate::outcome::{Verdict, Violation};
 use crate::units::span;
 
-/// A history that is being recorded. Clones record into the same one. Created by
+/// A history that is being recorded. Clones record into the same one, also in processes. Created by
 /// [`Stage::history`](crate::Stage::history).
-pub struct History<M: Model>(Rc<Shared<M>>);
+pub struct History<M: Model>(Arc<Mutex<Shared<M>>>);
 
 struct Shared<M: Model> {
-    world: World,
     model: M,
-    records: RefCell<Vec<Operation<M::Input, M::Output>>>,
+    records: Vec<Operation<M::Input, M::Output>>,
     /// The clients, with their numbers in the checker's output.
-    names: RefCell<Vec<(String, u64)>>,
+    names: Vec<(String, u64)>,
     /// The latest time in the history.
-    latest: Cell<u64>,
+    latest: u64,
 }
 
 impl<M: Model> Shared<M> {
     /// Returns the checker's number for a client: 3 for `c3`, otherwise the lowest free one.
-    fn number(&self, client: &str) -> u64 {
-        let mut names = self.names.borrow_mut();
+    fn number(&mut self, client: &str) -> u64 {
+        let names = &mut self.names;
         if let Some((_, number)) = names.iter().find(|(name, _)| name == client) {
             return *number;
         }
@@ -46,18 +48,17 @@ impl<M: Model> Shared<M> {
 
     /// Returns a legend for the clients in `sentence` whose number differs from their name: `c0 is gate`.
     fn legend(&self, sentence: &str) -> String {
-        let names = self.names.borrow();
         let mentioned: BTreeSet<&str> = sentence.split(|c: char| !c.is_alphanumeric()).collect();
-        let entries = names.iter().map(|(name, number)| (format!("c{number}"), name));
+        let entries = self.names.iter().map(|(name, number)| (format!("c{number}"), name));
         let entries = entries.filter(|(number, name)| number != *name && mentioned.contains(number.as_str()));
         let entries: Vec<String> = entries.map(|(number, name)| format!("{number} is {name}")).collect();
         if entries.is_empty() { String::new() } else { format!("\n{}", entries.join(", ")) }
     }
 
     /// Returns the time in nanoseconds, later than every time in the history.
-    fn timestamp(&self) -> u64 {
-        self.latest.set(nanos(self.world.now()).max(self.latest.get() + 1));
-        self.latest.get()
+    fn timestamp(&mut self) -> u64 {
+        self.latest = nanos(World::of_this_thread().now()).max(self.latest + 1);
+        self.latest
     }
 }
 
@@ -73,38 +74,49 @@ impl<M: Model> Clone for History<M> {
 pub struct Call(usize);
 
 impl<M: Model> History<M> {
-    pub(crate) fn new(world: World, model: M) -> Self {
-        let (records, names, latest) = (RefCell::default(), RefCell::default(), Cell::default());
-        let shared = Shared { world, model, records, names, latest };
-        History(Rc::new(shared))
+    pub(crate) fn new(model: M) -> Self {
+        History(Arc::new(Mutex::new(Shared { model, records: Vec::new(), names: Vec::new(), latest: 0 })))
+    }
+
+    /// Calls `f` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
+    fn with<R>(&self, f: impl FnOnce(&mut Shared<M>) -> R) -> R {
+        guard::suspend(|| f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
     /// Records that a client, by the name of its node, calls `input` now.
     pub fn call(&self, client: &str, input: M::Input) -> Call {
-        let number = self.0.number(client);
-        self.0.world.client_event(number, "call", &self.0.model.describe(&input, None).to_string());
-        let mut records = self.0.records.borrow_mut();
-        records.push(Operation::pending(number, input, self.0.timestamp()));
-        Call(records.len() - 1)
+        self.with(|shared| {
+            let number = shared.number(client);
+            World::of_this_thread().client_event(
+                number,
+                "call",
+                &shared.model.describe(&input, None).to_string(),
+            );
+            let at = shared.timestamp();
+            shared.records.push(Operation::pending(number, input, at));
+            Call(shared.records.len() - 1)
+        })
     }
 
     /// Records the answer. A call without an answer may take effect at any time after the call, or never.
     pub fn returned(&self, call: Call, output: M::Output) {
-        let at = self.0.timestamp();
-        let operation = &mut self.0.records.borrow_mut()[call.0];
-        let description = self.0.model.describe(&operation.input, Some(&output)).to_string();
-        self.0.world.client_event(operation.client, "return", &description);
-        operation.returned = Some(checker::Returned { at, output });
+        self.with(|shared| {
+            let at = shared.timestamp();
+            let operation = &mut shared.records[call.0];
+            let description = shared.model.describe(&operation.input, Some(&output)).to_string();
+            World::of_this_thread().client_event(operation.client, "return", &description);
+            operation.returned = Some(checker::Returned { at, output });
+        });
     }
 
     /// Returns the checker's number for a client.
     pub(crate) fn number(&self, client: &str) -> u64 {
-        self.0.number(client)
+        self.with(|shared| shared.number(client))
     }
 
     /// Replaces the input of a call, if only its answer shows which operation it was.
     pub(crate) fn revise(&self, call: &Call, input: M::Input) {
-        self.0.records.borrow_mut()[call.0].input = input;
+        self.with(|shared| shared.records[call.0].input = input);
     }
 
     /// Runs an operation and records call and answer. `None` means that the outcome is unknown.
@@ -124,31 +136,32 @@ impl<M: Model> History<M> {
 
     /// Returns the number of operations that were answered.
     pub fn answered(&self) -> usize {
-        self.0.records.borrow().iter().filter(|operation| operation.returned.is_some()).count()
+        self.with(|shared| shared.records.iter().filter(|operation| operation.returned.is_some()).count())
     }
 
     /// Checks whether the history is linearizable. `look` sees the checker's verdict.
     pub(crate) fn check(&self, look: impl FnOnce(&HistoryVerdict)) -> Option<(Verdict, Violation)> {
-        let verdict = checker::check(&self.0.model, &self.0.records.borrow(), Budget::default());
+        let verdict = self.with(|shared| checker::check(&shared.model, &shared.records, Budget::default()));
         look(&verdict);
         let mut result = violation(verdict);
         if let Some((_, violation)) = &mut result {
-            violation.witness.push_str(&self.0.legend(&violation.witness));
+            violation.witness.push_str(&self.with(|shared| shared.legend(&violation.witness)));
         }
         result
     }
 
     /// Describes the operation that `client` is waiting for, if there is one.
     pub(crate) fn describe_wait(&self, client: &str) -> Option<String> {
-        let number = self.0.names.borrow().iter().find(|(name, _)| name == client)?.1;
-        let records = self.0.records.borrow();
-        let waiting = records.iter().rfind(|operation| operation.client == number)?;
-        if waiting.returned.is_some() {
-            return None;
-        }
-        let waited = nanos(self.0.world.now()).saturating_sub(waiting.call);
-        let operation = self.0.model.describe(&waiting.input, None);
-        Some(format!("{client} has waited {} for its {operation}", span(Duration::from_nanos(waited))))
+        self.with(|shared| {
+            let number = shared.names.iter().find(|(name, _)| name == client)?.1;
+            let waiting = shared.records.iter().rfind(|operation| operation.client == number)?;
+            if waiting.returned.is_some() {
+                return None;
+            }
+            let waited = nanos(World::of_this_thread().now()).saturating_sub(waiting.call);
+            let operation = shared.model.describe(&waiting.input, None);
+            Some(format!("{client} has waited {} for its {operation}", span(Duration::from_nanos(waited))))
+        })
     }
 }
 
@@ -191,8 +204,8 @@ mod tests {
     #[test]
     fn a_witness_names_the_clients() {
         let witness = |names: [&'static str; 2]| {
-            let outcome = Sim::new(Seed(1)).run(move |world| async move {
-                let history = History::new(world, Register);
+            let outcome = Sim::new(Seed(1)).run(move |_| async move {
+                let history = History::new(Register);
                 let [writer, reader] = names;
                 history.record(writer, Input::write("x", "1"), async { Some(Output::Done) }).await;
                 history.record(reader, Input::read("x"), async { Some(Output::Value(None)) }).await;
@@ -210,8 +223,8 @@ mod tests {
     #[test]
     fn operations_at_one_instant_keep_their_order() {
         let verdict = |seen: &'static str| {
-            let outcome = Sim::new(Seed(1)).run(|world| async move {
-                let history = History::new(world, Register);
+            let outcome = Sim::new(Seed(1)).run(|_| async move {
+                let history = History::new(Register);
                 let done = || async { Some(Output::Done) };
                 history.record("c0", Input::write("x", "1"), done()).await;
                 history.record("c0", Input::write("x", "2"), done()).await;

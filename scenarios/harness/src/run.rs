@@ -16,7 +16,7 @@ use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, p
 
 use crate::outcome::{Outcome, Verdict, Violation};
 use crate::stage::{FinalCheck, Record, Stage};
-use crate::story::Story;
+use crate::story::{Story, Threads};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -44,6 +44,9 @@ pub(crate) struct Unit {
     /// The file for the run's decisions: JSON lines, each written when the decision is made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) decisions: Option<PathBuf>,
+    /// The folder for the core files of executables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cores: Option<PathBuf>,
     /// The number of events after which the run is a liveness violation; [`MAX_EVENTS`] by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) max_events: Option<u64>,
@@ -57,6 +60,9 @@ pub(crate) struct Unit {
     /// Whether the story and its nodes run on threads of their own: see [`process::on_threads`].
     #[serde(skip)]
     pub(crate) on_threads: bool,
+    /// Whether a run that turns out to need such threads ends there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_first_attempt: bool,
     /// The processor time, in seconds, after which a run with a mutant counts as hanging.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cpu_limit: Option<u64>,
@@ -158,13 +164,17 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
         // A search covers all orders of events, not all random decisions of the code under test.
         buggify: unit.schedule != Schedule::Asynchronous,
         max_events: Some(unit.max_events.unwrap_or(MAX_EVENTS)),
+        epoch: story.start_of_clocks(),
         ..Config::default()
     };
     let (seed, bug, shared) = (unit.seed, unit.bug.clone(), record.clone());
     let mut sim = new_sim(config);
+    if let Some(folder) = &unit.cores {
+        process::write_cores_to(folder);
+    }
     let run = |world| story.run(Stage::new(world, Seed(seed), bug, shared));
-    let mut ran =
-        if unit.on_threads { sim.run(|world| process::on_threads(run(world))) } else { sim.run(run) };
+    let on_threads = unit.on_threads || story.threads() == Threads::Always;
+    let mut ran = if on_threads { sim.run(|world| process::on_threads(run(world))) } else { sim.run(run) };
     drop(sim);
     let record_of_checks = record.clone();
     let record = std::mem::take(&mut *record.borrow_mut());

@@ -28,6 +28,11 @@ impl Seeds {
         Seeds { from: seeds.start, count: seeds.end.saturating_sub(seeds.start) }
     }
 
+    /// Returns `count` seeds, beginning with `from`.
+    pub(crate) fn counted(from: u64, count: u64) -> Seeds {
+        Seeds { from, count }
+    }
+
     /// Iterates over the seeds.
     pub fn iter(self) -> impl Iterator<Item = Seed> {
         (0..self.count).map(move |n| Seed(self.from.wrapping_add(n)))

@@ -100,6 +100,14 @@ impl Stage {
         node
     }
 
+    /// Returns the first of the names `c0`, `c1` and so on that no client has.
+    pub(crate) fn free_client_name(&self) -> String {
+        let record = self.record.borrow();
+        let mut names = (0..).map(|number| format!("c{number}"));
+        let is_free = |name: &String| record.clients.iter().all(|client| client.name != *name);
+        names.find(is_free).expect("there are more names than clients")
+    }
+
     /// Returns whether an optional step of the story takes place: a client, an operation. It always does,
     /// except when `shrink` tests whether the failure occurs without it.
     ///
@@ -164,7 +172,7 @@ impl Stage {
 
     /// Creates a history, which is checked against `model` when the run is over, however it ended.
     pub fn history<M: Model + 'static>(&self, model: M) -> History<M> {
-        let history = History::new(self.world, model);
+        let history = History::new(model);
         let (checked, waited) = (history.clone(), history.clone());
         let stage = self.clone();
         self.check_at_end(move || checked.check(|verdict| stage.keep_counterexample(verdict)));
@@ -313,7 +321,7 @@ impl Stage {
         waiting.join("; ")
     }
 
-    fn decide(&self, stream: RandomStream<'_>) -> bool {
+    pub(crate) fn decide(&self, stream: RandomStream<'_>) -> bool {
         self.world.stream(&stream.to_string()).happens()
     }
 

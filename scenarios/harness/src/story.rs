@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
-use stormglass_sim::Schedule;
+use stormglass_sim::{Config, Schedule, guard};
 
 use crate::stage::Stage;
 
@@ -26,7 +26,19 @@ pub struct Story {
     min_seeds: u64,
     limit: Duration,
     requires_fair_schedule: bool,
+    epoch: Duration,
+    threads: Threads,
     run: Run,
+}
+
+/// When the tasks of a story run in a fork, on threads of their own, where they may block and call tokio.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Threads {
+    /// If a first attempt without them fails for that reason.
+    AsNeeded,
+    /// Wherever the platform has them.
+    Always,
+    Never,
 }
 
 impl Story {
@@ -60,6 +72,8 @@ impl Story {
             min_seeds: 200,
             limit: Duration::from_secs(600),
             requires_fair_schedule: false,
+            epoch: Config::default().epoch,
+            threads: Threads::AsNeeded,
             run,
         }
     }
@@ -96,6 +110,16 @@ impl Story {
     pub fn limit(mut self, limit: Duration) -> Story {
         self.limit = limit;
         self
+    }
+
+    /// Sets the time since the Unix epoch at which wall clocks start. The default is the first of January 2020.
+    pub fn epoch(mut self, epoch: Duration) -> Story {
+        self.epoch = epoch;
+        self
+    }
+
+    pub(crate) fn with_threads(self, threads: Threads) -> Story {
+        Story { threads: if guard::COVERED { threads } else { Threads::Never }, ..self }
     }
 
     /// Declares that the story measures time from its first step. It then runs only under fair schedules. A
@@ -152,6 +176,14 @@ impl Story {
             _ if self.requires_fair_schedule => Schedule::default(),
             _ => requested,
         }
+    }
+
+    pub(crate) fn threads(&self) -> Threads {
+        self.threads
+    }
+
+    pub(crate) fn start_of_clocks(&self) -> Duration {
+        self.epoch
     }
 
     pub(crate) fn time_limit(&self) -> Duration {

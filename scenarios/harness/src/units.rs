@@ -18,6 +18,17 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     Duration::try_from_secs_f64(seconds).ok().filter(|duration| !duration.is_zero()).ok_or_else(wrong)
 }
 
+/// Parses a date, `2026-01-31` or `2026-01-31T12:00:00Z`, as the time since the Unix epoch.
+pub(crate) fn date(text: &str) -> Result<Duration, String> {
+    let time = humantime::parse_rfc3339_weak(text)
+        .or_else(|_| humantime::parse_rfc3339_weak(&format!("{text}T00:00:00Z")));
+    let since = time.ok().and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
+    // Clocks count nanoseconds in 64 bits.
+    since.filter(|since| since.as_nanos() < i64::MAX as u128).ok_or_else(|| {
+        format!("'{text}' is not a date from 1970 to 2261: write 2026-01-31 or 2026-01-31T12:00:00Z")
+    })
+}
+
 /// Parses a size: `512M`, `4G`; a number alone is bytes.
 pub fn bytes(text: &str) -> Result<u64, String> {
     let wrong = || format!("'{text}' is not a size: write 512M or 4G");

@@ -144,6 +144,17 @@ pub(crate) fn found(kind: FindingKind, message: String, backtrace: Option<String
         world.findings.push(Finding { kind, node: name, at, message, backtrace });
         context.stop.set(true);
     });
+    stormglass_failure();
+}
+
+/// The function on which `stormglass debug` sets its breakpoint.
+#[doc(hidden)]
+#[inline(never)]
+#[expect(unsafe_code, reason = "gdb finds it by its name, also without debug information")]
+// SAFETY: nothing else has this name.
+#[unsafe(no_mangle)]
+pub extern "C" fn stormglass_failure() {
+    std::hint::black_box("failure");
 }
 
 /// The probability that a seed activates a `buggify!` place, and that an active place fires (FoundationDB's

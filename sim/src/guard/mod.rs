@@ -95,6 +95,8 @@ use std::sync::OnceLock;
 pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
 pub(crate) use fork::progress;
 pub use fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
+#[doc(hidden)]
+pub use fork::{in_place_of_fork, processor_time_of_children};
 pub use fork_error::ForkError;
 pub use fresh_thread::on_fresh_thread;
 pub use remains::refuse_files;

@@ -17,6 +17,19 @@ pub fn in_fork(_: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, Fork
     Ok(f())
 }
 
+/// Runs `f`.
+///
+/// # Errors
+/// None on this platform.
+pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
+    Ok(f())
+}
+
+/// Returns zero: this platform has no forks.
+pub fn processor_time_of_children() -> Duration {
+    Duration::ZERO
+}
+
 /// Returns `None`, because this platform cannot fix addresses.
 pub fn with_fixed_addresses<R>(_: impl FnOnce() -> R) -> Option<R> {
     None

@@ -41,7 +41,7 @@ mod linked;
 mod linked;
 mod options;
 
-pub use exec::{Exit, Program, Stream, check_tracing};
+pub use exec::{Exit, Program, Stream, check_tracing, write_cores_to};
 pub use options::Options;
 
 use std::future::Future;

@@ -36,6 +36,12 @@ impl World {
         World { here: PhantomData }
     }
 
+    /// Returns the world in which this thread runs, for parts of the harness that processes call.
+    #[doc(hidden)]
+    pub fn of_this_thread() -> World {
+        World::here()
+    }
+
     /// Returns the virtual time since the start of the world. Nodes cannot read it, only their own clocks.
     ///
     /// A step that reads it can tell its order relative to steps on other nodes, so

@@ -52,6 +52,11 @@ pub(crate) struct Workers {
 }
 
 impl Workers {
+    /// Returns a worker for each core.
+    pub(crate) fn with(limits: Limits) -> Workers {
+        Workers { jobs: None, limits }
+    }
+
     pub(crate) fn count(self) -> usize {
         self.jobs.unwrap_or_else(cores)
     }

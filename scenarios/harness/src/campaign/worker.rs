@@ -19,7 +19,7 @@ use crate::fork;
 use crate::outcome::{Outcome, Verdict, Violation};
 use crate::programs;
 use crate::run::Unit;
-use crate::story::Story;
+use crate::story::{Story, Threads};
 use crate::wall::cpu_time;
 
 /// Begins every message from a worker on stdout. The code under test may print to stdout, too, even without a
@@ -99,7 +99,7 @@ fn check_time(in_progress: &InProgress) -> ! {
 fn work(stories: &[Story], queue: &Receiver<Unit>, in_progress: &InProgress, limits: Limits) {
     let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
     for (nth, unit) in (0..).zip(queue) {
-        let before = cpu_time();
+        let (before, of_children) = (cpu_time(), guard::processor_time_of_children());
         set(Some((nth, before.saturating_add(limits.timeout))));
         // The code under test may have closed stderr.
         _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
@@ -109,7 +109,7 @@ fn work(stories: &[Story], queue: &Receiver<Unit>, in_progress: &InProgress, lim
                 unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
             });
         set(None);
-        let seconds = (cpu_time() - before).as_secs_f64();
+        let seconds = (cpu_time() - before + guard::processor_time_of_children() - of_children).as_secs_f64();
         let text = serde_json::to_string(&(seconds, answer))
             .unwrap_or_else(|error| format!("{{\"unwritable\":\"{error}\"}}"));
         if send(&text).is_err() {
@@ -140,6 +140,11 @@ fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
             format!("no story is called `{}` in this process", unit.story),
         );
     };
+    let lost = |verdict, violation| unit.lost(verdict, violation);
+    let may_fork = may_fork && !guard::is_fork();
+    if may_fork && story.threads() == Threads::Always {
+        return fork::run(&mut true, |_| run(stories, unit, false), lost);
+    }
     let cannot_write =
         |claim: &str, path: &Path, error: &io::Error| broken(claim, format!("{}: {error}", path.display()));
     let failed = Arc::new(Mutex::new(None));
@@ -153,11 +158,14 @@ fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
         None => mutant::select(unit.mutant),
     }
     let ran = crate::run::on_fresh_thread(story, unit, listener);
-    if fork::is_needed(&ran.outcome) && may_fork && !guard::is_fork() {
+    if fork::is_needed(&ran.outcome) && may_fork && story.threads() == Threads::AsNeeded {
         // The fork writes the files again.
         let again = |on_threads| run(stories, &Unit { on_threads, ..unit.clone() }, false);
         let mut on_threads = fork::needs_threads(&ran.outcome);
-        return fork::run(&mut on_threads, again, |verdict, violation| unit.lost(verdict, violation));
+        if unit.is_first_attempt {
+            return if on_threads { ran.outcome } else { fork::run(&mut true, |_| again(false), lost) };
+        }
+        return fork::run(&mut on_threads, again, lost);
     }
     let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
     if let (Some(path), Some(error)) = (&unit.decisions, failed) {

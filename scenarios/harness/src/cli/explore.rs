@@ -17,7 +17,7 @@ use crate::error::CommandError;
 use crate::outcome::{Outcome, Verdict};
 use crate::report;
 use crate::run;
-use crate::story::Story;
+use crate::story::{Story, Threads};
 use crate::terminal::{print_json, print_line};
 use crate::units::span;
 use crate::wall::Stopwatch;
@@ -67,6 +67,12 @@ impl Explore {
         }
         let story = select::story(stories, &self.story)?;
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
+        if story.threads() == Threads::Always {
+            return Err(CommandError::usage(format!(
+                "{}: only a test with the setting `native = true` can be explored",
+                story.name()
+            )));
+        }
         let unit = Unit::new(story.name(), self.seed, self.bug.as_deref()).under(Schedule::Asynchronous);
         let (clock, progress) = (Stopwatch::start(), Progress::searching());
         let mut search = Search::new(self.budget);

@@ -101,7 +101,7 @@ pub(super) fn save(path: &Path, html: &str) -> Result<(), CommandError> {
 }
 
 /// Returns a `file:` URL, which terminals show as a link.
-fn link(path: &Path) -> Result<String, CommandError> {
+pub(crate) fn link(path: &Path) -> Result<String, CommandError> {
     let path: PathBuf = std::path::absolute(path)?;
     let mut link = "file://".to_owned();
     for byte in path.as_os_str().as_encoded_bytes() {

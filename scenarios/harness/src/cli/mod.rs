@@ -4,6 +4,7 @@ mod args;
 mod bugs;
 mod campaign_pages;
 mod check;
+mod debug;
 mod determinism;
 mod exec;
 mod explain;
@@ -23,10 +24,12 @@ mod select;
 mod shrink;
 mod trace_diff;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
+pub(crate) use self::html::link;
 use crate::campaign::{Limits, serve};
 use crate::error::{CommandError, CommandResult};
 use crate::story::Story;
@@ -70,6 +73,8 @@ enum Command {
     Shrink(shrink::Shrink),
     /// Find the decision after which a failure was likely
     Explain(explain::Explain),
+    /// Repeat a run under gdb, and stop at its failure; write core files of executables
+    Debug(debug::Debug),
     /// Explore all event orders of a small story (DPOR)
     Explore(explore::Explore),
     /// Plant each known bug and count the seeds until its story catches it
@@ -102,6 +107,7 @@ impl Harness {
             Command::Replay(replay) => replay.execute(stories),
             Command::Shrink(shrink) => shrink.execute(stories),
             Command::Explain(explain) => explain.execute(stories),
+            Command::Debug(debug) => debug.execute(stories),
             Command::Explore(explore) => explore.execute(stories),
             Command::Bugs(bugs) => bugs.execute(stories),
             Command::Mutants(mutants) => mutants.execute(stories),
@@ -133,24 +139,39 @@ pub fn execute(stories: &[Story]) -> CommandResult {
     parse(Harness::command()).map_or_else(Ok, |matches| Harness::execute(&matches, stories))
 }
 
+/// Runs a command line with these arguments.
+pub(crate) fn execute_with(stories: &[Story], arguments: &[OsString]) -> CommandResult {
+    let command = Harness::command().name("stormglass").no_binary_name(true);
+    let matches = command.try_get_matches_from(arguments).map_err(print_message);
+    matches.map_or_else(Ok, |matches| Harness::execute(&matches, stories))
+}
+
 /// Parses the command line. If clap has printed a message instead, returns the exit code.
 pub fn parse(command: clap::Command) -> Result<ArgMatches, u8> {
-    command.try_get_matches().map_err(|error| {
-        // A closed stream cannot take the message.
-        _ = error.print();
-        if error.use_stderr() { USAGE } else { 0 }
-    })
+    command.try_get_matches().map_err(print_message)
+}
+
+/// Prints what clap has to say, and returns the exit code.
+fn print_message(error: clap::Error) -> u8 {
+    // A closed stream cannot take the message.
+    _ = error.print();
+    if error.use_stderr() { USAGE } else { 0 }
 }
 
 /// Returns the exit code of the process, and prints the error if there is one.
 pub fn exit_code(result: CommandResult) -> ExitCode {
+    ExitCode::from(report_error(result))
+}
+
+/// Does the same as [`exit_code`], for a program that calls `exit`.
+pub(crate) fn report_error(result: CommandResult) -> u8 {
     let (code, text) = match result {
-        Ok(code) => return ExitCode::from(code),
+        Ok(code) => return code,
         // The code that a shell shows for a process ended by SIGPIPE.
-        Err(CommandError::StdoutClosed) => return ExitCode::from(141),
+        Err(CommandError::StdoutClosed) => return 141,
         Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => (USAGE, text),
         Err(CommandError::Internal(text)) => (INTERNAL, text),
     };
     print_note(text);
-    ExitCode::from(code)
+    code
 }

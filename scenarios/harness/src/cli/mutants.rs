@@ -19,6 +19,7 @@ use crate::mutants::{CATALOGUE, Catalogue, Mutant, Report, Run, Saved, markdown,
 use crate::output::{output_file, write_output};
 use crate::story::Story;
 use crate::terminal::{print_line, print_note};
+use crate::test_program::TestProgram;
 
 /// The program that builds mutants.
 const BUILDER: &str = "stormglass-mutants";
@@ -191,7 +192,14 @@ impl Mutants {
             catalogue: PathBuf,
         }
         let this = std::env::current_exe()?;
-        let (kind, profile) = origin(&this);
+        let (mut kind, mut profile) = origin(&this);
+        let mut name = this.file_stem().unwrap_or_default().to_string_lossy();
+        let test = TestProgram::current().map(TestProgram::target);
+        if let Some(target) = &test {
+            // The program is in the folder `deps`.
+            (kind, name, profile) =
+                (target.kind, target.name.into(), this.parent().and_then(|deps| origin(deps).1));
+        }
         let mut arguments: Vec<String> =
             self.features.iter().map(|names| format!("--features={names}")).collect();
         arguments.extend(self.no_default_features.then(|| "--no-default-features".to_owned()));
@@ -201,7 +209,8 @@ impl Mutants {
         let request = json!({
             "folder": folder,
             "kind": kind,
-            "name": this.file_stem().unwrap_or_default().to_string_lossy(),
+            "name": name,
+            "is_test": test.is_some(),
             "arguments": arguments,
             "packages": self.package,
             "paths": self.path,

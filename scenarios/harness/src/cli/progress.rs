@@ -128,8 +128,17 @@ impl Progress {
         let (done, seconds) = (self.done.get(), self.began.elapsed().as_secs_f64().max(1e-9));
         let of = self.total.map_or_else(String::new, |total| format!("/{total}"));
         let rate = done.saturating_sub(self.skipped.get()) as f64 / seconds;
-        let line = format!("{done}{of} runs, {rate:.0} a second");
+        let line = format!("{done}{of} runs, {}", pace(rate));
         if text.is_empty() { line } else { format!("{line}, {text}") }
+    }
+}
+
+/// Describes a number of runs a second.
+fn pace(rate: f64) -> String {
+    match rate {
+        10.0.. | ..=0.0 => format!("{rate:.0} a second"),
+        1.0.. => format!("{rate:.1} a second"),
+        _ => format!("one in {:.1} s", 1.0 / rate),
     }
 }
 
@@ -146,5 +155,16 @@ impl Drop for Progress {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_rate_is_not_zero() {
+        let expected = ["204 a second", "1.2 a second", "one in 25.0 s", "0 a second"];
+        assert_eq!([204.4, 1.18, 0.04, 0.0].map(pace), expected);
     }
 }

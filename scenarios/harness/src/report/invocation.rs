@@ -4,10 +4,14 @@ use std::path::Path;
 
 use crate::prefix::prefix;
 use crate::shell::shell_word;
+use crate::test_program::{KEYWORD, TestProgram};
 
 /// Returns a command line of this program with these arguments: through `cargo run` if cargo started it,
 /// since the binary is then not on the path.
 pub fn command(arguments: &str) -> String {
+    if let Some(program) = TestProgram::current() {
+        return format!("{} -- {KEYWORD} {arguments}", program.cargo_test());
+    }
     let program = std::env::args_os().next().unwrap_or_else(|| "stormglass".into());
     let by_cargo = std::env::var_os("CARGO").is_some();
     let prefix: String = prefix().iter().map(|word| shell_word(&word.to_string_lossy()) + " ").collect();

@@ -1,11 +1,14 @@
 //! Runs candidates and checks whether they have the same failure.
 
+use std::time::Duration;
+
 use stormglass_sim::chance::{Decision, Overrides};
 
 use crate::campaign::{Pool, Unit, Workers};
 use crate::error::CommandError;
 use crate::outcome::{Outcome, Verdict};
 use crate::run::MAX_EVENTS;
+use crate::wall::Stopwatch;
 
 /// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
 /// count.
@@ -93,6 +96,9 @@ pub(super) struct WorkerCandidates {
     left: u64,
     reserved: u64,
     runs: u64,
+    /// The real time of the search. Its last quarter counts as reserved.
+    time: Duration,
+    began: Stopwatch,
 }
 
 impl WorkerCandidates {
@@ -101,6 +107,7 @@ impl WorkerCandidates {
         mut unit: Unit,
         workers: Workers,
         budget: u64,
+        time: Duration,
     ) -> Result<WorkerCandidates, CommandError> {
         let mut pool = workers.pool();
         let outcome = pool.run_all(vec![unit.clone()])?.remove(0);
@@ -116,6 +123,8 @@ impl WorkerCandidates {
             left: budget.saturating_sub(1),
             reserved: 0,
             runs: 1,
+            time,
+            began: Stopwatch::start(),
         })
     }
 
@@ -143,6 +152,9 @@ impl Candidates for WorkerCandidates {
     ) -> Result<Option<usize>, CommandError> {
         let count = count.min(usize::try_from(self.left()).unwrap_or(usize::MAX));
         for from in (0..count).step_by(self.workers) {
+            if self.is_exhausted() {
+                break;
+            }
             let batch = from..count.min(from + self.workers);
             let units = batch.map(|nth| self.unit(&candidate(nth))).collect();
             let outcomes = self.pool.run_all(units)?;
@@ -197,7 +209,8 @@ impl Candidates for WorkerCandidates {
     }
 
     fn left(&self) -> u64 {
-        self.left.saturating_sub(self.reserved)
+        let time = if self.reserved > 0 { self.time / 4 * 3 } else { self.time };
+        if self.began.elapsed() < time { self.left.saturating_sub(self.reserved) } else { 0 }
     }
 }
 

@@ -26,6 +26,7 @@ mod tests;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use stormglass_sim::chance::{Decision, Overrides};
 
@@ -70,9 +71,19 @@ pub(crate) fn shrink(
     effort: &Effort,
     progress: &mut dyn FnMut(&Size),
 ) -> Result<Shrunk, CommandError> {
+    shrink_within(unit, effort, Duration::MAX, progress)
+}
+
+/// Does the same as [`shrink`], and treats the budget as used up after some real time.
+pub(crate) fn shrink_within(
+    unit: Unit,
+    effort: &Effort,
+    time: Duration,
+    progress: &mut dyn FnMut(&Size),
+) -> Result<Shrunk, CommandError> {
     let overrides = unit.overrides.clone();
     let until_ns = unit.until_ns;
-    let mut candidates = WorkerCandidates::new(unit, effort.workers, effort.budget)?;
+    let mut candidates = WorkerCandidates::new(unit, effort.workers, effort.budget, time)?;
     let mut shrunk = search(&mut candidates, overrides, progress)?;
     shrunk.finding.until_ns = shrunk.finding.until_ns.or(until_ns);
     Ok(shrunk)

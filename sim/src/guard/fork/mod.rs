@@ -40,12 +40,7 @@ pub fn is_fork() -> bool {
 /// # Errors
 /// If the fork cannot be created, ends early, or exceeds `limit`.
 pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, ForkError> {
-    backtraces::exclude_forks_in_panics();
-    // Before the fork, so that a missing trap is reported once.
-    super::interpose::trap::is_available();
-    notes::given();
-    executable::variables();
-    let page = Page::new()?;
+    let page = prepare()?;
     // Held while forking, so that the fork does not inherit them locked by another thread. Buffered output
     // would be written twice.
     let mut output = (io::stdout().lock(), io::stderr().lock());
@@ -80,6 +75,40 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
             }
         }
     }
+}
+
+/// Runs `f` in this process as [`in_fork`] would in a fork, for a debugger: nothing limits its time. Other threads must be idle,
+/// and the process must end afterwards.
+///
+/// # Errors
+/// If there is no memory.
+pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
+    progress::use_page(prepare()?);
+    IS_FORK.store(true, Ordering::Relaxed);
+    stay_on_one_processor();
+    Ok(f())
+}
+
+/// Does the work that all forks share.
+fn prepare() -> Result<Page, ForkError> {
+    backtraces::exclude_forks_in_panics();
+    // Before the fork, so that a missing trap is reported once.
+    super::interpose::trap::is_available();
+    notes::given();
+    executable::variables();
+    Ok(Page::new()?)
+}
+
+/// Returns the processor time of the forks and other children of this process that have ended.
+pub fn processor_time_of_children() -> Duration {
+    // SAFETY: the struct has only numbers, and the pointer is valid.
+    let usage = unsafe {
+        let mut usage: libc::rusage = std::mem::zeroed();
+        libc::getrusage(libc::RUSAGE_CHILDREN, &raw mut usage);
+        usage
+    };
+    let duration = |time: libc::timeval| Duration::new(time.tv_sec as u64, time.tv_usec as u32 * 1000);
+    duration(usage.ru_utime) + duration(usage.ru_stime)
 }
 
 /// The last byte that a fork sends: says whether the rest is a result or a panic message.

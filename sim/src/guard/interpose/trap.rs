@@ -22,6 +22,9 @@ const PR_SYS_DISPATCH_ON: c_ulong = 1;
 /// The cause of a SIGSYS that comes from the trap.
 const SYS_USER_DISPATCH: c_int = 2;
 
+/// The environment variable which says that the debugger passes the signals of the trap on.
+const PASSES_SIGNALS: &str = "STORMGLASS_DEBUGGER_PASSES_SIGNALS";
+
 /// The address of the code with which libc returns from a handler. Its system call is not trapped. `None` without a trap.
 static RESTORER: OnceLock<Option<usize>> = OnceLock::new();
 /// An upper bound for the length of that code, which is two instructions.
@@ -75,7 +78,8 @@ fn is_debugged() -> bool {
         let number = status.lines().find_map(|line| line.strip_prefix("TracerPid:"))?.trim();
         std::fs::read_to_string(format!("/proc/{number}/comm")).ok()
     };
-    tracer().is_some_and(|name| name.contains("gdb") || name.contains("lldb") || name.trim() == "rr")
+    let is_debugger = |name: String| name.contains("gdb") || name.contains("lldb") || name.trim() == "rr";
+    std::env::var_os(PASSES_SIGNALS).is_none() && tracer().is_some_and(is_debugger)
         || std::env::var("LD_PRELOAD").is_ok_and(|libraries| libraries.contains("vgpreload"))
 }
 

@@ -77,6 +77,11 @@ impl Process {
         String::from_utf8_lossy(&self.family.program.borrow()).into_owned()
     }
 
+    /// Returns the path of its program.
+    pub(crate) fn program(&self) -> Vec<u8> {
+        self.family.program.borrow().clone()
+    }
+
     pub(crate) fn has_threads(&self) -> bool {
         !self.threads.borrow().is_empty()
     }

@@ -26,13 +26,26 @@ mod traced;
 pub use exit::Exit;
 pub use program::{Program, Stream};
 
+use std::cell::RefCell;
 use std::future::poll_fn;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use handle::Handle;
 
 use crate::engine::{with_shared_world, with_world};
 use crate::{NodeId, World, guard, world};
+
+thread_local! {
+    static CORES: RefCell<Option<PathBuf>> = const { RefCell::new(None) };
+}
+
+/// Makes the worlds of this thread write core files into a folder: of each process of an executable that ends with an error or a
+/// signal, and of those that are running when the world ends. `NODE-PID.core` is the file, and `NODE-PID.program` a link to its
+/// program.
+pub fn write_cores_to(folder: &Path) {
+    CORES.set(Some(folder.to_owned()));
+}
 
 /// Checks that this machine can run executables as nodes, by starting and ending a traced process.
 ///

@@ -17,6 +17,7 @@ use super::limits::Limits;
 use super::worker::{HUNG, MARK, READY, RUN_BEGINS};
 use crate::outcome::{Outcome, Verdict};
 use crate::run::Unit;
+use crate::test_program::pass_arguments;
 use crate::wall::Stopwatch;
 
 /// The number of lines of a worker's stderr that are kept for the witness of a run that ends its process.
@@ -103,18 +104,18 @@ impl Worker {
     ) -> io::Result<Worker> {
         let name = std::env::args_os().next().unwrap_or_else(|| "stormglass".into());
         let mut command = Command::new(program);
-        command
-            .arg0(name)
-            .args(crate::prefix::prefix())
-            .arg("worker")
+        let mut arguments = crate::prefix::prefix().to_vec();
+        arguments.extend([
+            "worker".into(),
             // The former name, which other builds also know.
-            .arg(format!("--patience={}ms", limits.timeout.as_millis().max(1)))
-            .arg(format!("--memory={}", limits.memory))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
+            format!("--patience={}ms", limits.timeout.as_millis().max(1)).into(),
+            format!("--memory={}", limits.memory).into(),
+        ]);
+        arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
+        pass_arguments(&mut command, &arguments);
+        command.arg0(name).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = if limits.any_addresses {
-            command.arg("--any-addresses").spawn()?
+            command.spawn()?
         } else {
             // Worlds with processes may contain code whose choices depend on addresses.
             guard::with_fixed_addresses(|| command.spawn()).unwrap_or_else(|| command.spawn())?

@@ -147,6 +147,7 @@ impl Thread {
 
     /// Wakes the threads that wait for this one to leave its address space.
     fn release(&mut self) {
+        self.machine.cores.forget(self.kernel.tid);
         let Leftovers { tid_address, robust_list, .. } = std::mem::take(&mut self.leftovers);
         let caller = self.caller(&*self.space);
         // Linux ignores bad addresses.
@@ -164,6 +165,7 @@ impl Drop for Thread {
         if !self.machine.is_down() {
             self.release();
         }
+        self.machine.cores.forget(self.kernel.tid);
         self.process.end_thread(&self.kernel);
     }
 }

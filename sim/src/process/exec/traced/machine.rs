@@ -10,6 +10,7 @@ use std::task::{Context, Poll, Waker};
 use futures::future::{LocalBoxFuture, maybe_done};
 
 use super::clock::Clock;
+use super::cores::Cores;
 use super::describe;
 use super::launcher::Launcher;
 use super::loader::{self, Command, Plan, script_words};
@@ -32,6 +33,7 @@ pub(super) struct Machine {
     pub(super) kernel: Kernel,
     pub(super) launcher: Rc<Launcher>,
     pub(super) clock: Clock,
+    pub(super) cores: Cores,
     /// The vector registers with which programs and handlers start.
     pub(super) initial_vectors: RefCell<Vec<u8>>,
     /// The process with which the node goes down.
@@ -96,6 +98,9 @@ impl Drop for Main {
     fn drop(&mut self) {
         _ = CONTEXT.try_with(|context| {
             let life = context.world.borrow().nodes[self.node.index()].life;
+            if let Some(machine) = self.machine.as_ref().filter(|_| life == NodeStatus::Up) {
+                guard::suspend(|| machine.cores.write_all());
+            }
             // The host closes the connections of a process that has crashed. After a power loss nothing does.
             let fenced = context.fenced.replace(context.fenced.get() && life != NodeStatus::Down);
             let was_running =
@@ -127,6 +132,7 @@ impl Machine {
             kernel,
             launcher,
             clock: Clock::new(node),
+            cores: Cores::new(),
             initial_vectors: RefCell::default(),
             streams: Streams::new(&first, handle.clone()),
             first: first.clone(),
@@ -146,6 +152,11 @@ impl Machine {
 
     pub(super) fn is_down(&self) -> bool {
         self.is_down.get()
+    }
+
+    /// Returns whether the node goes down with this process.
+    pub(super) fn is_first(&self, process: &Rc<Process>) -> bool {
+        Rc::ptr_eq(process, &self.first)
     }
 
     pub(super) fn next_space(&self) -> u64 {
@@ -215,7 +226,7 @@ impl Machine {
     }
 
     fn end_process(&self, process: &Rc<Process>, exit: Exit) {
-        if !Rc::ptr_eq(process, &self.first) {
+        if !self.is_first(process) {
             self.end_other_threads(process);
             let status = match exit {
                 Exit::Code(code) => code << 8,

@@ -5,9 +5,10 @@
 //! | [`launcher`], [`tracee`], [`image`], [`processor`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
 //! | [`thread`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which take turns in them |
-//! | [`machine`], [`streams`] | one start of a node |
+//! | [`machine`], [`streams`], [`cores`] | one start of a node |
 
 mod clock;
+mod cores;
 mod frame;
 mod image;
 mod launcher;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::channel::oneshot;
 
 use super::clock::{self, pass};
+use super::cores::Stopped;
 use super::machine::Machine;
 use super::record::Recorder;
 use super::space::{Space, Vectors};
@@ -87,9 +88,16 @@ impl Thread {
 
     pub(super) async fn run(mut self) -> End {
         loop {
-            if let Err(end) = self.run_once().await {
-                return end;
+            let Err(end) = self.run_once().await else { continue };
+            let (cores, tid) = (&self.machine.cores, self.kernel.tid);
+            match end {
+                End::Process(Exit::Signal(signal)) => cores.write(tid, signal),
+                // Commands of a script may fail as a matter of course.
+                End::Process(Exit::Code(1..)) if self.machine.is_first(&self.process) => cores.write(tid, 0),
+                End::Refused(_) | End::Computes(_) => cores.write(tid, 0),
+                _ => {}
             }
+            return end;
         }
     }
 
@@ -102,6 +110,12 @@ impl Thread {
         let halt =
             machine.clock.during(machine.launcher.page(), tick, || spin::run(&space.tracee, parked))?;
         self.registers = space.tracee.registers()?;
+        let (process, registers) = (&self.process, self.registers);
+        machine.cores.note(self.kernel.tid, || Stopped {
+            process: process.clone(),
+            space: space.clone(),
+            registers,
+        });
         let mut interrupted = None;
         match halt {
             Halt::Stopped(Stop::Fault(signal)) => self.fault(signal)?,

@@ -1,0 +1,145 @@
+//! `stormglass debug`: a run under gdb, or core files of its executables.
+
+use std::ffi::OsString;
+use std::io::ErrorKind;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use clap::Args;
+use stormglass_sim::guard;
+
+use super::CommandResult;
+use super::replay::subject;
+use super::run::describe;
+use super::select;
+use crate::campaign::{Limits, Schedules, Unit};
+use crate::error::CommandError;
+use crate::prefix::prefix;
+use crate::story::Story;
+use crate::terminal::{print_line, printable};
+use crate::test_program::pass_arguments;
+use crate::{fork, run};
+
+/// What gdb does before the run. It passes on the signals with which the simulator traps system calls and `rdtsc`.
+const SETUP: [&str; 9] = [
+    "set breakpoint pending on",
+    "set print thread-events off",
+    "handle SIGSYS nostop noprint pass",
+    "handle SIGSEGV nostop noprint pass",
+    "catch signal SIGSEGV",
+    "condition $bpnum *(unsigned short *) $pc != 0x310f && *(unsigned short *) $pc != 0x010f",
+    "set environment STORMGLASS_DEBUGGER_PASSES_SIGNALS 1",
+    "break stormglass_failure",
+    "break rust_panic",
+];
+
+#[derive(Args)]
+pub(crate) struct Debug {
+    /// STORY:SEED, STORY:SEED:BUG, or a file from findings/
+    #[arg(value_name = "STORY:SEED[:BUG] | FILE")]
+    what: String,
+    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
+    /// [default: random]
+    #[arg(long, value_name = "NAME")]
+    schedule: Option<Schedules>,
+    /// Write core files of the executables to DIR, and print the backtraces of their threads [default for a story file: cores]
+    #[arg(long, value_name = "DIR")]
+    cores: Option<PathBuf>,
+    /// Arguments for gdb, such as: -ex 'break src/wal.rs:40'
+    #[arg(last = true, value_name = "GDB ARGUMENTS")]
+    gdb: Vec<OsString>,
+    /// Make the run in this process; with `threads`, on threads of its own
+    #[arg(long, hide = true)]
+    here: Option<String>,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+impl Debug {
+    pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
+        let unit = subject(stories, &self.what)?.under(self.schedule)?.unit;
+        let has_only_executables =
+            stories.iter().all(|story| story.name() != unit.story) || !prefix().is_empty();
+        match (&self.here, self.cores.as_deref().or(has_only_executables.then_some(Path::new("cores")))) {
+            (Some(how), _) => self.run_here(select::story(stories, &unit.story)?, unit, how == THREADS),
+            (None, Some(folder)) => self.write_cores(unit, folder),
+            (None, None) => Err(self.start_gdb(&unit)?),
+        }
+    }
+
+    /// Replaces this process by gdb. Returns only on failure.
+    fn start_gdb(&self, unit: &Unit) -> Result<CommandError, CommandError> {
+        let on_threads =
+            self.limits.pool(1).run_all(vec![Unit { is_first_attempt: true, ..unit.clone() }])?;
+        let how = if fork::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
+        let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
+        arguments.extend(self.schedule.map(|schedule| format!("--schedule={schedule}").into()));
+        arguments.push(OsString::from(&self.what));
+        let mut gdb = Command::new("gdb");
+        // Each thread of a process is then one that gdb lists.
+        gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q").args(SETUP.iter().flat_map(|line| ["-ex", line]));
+        gdb.args(&self.gdb);
+        if !self.gdb.iter().any(|argument| argument == "run") {
+            gdb.args(["-ex", "run"]);
+        }
+        pass_arguments(gdb.arg("--args").arg(std::env::current_exe()?), &arguments);
+        Ok(no_gdb(&gdb.exec()))
+    }
+
+    /// Makes the run that gdb watches.
+    fn run_here(&self, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
+        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &Unit { on_threads, ..unit }, None));
+        let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.outcome;
+        print_line(&describe(&outcome, &self.what))?;
+        // A history is checked after the run.
+        if outcome.fall.as_ref().is_some_and(|violation| violation.oracle == "linearizable") {
+            stormglass_sim::property::stormglass_failure();
+        }
+        Ok(outcome.verdict.exit_code())
+    }
+
+    fn write_cores(&self, unit: Unit, folder: &Path) -> CommandResult {
+        let unusable = |error| CommandError::usage(format!("--cores {}: {error}", folder.display()));
+        std::fs::create_dir_all(folder).map_err(unusable)?;
+        // A new folder, so that it has only the files of this run.
+        let own = tempfile::Builder::new()
+            .prefix(&format!("{}-", unit.name()))
+            .tempdir_in(folder)
+            .map_err(unusable)?;
+        let unit = Unit { cores: Some(std::path::absolute(own.path())?), ..unit };
+        let outcome = self.limits.pool(1).run_all(vec![unit])?.remove(0);
+        print_line(&describe(&outcome, &self.what))?;
+        let files = std::fs::read_dir(own.path())?.map(|entry| Ok(entry?.path()));
+        let mut cores = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
+        cores.retain(|path| path.extension().is_some_and(|extension| extension == "core"));
+        if cores.is_empty() {
+            print_line("no core files: no executable has failed, or was running at the end")?;
+            return Ok(outcome.verdict.exit_code());
+        }
+        cores.sort();
+        print_line(&format!("  cores:   {}", own.keep().display()))?;
+        for core in cores {
+            let link = core.with_extension("program");
+            let program = std::fs::read_link(&link)?;
+            print_line(&printable(&format!("\n$ gdb {} {}", program.display(), core.display())))?;
+            let mut gdb = Command::new("gdb");
+            gdb.args(["-q", "-batch", "-ex", "thread apply all -ascending backtrace"]).args(&self.gdb);
+            let output = gdb.arg(link).arg(&core).output().map_err(|error| no_gdb(&error))?;
+            let text = String::from_utf8_lossy(&output.stdout);
+            let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("[New LWP")).collect();
+            print_line(&printable(&lines.join("\n")))?;
+        }
+        Ok(outcome.verdict.exit_code())
+    }
+}
+
+/// The value of `--here` for a story whose tasks need threads.
+const THREADS: &str = "threads";
+
+fn no_gdb(error: &std::io::Error) -> CommandError {
+    match error.kind() {
+        ErrorKind::NotFound => CommandError::usage("this command needs gdb, which is not on the path"),
+        _ => CommandError::Internal(format!("gdb does not start: {error}")),
+    }
+}

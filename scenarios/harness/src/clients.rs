@@ -1,0 +1,101 @@
+//! Clients that take a number of steps, of which `shrink` may leave out any.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_sim::{NodeId, time};
+
+use crate::stage::Stage;
+use crate::streams::RandomStream;
+
+/// The bounds of a client's longest pause, in milliseconds. Hasty clients overlap, and slow ones outlast a storm.
+const LONGEST_PAUSE: std::ops::Range<f64> = 10.0..2000.0;
+
+/// A client that [`Stage::clients`] has started.
+#[derive(Debug)]
+pub struct Client {
+    name: String,
+    steps: std::vec::IntoIter<Step>,
+}
+
+/// A step of a [`Client`].
+#[derive(Clone, Debug)]
+pub struct Step {
+    number: u64,
+    unique: String,
+    pause: Duration,
+}
+
+impl Client {
+    /// Returns the name of its node: `c0`, `c1` and so on.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Pauses for a random time of at most two seconds, and returns the next step. `None` after the last one.
+    pub async fn next_step(&mut self) -> Option<Step> {
+        let step = self.steps.next()?;
+        time::sleep(step.pause).await;
+        Some(step)
+    }
+}
+
+impl Step {
+    /// Returns its number, from 0. A reduced run skips some.
+    pub fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// Returns a text that no other step of the run has, as a value to write: `c1.4`.
+    pub fn unique(&self) -> &str {
+        &self.unique
+    }
+}
+
+impl Stage {
+    /// Starts `count` clients with `steps` steps each, as [`client`](Stage::client) does, and returns their nodes. `shrink` leaves
+    /// out the clients, steps and pauses that a failure does not need.
+    ///
+    /// ```
+    /// # fn story(stage: stormglass_harness::Stage) {
+    /// let clients = stage.clients(3, 10, async move |mut me| {
+    ///     while let Some(step) = me.next_step().await {
+    ///         println!("{} writes {}", me.name(), step.unique());
+    ///     }
+    /// });
+    /// # }
+    /// ```
+    #[track_caller]
+    pub fn clients(&self, count: u64, steps: u64, work: impl AsyncFn(Client) + 'static) -> Vec<NodeId> {
+        let work = Rc::new(work);
+        let mut nodes = Vec::new();
+        for _ in 0..count {
+            let (client, work) = (self.next_client(steps), work.clone());
+            let name = client.as_ref().map_or_else(Clone::clone, |client| client.name.clone());
+            // The node exists in any case, so that the others keep their addresses and faults.
+            nodes.push(self.client(&name, async move {
+                if let Ok(client) = client {
+                    work(client).await;
+                }
+            }));
+        }
+        nodes
+    }
+
+    /// Returns a new client, or only its name if it does not take part.
+    fn next_client(&self, steps: u64) -> Result<Client, String> {
+        let name = self.free_client_name();
+        if !self.decide(RandomStream::Clients) {
+            return Err(name);
+        }
+        let pauses = self.world().stream(&format!("pauses/{name}"));
+        let longest = pauses.log_uniform(LONGEST_PAUSE.start, LONGEST_PAUSE.end) as u64;
+        let step = |number| Step {
+            number,
+            unique: format!("{name}.{number}"),
+            pause: Duration::from_millis(pauses.below(longest)),
+        };
+        let steps: Vec<Step> = self.each(&name, (0..steps).map(step)).collect();
+        Ok(Client { name, steps: steps.into_iter() })
+    }
+}

@@ -1,0 +1,79 @@
+//! Short ways to record the operations of a key/value store.
+
+use stormglass_checker::models::kv::{Input, Kv, Output};
+use stormglass_sim::node;
+
+use crate::history::History;
+
+/// What a client returns for a put or a delete: `()`, or a `Result`, whose error means that the outcome is unknown.
+pub trait WriteResult {
+    /// Returns whether the store has acknowledged the operation.
+    fn is_acknowledged(&self) -> bool;
+}
+
+impl WriteResult for () {
+    fn is_acknowledged(&self) -> bool {
+        true
+    }
+}
+
+impl<T, E> WriteResult for Result<T, E> {
+    fn is_acknowledged(&self) -> bool {
+        self.is_ok()
+    }
+}
+
+/// What a client returns for a get: an optional text, or a `Result` with one, whose error means that nothing was read.
+pub trait ReadResult {
+    /// Returns the answer of the store, if there was one.
+    fn output(&self) -> Option<Output>;
+}
+
+impl<T: AsRef<str>> ReadResult for Option<T> {
+    fn output(&self) -> Option<Output> {
+        Some(Output::value(self.as_ref().map(AsRef::as_ref)))
+    }
+}
+
+impl<T: ReadResult, E> ReadResult for Result<T, E> {
+    fn output(&self) -> Option<Output> {
+        self.as_ref().ok()?.output()
+    }
+}
+
+/// Each of these awaits an operation, records it for the running node, and returns its result. Tasks of one node that overlap
+/// need [`record`](History::record), with a name for each.
+impl History<Kv> {
+    /// Records a put: `history.put("x", "1", client.put("x", "1")).await`.
+    pub async fn put<R: WriteResult>(&self, key: &str, value: &str, operation: impl Future<Output = R>) -> R {
+        self.of_node(Input::put(key, value), operation, done).await
+    }
+
+    /// Records a delete.
+    pub async fn delete<R: WriteResult>(&self, key: &str, operation: impl Future<Output = R>) -> R {
+        self.of_node(Input::delete(key), operation, done).await
+    }
+
+    /// Records a get: `history.get("x", client.get("x")).await`.
+    pub async fn get<R: ReadResult>(&self, key: &str, operation: impl Future<Output = R>) -> R {
+        self.of_node(Input::get(key), operation, R::output).await
+    }
+
+    async fn of_node<R>(
+        &self,
+        input: Input,
+        operation: impl Future<Output = R>,
+        output: fn(&R) -> Option<Output>,
+    ) -> R {
+        let call = self.call(&node::name(), input);
+        let result = operation.await;
+        if let Some(output) = output(&result) {
+            self.returned(call, output);
+        }
+        result
+    }
+}
+
+fn done(result: &impl WriteResult) -> Option<Output> {
+    result.is_acknowledged().then_some(Output::Done)
+}

@@ -1,0 +1,124 @@
+//! What a test does with its failure: reduces it, keeps it, writes its page, and says so.
+
+use std::path::{Path, PathBuf};
+
+use super::seeds::Kept;
+use super::{Settings, StoryTest};
+use crate::campaign::{Finding, Unit, Workers, write_atomically};
+use crate::cli::link;
+use crate::error::CommandError;
+use crate::fork;
+use crate::outcome::Outcome;
+use crate::page::Page;
+use crate::report::{self, headline};
+use crate::seeds::VARIABLE;
+use crate::shell::shell_word;
+use crate::shrink::{Effort, shrink_within};
+use crate::terminal::printable;
+
+/// The most runs for reducing a failure, as in the command `shrink`.
+const BUDGET: u64 = 5000;
+
+/// A run that has failed.
+pub(super) struct Failure {
+    pub(super) unit: Unit,
+    pub(super) outcome: Outcome,
+    /// The file of the corpus that describes it.
+    pub(super) kept: Option<Kept>,
+}
+
+impl Failure {
+    /// Returns the message of the test.
+    pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
+        let by_seed =
+            format!("{VARIABLE}={} {} {}", self.unit.seed, test.program.cargo_test(), test.program.test());
+        let mut lines = Vec::new();
+        if fork::is_needed(&self.outcome) && !settings.has_threads() {
+            lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
+        } else if !test.should_panic {
+            let (replay, kept) = match &self.kept {
+                Some(kept) => {
+                    (report::command(&format!("replay {}", shell_word(&kept.path.to_string_lossy()))), None)
+                }
+                None => (by_seed.clone(), self.reduce_and_keep(settings, &mut lines)),
+            };
+            lines.extend(self.explain(settings, &replay)?);
+            lines.push(format!("replay:  {replay}"));
+            lines.extend(kept);
+            return Ok(self.message(&lines));
+        }
+        lines.push(format!("replay:  {by_seed}"));
+        Ok(self.message(&lines))
+    }
+
+    fn message(&self, lines: &[String]) -> String {
+        let witness = self.outcome.fall.as_ref().map_or("", |violation| &violation.witness);
+        let text =
+            format!("seed {}: {}\n{witness}\n{}", self.unit.seed, headline(&self.outcome), lines.join("\n"));
+        printable(&text).replace('\n', "\n  ")
+    }
+
+    /// Replaces the run by a smaller one, and saves it in the corpus. Returns the line that says so.
+    fn reduce_and_keep(&mut self, settings: &Settings, lines: &mut Vec<String>) -> Option<String> {
+        let mut finding = Finding::new(self.outcome.clone(), self.unit.overrides.clone());
+        let path = settings.corpus.join(finding.file_name());
+        if self.outcome.verdict.is_failure() {
+            let effort = Effort { workers: Workers::with(settings.limits), budget: BUDGET };
+            match shrink_within(self.unit.clone(), &effort, settings.shrink, &mut |_| {}) {
+                Ok(shrunk) => {
+                    let rest = if shrunk.environment_finished { "" } else { ", as far as time allowed" };
+                    finding = Finding { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };
+                    self.outcome = finding.expected.clone()?;
+                    self.unit = finding.unit();
+                }
+                Err(_) => lines.push(format!(
+                    "This does not repeat: some code gets time, random numbers or an order from outside of the world. `{}` \
+                     finds where.",
+                    report::command(&format!("determinism {}", self.outcome.reference()))
+                )),
+            }
+        }
+        let saved = finding.text().and_then(|text| write_atomically(&path, &text));
+        let line = match saved {
+            Ok(()) => format!("kept:    {}, which runs first from now on", path.display()),
+            Err(error) => format!("not kept in {}: {error}", path.display()),
+        };
+        self.kept = Some(Kept { path, finding });
+        Some(line)
+    }
+
+    /// Writes the page of the run. Returns the lines about it.
+    fn explain(&self, settings: &Settings, replay: &str) -> Result<Vec<String>, CommandError> {
+        let summary = self.kept.as_ref().and_then(|kept| kept.finding.summary.as_deref());
+        let mut lines = Vec::from_iter(summary.map(|summary| format!("all it takes: {summary}")));
+        let folder = tempfile::tempdir()?;
+        let file = folder.path().join("trace.jsonl");
+        settings.limits.pool(1).run_all(vec![Unit { trace: Some(file.clone()), ..self.unit.clone() }])?;
+        // A run that has ended its process has no trace.
+        let Ok(trace) = std::fs::read_to_string(file) else { return Ok(lines) };
+        let page = Page {
+            trace: &trace,
+            outcome: Some(&self.outcome),
+            summary,
+            replay: Some(replay),
+            ..Page::default()
+        };
+        let path = pages().join(format!("{}.html", self.unit.story.replace('/', ".")));
+        let written = page
+            .html()
+            .and_then(|html| write_atomically(&path, html.as_bytes()).map_err(|it| it.to_string()));
+        lines.push(match written {
+            Ok(()) => format!("page:    {}", link(&path)?),
+            Err(error) => format!("no page in {}: {error}", path.display()),
+        });
+        Ok(lines)
+    }
+}
+
+/// Returns the folder for pages: in cargo's target folder, if the test program is there.
+fn pages() -> PathBuf {
+    let program = std::env::current_exe().unwrap_or_default();
+    let is_in_target = program.parent().is_some_and(|folder| folder.ends_with("deps"));
+    let target = program.ancestors().nth(3).filter(|_| is_in_target);
+    target.map_or_else(std::env::temp_dir, Path::to_owned).join("stormglass")
+}

@@ -1,0 +1,140 @@
+//! A story as a test of `cargo test`: what `#[stormglass::story]` expands to.
+//!
+//! The test is a small campaign. Its workers are further starts of the test program: see [`crate::test_program`].
+
+mod failure;
+mod registry;
+mod seeds;
+mod settings;
+
+use std::sync::OnceLock;
+
+use futures::future::LocalBoxFuture;
+
+pub use self::settings::Settings;
+use crate::error::CommandError;
+use crate::stage::Stage;
+use crate::story::Story;
+use crate::test_program::TestProgram;
+
+/// The virtual time that clients have to finish after the function of the test has returned.
+const CLIENTS_FINISH: std::time::Duration = std::time::Duration::from_secs(60);
+
+/// A test.
+#[derive(Debug)]
+pub struct StoryTest {
+    /// Its name and place.
+    pub program: TestProgram,
+    /// Whether it is expected to fail.
+    pub should_panic: bool,
+    /// Applies the arguments of the attribute.
+    pub settings: fn(Settings) -> Settings,
+    /// The function of the test.
+    pub story: fn(Stage) -> LocalBoxFuture<'static, ()>,
+    /// The test that was registered before it.
+    pub next: OnceLock<&'static StoryTest>,
+}
+
+impl StoryTest {
+    /// Runs the test, or the command that this program was started for.
+    ///
+    /// # Panics
+    /// If the test fails.
+    #[track_caller]
+    pub fn run(&'static self) {
+        self.program.adopt();
+        registry::run_command();
+        let settings = (self.settings)(Settings::default());
+        let message = match self.check(&settings) {
+            Ok(None) => return,
+            Ok(Some(message)) => message,
+            Err(
+                CommandError::Usage(text) | CommandError::Internal(text) | CommandError::NoStory { text, .. },
+            ) => {
+                format!("the test could not run: {text}")
+            }
+            Err(CommandError::StdoutClosed) => "the test could not run: a pipe was closed".to_owned(),
+        };
+        panic!("{message}");
+    }
+
+    /// Returns the message of the first failure, if there is one.
+    fn check(&self, settings: &Settings) -> Result<Option<String>, CommandError> {
+        settings.validate().map_err(CommandError::Usage)?;
+        match seeds::run(&self.to_story(settings), settings)? {
+            seeds::End::Holds => Ok(None),
+            seeds::End::Undecided(why) => Ok(Some(format!("UNDECIDED: {why}"))),
+            seeds::End::Fails(failure) => failure.report(self, settings).map(Some),
+        }
+    }
+
+    fn to_story(&self, settings: &Settings) -> Story {
+        let (function, test) = (self.story, self.program.test());
+        let claim = test.rsplit("::").next().unwrap_or(test).replace('_', " ");
+        let story = Story::new(story_name(self.program.path).leak(), claim.leak(), move |stage| async move {
+            function(stage.clone()).await;
+            stage.clients_finish(CLIENTS_FINISH).await;
+        });
+        settings.apply(story)
+    }
+}
+
+/// Returns `store/tests/one_copy` for `store::tests::one_copy`. Other characters than those of a story's name become their codes.
+fn story_name(path: &str) -> String {
+    let valid = |c: char| match c {
+        'a'..='z' | '0'..='9' | '_' | '/' => c.to_string(),
+        _ => format!("_{:x}", u32::from(c)),
+    };
+    path.replace("::", "/").replace("r#", "").chars().map(valid).collect()
+}
+
+/// What `#[stormglass::story]` expands to.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! story_test {
+    ($name:ident $should_panic:literal [$($key:ident = $value:expr),* $(,)?] [$($of_test:tt)*] [$($function:tt)*]) => {
+        #[::core::prelude::v1::test]
+        $($of_test)*
+        fn $name() {
+            $($function)*
+
+            static TEST: $crate::internal::StoryTest = $crate::internal::StoryTest {
+                program: $crate::internal::TestProgram {
+                    path: ::core::concat!(::core::module_path!(), "::", ::core::stringify!($name)),
+                    file: ::core::file!(),
+                    package: ::core::option_env!("CARGO_PKG_NAME"),
+                    binary: ::core::option_env!("CARGO_BIN_NAME"),
+                    is_integration: ::core::option_env!("CARGO_TARGET_TMPDIR").is_some(),
+                },
+                should_panic: $should_panic,
+                settings: |settings| settings$(.$key($value))*,
+                story: |stage| ::std::boxed::Box::pin($name(stage)),
+                next: ::std::sync::OnceLock::new(),
+            };
+            const _: () = {
+                extern "C" fn register() {
+                    TEST.register();
+                }
+                #[used]
+                #[cfg_attr(target_vendor = "apple", unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs"))]
+                #[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".init_array"))]
+                static REGISTER: extern "C" fn() = register;
+            };
+            TEST.run();
+        }
+    };
+    ($($other:tt)*) => {
+        ::core::compile_error!("the settings of a story are written `name = value`, with commas between them");
+    };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn different_tests_are_different_stories() {
+        let names = ["a::b_c", "a::b::c", "a::r#match", "a::B", "a::é"].map(story_name);
+        assert_eq!(names, ["a/b_c", "a/b/c", "a/match", "a/_42", "a/_e9"]);
+    }
+}

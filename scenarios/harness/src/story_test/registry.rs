@@ -1,0 +1,95 @@
+//! The stories of a test program, and the commands for them: `cargo test --test NAME -- stormglass fuzz`.
+#![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::sync::{Mutex, OnceLock, PoisonError};
+
+use super::{Settings, StoryTest};
+use crate::cli;
+use crate::error::CommandError;
+use crate::story::Story;
+use crate::test_program::{self, KEYWORD};
+
+/// The last test of a list. It owns no memory, which the processes of a world would share.
+static LAST: Mutex<Option<&'static StoryTest>> = Mutex::new(None);
+
+/// The standard output, while the test runner prints its greeting elsewhere.
+static STDOUT: OnceLock<io::Result<OwnedFd>> = OnceLock::new();
+
+impl StoryTest {
+    /// Adds the test to those of this program. Runs before `main`, where it can take a command from the test runner.
+    pub fn register(&'static self) {
+        if let Some(last) = LAST.lock().unwrap_or_else(PoisonError::into_inner).replace(self) {
+            self.next.get_or_init(|| last);
+            return;
+        }
+        if let [name, keyword, command @ ..] = &arguments()[..]
+            && keyword == KEYWORD
+            // Otherwise the word is a filter for tests.
+            && command.first().is_some_and(|word| !word.as_bytes().starts_with(b"-"))
+        {
+            let mut again = Command::new(std::env::current_exe().unwrap_or_else(|_| name.into()));
+            self.program.pass(&mut again, command);
+            let error = CommandError::Internal(format!("cannot start this program again: {}", again.exec()));
+            std::process::exit(cli::report_error(Err(error)).into());
+        }
+        if test_program::passed().is_some() {
+            STDOUT.get_or_init(hide_stdout);
+        }
+    }
+}
+
+/// Returns the arguments of this program. With musl, std does not have them before `main`.
+fn arguments() -> Vec<OsString> {
+    if std::env::args_os().len() > 0 {
+        return std::env::args_os().collect();
+    }
+    let line = std::fs::read("/proc/self/cmdline").unwrap_or_default();
+    let words = line.strip_suffix(&[0]).unwrap_or(&line).split(|byte| *byte == 0);
+    words.map(|word| OsStr::from_bytes(word).into()).collect()
+}
+
+fn hide_stdout() -> io::Result<OwnedFd> {
+    let stdout = io::stdout().as_fd().try_clone_to_owned()?;
+    rustix::stdio::dup2_stdout(File::options().write(true).open("/dev/null")?)?;
+    Ok(stdout)
+}
+
+/// If this program was started for a command, runs it and exits.
+pub(super) fn run_command() {
+    let Some(arguments) = test_program::passed() else { return };
+    let run = || {
+        io::stdout().flush()?;
+        if let Some(Ok(stdout)) = STDOUT.get() {
+            rustix::stdio::dup2_stdout(stdout).map_err(io::Error::from)?;
+        }
+        cli::execute_with(&stories(arguments[0] == "worker")?, &arguments)
+    };
+    std::process::exit(cli::report_error(run()).into());
+}
+
+/// Returns the stories of this program by name. Only a worker has those that are expected to fail, and leaves the report of wrong
+/// settings to their tests.
+fn stories(is_worker: bool) -> Result<Vec<Story>, CommandError> {
+    let last = *LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut stories = Vec::new();
+    for test in std::iter::successors(last, |test| test.next.get().copied()) {
+        let settings = (test.settings)(Settings::default());
+        if !is_worker && !test.should_panic {
+            settings
+                .validate()
+                .map_err(|why| CommandError::Usage(format!("{}: {why}", test.program.test())))?;
+        }
+        if is_worker || !test.should_panic {
+            stories.push(test.to_story(&settings));
+        }
+    }
+    stories.sort_by_key(Story::name);
+    Ok(stories)
+}

@@ -1,0 +1,99 @@
+//! The runs of a test: the failures that it has kept, then its seeds.
+
+use std::cell::RefCell;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use super::Settings;
+use super::failure::Failure;
+use crate::campaign::{Finding, Pool, StoryTally, Unit, cores};
+use crate::error::CommandError;
+use crate::outcome::{Outcome, Verdict};
+use crate::seeds::{Seeds, VARIABLE};
+use crate::story::Story;
+
+/// The result of all runs.
+pub(super) enum End {
+    Holds,
+    /// No run has failed, but they show too little.
+    Undecided(String),
+    Fails(Box<Failure>),
+}
+
+/// A finding of the corpus.
+pub(super) struct Kept {
+    pub(super) path: PathBuf,
+    pub(super) finding: Finding,
+}
+
+/// Runs a story until it fails.
+pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandError> {
+    let mut pool = settings.limits.pool(cores());
+    let of_seed = |seed| Unit::new(story.name(), seed, None).under(settings.schedules.of(seed));
+    let is_replay = std::env::var_os(VARIABLE).is_some();
+    let mut corpus = if is_replay { Vec::new() } else { read_corpus(&settings.corpus, story)? };
+    let reduced = corpus.iter().map(|kept| kept.finding.unit());
+    if let Some(mut failure) = first_failure(&mut pool, reduced, &mut |_| {})? {
+        failure.kept = Some(corpus.swap_remove(failure.unit.tag));
+        return Ok(End::Fails(failure));
+    }
+    // After a change of the code, the whole run may still fail where the reduced one does not.
+    let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
+    let seeds = settings
+        .from
+        .map_or_else(|| Seeds::fresh(settings.seeds), |from| Seeds::counted(from, settings.seeds));
+    let units = whole.chain(seeds.or_from_environment().iter().map(|seed| of_seed(seed.0)));
+    let mut tally = StoryTally::new(story);
+    if let Some(failure) = first_failure(&mut pool, units, &mut |outcome| _ = tally.count(outcome))? {
+        return Ok(End::Fails(failure));
+    }
+    tally.add_warnings(false);
+    Ok(if tally.warnings.is_empty() { End::Holds } else { End::Undecided(tally.warnings.join("; ")) })
+}
+
+/// Returns the first of the units that fails, however many workers run them. Its tag is its index.
+fn first_failure(
+    pool: &mut Pool,
+    units: impl Iterator<Item = Unit>,
+    count: &mut dyn FnMut(&Outcome),
+) -> Result<Option<Box<Failure>>, CommandError> {
+    let first = RefCell::<Option<Box<Failure>>>::default();
+    let mut units = units.enumerate().map(|(tag, unit)| Unit { tag, ..unit });
+    let mut next = || if first.borrow().is_none() { units.next() } else { None };
+    pool.drive(&mut next, &mut |unit, outcome| {
+        count(&outcome);
+        let mut first = first.borrow_mut();
+        if outcome.verdict > Verdict::Excused && first.as_ref().is_none_or(|first| unit.tag < first.unit.tag)
+        {
+            *first = Some(Box::new(Failure { unit: unit.clone(), outcome, kept: None }));
+        }
+    })?;
+    Ok(first.into_inner())
+}
+
+/// Reads the findings of a story. Their names begin with that of the story.
+fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> {
+    let unreadable = |error| CommandError::Usage(format!("{}: {error}", folder.display()));
+    let entries = match std::fs::read_dir(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(unreadable)?,
+    };
+    let own = format!("{}-", story.name().replace('/', "."));
+    let mut corpus = Vec::new();
+    for entry in entries {
+        let path = entry.map_err(unreadable)?.path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let is_own = name.starts_with(&own);
+        match name.ends_with(".json").then(|| Finding::load(&path)) {
+            Some(Ok(finding)) if finding.story == story.name() => corpus.push(Kept { path, finding }),
+            // The test was renamed, and its files with it.
+            Some(Ok(finding)) if is_own => {
+                corpus.push(Kept { path, finding: Finding { story: story.name().into(), ..finding } });
+            }
+            Some(Err(why)) if is_own => return Err(CommandError::Usage(why)),
+            _ => {}
+        }
+    }
+    corpus.sort_by(|one, other| one.path.cmp(&other.path));
+    Ok(corpus)
+}

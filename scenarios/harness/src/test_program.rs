@@ -1,0 +1,126 @@
+//! A test program that is used as the command line for its stories.
+//!
+//! Its `main` belongs to Rust's test runner. So a command is passed in a variable, and the runner is told to run one of the
+//! stories, which carries out the command instead.
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+use std::process::Command;
+use std::sync::OnceLock;
+
+/// The variable with the arguments of the command.
+const VARIABLE: &str = "STORMGLASS_COMMAND";
+
+/// Separates the arguments in the variable.
+const SEPARATOR: u8 = 0x1f;
+
+/// The first argument of a test program that is to run a command.
+pub(crate) const KEYWORD: &str = "stormglass";
+
+static CURRENT: OnceLock<&'static TestProgram> = OnceLock::new();
+
+/// What the compiler knows about a test and its program.
+#[derive(Debug)]
+pub struct TestProgram {
+    /// The test's path, beginning with the name of its crate.
+    pub path: &'static str,
+    /// Its file, within the workspace.
+    pub file: &'static str,
+    /// The name of its package.
+    pub package: Option<&'static str>,
+    /// The name of the program, if it is a unit test of one.
+    pub binary: Option<&'static str>,
+    /// Whether it is in the folder `tests`.
+    pub is_integration: bool,
+}
+
+/// A target of a package, as cargo names it.
+pub(crate) struct Target {
+    pub(crate) kind: &'static str,
+    pub(crate) name: &'static str,
+}
+
+impl TestProgram {
+    /// Returns the test that has started workers or commands, if this is a test program.
+    pub(crate) fn current() -> Option<&'static TestProgram> {
+        CURRENT.get().copied()
+    }
+
+    /// Lets this test run the workers and commands of this program, unless another one does already.
+    pub(crate) fn adopt(&'static self) {
+        CURRENT.get_or_init(|| self);
+    }
+
+    /// Returns the name by which the test runner knows the test.
+    pub(crate) fn test(&self) -> &'static str {
+        self.path.split_once("::").map_or(self.path, |(_, test)| test)
+    }
+
+    pub(crate) fn target(&self) -> Target {
+        let of_crate = self.path.split("::").next().unwrap_or(self.path);
+        // The name of a crate has underscores where that of its file has hyphens.
+        let of_file = self.file.split(['/', '.']).rfind(|part| part.replace('-', "_") == of_crate);
+        match self.binary {
+            _ if self.is_integration => Target { kind: "test", name: of_file.unwrap_or(of_crate) },
+            Some(name) => Target { kind: "bin", name },
+            None => Target { kind: "lib", name: of_crate },
+        }
+    }
+
+    /// Returns the command with which cargo runs this program.
+    pub(crate) fn cargo_test(&self) -> String {
+        // Cargo runs a test in the folder of its package.
+        let package = self.package.filter(|_| !Path::new(self.file).exists());
+        let package = package.map_or_else(String::new, |name| format!(" -p {name}"));
+        let release = if cfg!(debug_assertions) { "" } else { " --release" };
+        match self.target() {
+            Target { kind: "lib", .. } => format!("cargo test{release}{package} --lib"),
+            Target { kind, name } => format!("cargo test{release}{package} --{kind} {name}"),
+        }
+    }
+
+    /// Makes a build of this program run a command.
+    pub(crate) fn pass(&self, command: &mut Command, arguments: &[OsString]) {
+        let arguments = arguments.join(OsStr::from_bytes(&[SEPARATOR]));
+        let only = [self.test(), "--exact", "--include-ignored", "--nocapture", "--test-threads=1"];
+        command.args(only).env(VARIABLE, arguments);
+    }
+}
+
+/// Adds the arguments of a command to the start of a build of this program, whether it is a test or not.
+pub(crate) fn pass_arguments(command: &mut Command, arguments: &[OsString]) {
+    match TestProgram::current() {
+        Some(program) => program.pass(command, arguments),
+        None => _ = command.args(arguments),
+    }
+}
+
+/// Returns the arguments of the command that this test program was started for.
+pub(crate) fn passed() -> Option<Vec<OsString>> {
+    let arguments = std::env::var_os(VARIABLE)?;
+    Some(
+        arguments
+            .as_bytes()
+            .split(|byte| *byte == SEPARATOR)
+            .map(|it| OsStr::from_bytes(it).into())
+            .collect(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_target_is_named_as_cargo_does() {
+        let command = |path, file, binary, is_integration| {
+            let program = TestProgram { path, file, package: Some("store"), binary, is_integration };
+            program.cargo_test().replace(" --release", "")
+        };
+        assert_eq!(command("store::tests::x", "src/lib.rs", None, false), "cargo test --lib");
+        assert_eq!(command("my_db::x", "src/lib.rs", Some("my-db"), false), "cargo test --bin my-db");
+        let in_workspace = command("two_words::a::x", "store/tests/two-words/a.rs", None, true);
+        assert_eq!(in_workspace, "cargo test -p store --test two-words");
+    }
+}

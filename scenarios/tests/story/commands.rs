@@ -1,0 +1,55 @@
+//! The test program as the command line for its stories.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::run;
+
+#[test]
+fn a_story_runs_in_a_campaign() {
+    let folder = tempfile::tempdir().unwrap();
+    let listed = run(folder.path(), &["stormglass", "list"]).has(0, &["story/failing/a_put_is_durable"]);
+    assert!(!listed.text.contains("clients_must_finish"), "it is expected to fail");
+    let words = ["stormglass", "fuzz", "story/passing/nodes", "--from", "0", "--seeds", "4", "--json", "-"];
+    let result: Value = serde_json::from_str(&run(folder.path(), &words).has(0, &[]).stdout).unwrap();
+    assert_eq!(result["stories"][0]["holds"], 4, "{result}");
+    run(folder.path(), &["stormglass", "determinism", "story/passing/nodes", "--seeds", "2"]).has(0, &[]);
+    run(folder.path(), &["stormglass", "explore", "story/passing/nodes"]).has(64, &["`native = true`"]);
+    run(folder.path(), &["stormglass", "--list"]).has(0, &["0 tests"]);
+}
+
+/// Returns whether gdb can run programs here, and says so if not.
+fn has_gdb() -> bool {
+    let ran = Command::new("gdb").args(["-batch", "-ex", "run", "true"]).output();
+    let works = ran.is_ok_and(|ran| String::from_utf8_lossy(&ran.stdout).contains("exited normally"));
+    if !works {
+        eprintln!("not tested: gdb is missing, or may not trace programs");
+    }
+    works
+}
+
+#[test]
+fn gdb_stops_at_breakpoints_and_at_the_failure() {
+    if !has_gdb() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let commands = ["rbreak failing::parse_reply", "run", "backtrace", "continue", "backtrace", "continue"];
+    let mut words = vec!["stormglass", "debug", "story/failing/a_process_panics:7", "--", "-batch"];
+    words.extend(commands.iter().flat_map(|command| ["-ex", command]));
+    let ran = run(folder.path(), &words).has(0, &["rust_panic", "stormglass_failure"]);
+    let frames = ran.text.lines().filter(|line| line.starts_with('#') && line.contains("parse_reply"));
+    assert!(frames.count() >= 2 && !ran.text.contains("can change this machine"), "{}", ran.text);
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn an_executable_leaves_a_core_file() {
+    if !has_gdb() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let words = ["stormglass", "debug", "story/failing/an_executable_aborts:1", "--cores", "cores"];
+    run(folder.path(), &words).has(1, &["shell-1000.core", "SIGABRT", "__libc_start_main"]);
+}

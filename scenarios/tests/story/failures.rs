@@ -1,0 +1,47 @@
+//! What a story does with a failure.
+
+use std::fs;
+use std::path::Path;
+
+use super::{Ran, run};
+
+/// The exit code of a test program with a failure.
+const FAILED: i32 = 101;
+
+fn test(folder: &Path, variables: &[&str], name: &str) -> Ran {
+    run(folder, &[variables, &["--ignored", name]].concat())
+}
+
+#[test]
+fn a_failure_is_reduced_explained_and_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let test = |variables| test(folder.path(), variables, "a_put_is_durable");
+    let first = test(&[]).has(FAILED, &["NOT LINEARIZABLE", "all it takes: one power loss"]);
+    let page = fs::read_to_string(first.after("page:    file://")).unwrap();
+    assert!(page.contains("power loss"));
+    let (file, _) = first.after("kept:").split_once(',').unwrap();
+    let (variable, command) = first.after("replay:").split_once(' ').unwrap();
+    assert!(command.ends_with("--test story failing::a_put_is_durable"), "{command}");
+
+    let again = test(&[]).has(FAILED, &[&format!("-- stormglass replay {file}")]);
+    assert_eq!(again.after("NOT LINEARIZABLE"), first.after("NOT LINEARIZABLE"));
+    run(folder.path(), &["stormglass", "replay", file]).has(1, &[first.after("NOT LINEARIZABLE")]);
+    let by_seed = [variable];
+    test(&by_seed).has(FAILED, &[first.after("NOT LINEARIZABLE")]);
+    test(&["SYNCS_FOLDER=1"]).has(0, &["1 passed"]);
+}
+
+#[test]
+fn a_kept_failure_runs_first_and_must_be_readable() {
+    let folder = tempfile::tempdir().unwrap();
+    let test = |variables| test(folder.path(), variables, "a_process_panics");
+    let first =
+        test(&["STORMGLASS_SEED=99"]).has(FAILED, &["seed 99: PANIC on server", "a reply with \\u{1b}[2J"]);
+    assert!(!first.text.contains("\x1b[2J"));
+    test(&[]).has(FAILED, &["seed 99: "]);
+    let file = folder.path().join("kept/story.failing.a_process_panics-99.json");
+    fs::write(&file, "<<<<<<< HEAD").unwrap();
+    test(&[]).has(FAILED, &["a_process_panics-99.json: not JSON"]);
+    fs::remove_file(file).unwrap();
+    test(&[]).has(FAILED, &["seed 7: "]);
+}

@@ -1,0 +1,48 @@
+//! Tests of `#[stormglass::story]`. Those that fail on purpose are in [`failing`], and run in another start of this program.
+#![forbid(unsafe_code)]
+#![cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
+
+mod commands;
+mod failing;
+mod failures;
+mod passing;
+
+use std::path::Path;
+use std::process::Command;
+
+/// The result of another start of this program.
+struct Ran {
+    code: Option<i32>,
+    stdout: String,
+    /// Both streams.
+    text: String,
+}
+
+/// Runs this program in a folder, with variables that are written `NAME=value` before the arguments.
+fn run(folder: &Path, words: &[&str]) -> Ran {
+    let variables: Vec<_> = words.iter().map_while(|word| word.split_once('=')).collect();
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.args(&words[variables.len()..]).env_remove("STORMGLASS_SEED").envs(variables);
+    let output = command.env("RUST_BACKTRACE", "0").current_dir(folder).output().unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    let text = format!("{stdout}{}", String::from_utf8_lossy(&output.stderr));
+    Ran { code: output.status.code(), stdout, text }
+}
+
+impl Ran {
+    #[track_caller]
+    fn has(self, code: i32, parts: &[&str]) -> Ran {
+        assert_eq!(self.code, Some(code), "{}", self.text);
+        for part in parts {
+            assert!(self.text.contains(part), "no `{part}` in:\n{}", self.text);
+        }
+        self
+    }
+
+    /// Returns what follows a label on its line.
+    #[track_caller]
+    fn after(&self, label: &str) -> &str {
+        let Some((_, rest)) = self.text.split_once(label) else { panic!("no `{label}` in:\n{}", self.text) };
+        rest.lines().next().unwrap_or_default().trim()
+    }
+}
