@@ -1,9 +1,4 @@
 //! Stories that other tests run.
-#![expect(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    reason = "code that does not know the simulator"
-)]
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};

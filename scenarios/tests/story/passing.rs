@@ -1,9 +1,5 @@
 //! What a story may use.
-#![expect(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    reason = "code that does not know the simulator"
-)]
+#![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
 
 use std::time::{Duration, SystemTime};
 
