@@ -158,12 +158,15 @@ mod strategy;
     not(target_feature = "crt-static")
 ))]
 mod syscall;
+#[doc(hidden)]
+pub mod text;
 pub mod time;
 mod timers;
 mod world;
 
 pub use config::Config;
 pub use engine::crash_point::CrashPoint;
+pub use engine::waits::Waiting;
 pub use node_id::NodeId;
 pub use outcome::{Finding, FindingKind, Outcome, Tally};
 pub use random::{Decision, Overrides, Ratio};
@@ -226,6 +229,7 @@ pub mod schedule {
 
 /// The trace of a run: what code under test can add to it. Events are written by the world itself.
 pub mod trace {
+    pub use crate::engine::trace::output::Output;
     pub use crate::engine::trace::{is_written, operation, state};
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use stormglass_sim::text::span;
+
 /// Parses a duration: `60s`, `500ms`, `2m`, `1h`; a number alone is seconds.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let wrong = || format!("'{text}' is not a duration: write 500ms, 60s, 2m or 1h");
@@ -43,28 +45,6 @@ pub fn bytes(text: &str) -> Result<u64, String> {
         _ => return Err(wrong()),
     };
     number.checked_mul(factor).filter(|bytes| *bytes > 0).ok_or_else(wrong)
-}
-
-/// Formats a duration with three significant digits, in the largest unit that does not make it less than 1.
-pub fn span(duration: Duration) -> String {
-    let nanos = duration.as_nanos() as f64;
-    for (unit, size) in [("s", 1e9), ("ms", 1e6), ("µs", 1e3)] {
-        let amount = nanos / size;
-        if amount >= 0.9995 {
-            let decimals = if amount >= 99.95 {
-                0
-            } else if amount >= 9.995 {
-                1
-            } else {
-                2
-            };
-            let text = format!("{amount:.decimals$}");
-            let text =
-                if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { &text };
-            return format!("{text} {unit}");
-        }
-    }
-    format!("{nanos} ns")
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::options::Metadata;
 use super::pages::to_usize;
 use super::tree::Ino;
 use crate::random::DiskDetail;
+use crate::text::preview;
 use std::io;
 use std::rc::Rc;
 
@@ -28,6 +29,9 @@ impl Disk {
     ) -> io::Result<usize> {
         let (path, len) = (self.path_of(handle), buffer.len() as u64);
         let result = self.read_inner(handle, &path, buffer, offset, draw);
+        if let Ok(count @ 1..) = result {
+            self.recorder.detail(|| preview(&buffer[..count]));
+        }
         self.recorder.note("read", &path, (offset, len), result, |count| *count as u64)
     }
 
@@ -84,6 +88,7 @@ impl Disk {
             _ => offset,
         };
         let result = self.write_inner(handle, &path, data, offset, draw);
+        self.recorder.detail(|| preview(data));
         self.recorder.note("write", &path, (offset, data.len() as u64), result, |count| *count as u64)
     }
 

@@ -208,10 +208,19 @@ impl Disk {
         self.recorder.take()
     }
 
-    /// Passes the recorded events to `act`, and forgets them.
+    /// Sets whether events get details for a trace.
+    pub(crate) fn record_details(&mut self, on: bool) {
+        self.recorder.is_detailed = on;
+    }
+
+    /// Passes the recorded events to `act`, each with its detail, and forgets them.
     #[inline]
-    pub(crate) fn drain_events(&mut self, act: impl FnMut(&DiskEvent)) {
-        self.recorder.events.iter().for_each(act);
+    pub(crate) fn drain_events(&mut self, mut act: impl FnMut(&DiskEvent, Option<&str>)) {
+        let mut details = self.recorder.details.iter().peekable();
+        for (index, event) in self.recorder.events.iter().enumerate() {
+            act(event, details.next_if(|(of, _)| *of == index).map(|(_, text)| text.as_str()));
+        }
+        self.recorder.details.clear();
         self.recorder.events.clear();
     }
 

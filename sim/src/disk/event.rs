@@ -27,11 +27,24 @@ pub struct DiskEvent {
 pub(super) struct Recorder {
     pub(super) on: bool,
     pub(super) events: Vec<DiskEvent>,
+    /// Whether events get details.
+    pub(super) is_detailed: bool,
+    /// The data of a read or write, the effect of an `open`, or the losses of a power loss, by the index of the event.
+    pub(super) details: Vec<(usize, String)>,
 }
 
 impl Recorder {
     pub(super) fn take(&mut self) -> Vec<DiskEvent> {
+        self.details.clear();
         std::mem::take(&mut self.events)
+    }
+
+    /// Adds a detail to the next event.
+    #[inline]
+    pub(super) fn detail(&mut self, text: impl FnOnce() -> String) {
+        if self.on && self.is_detailed {
+            self.details.push((self.events.len(), text()));
+        }
     }
 
     /// Records a fault, before the operation that it affects.

@@ -13,6 +13,7 @@ mod history;
 mod inode;
 mod journal;
 mod links;
+mod losses;
 mod names;
 mod options;
 mod pages;

@@ -50,12 +50,14 @@ impl Disk {
                 if options.truncate && !matches!(self.tree.file(ino), Err(Errno::Invalid)) {
                     self.check_metadata(normalized, draw)?;
                     self.resize(ino, 0)?;
+                    self.recorder.detail(|| "truncated".into());
                 }
                 ino
             }
             (None, Some(place)) if options.create || options.create_new => {
                 self.check_metadata(normalized, draw)?;
                 let pages = Pages::new(u64::from(self.config.block_size));
+                self.recorder.detail(|| "created".into());
                 self.make(place, Kind::File(pages))
             }
             _ => return Err(Errno::NoEntry.into()),

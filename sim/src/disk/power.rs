@@ -2,6 +2,7 @@
 
 use super::device::Disk;
 use super::draw::{Draw, happens};
+use super::losses::Before;
 use super::pages::to_usize;
 use super::tree::{Ino, Tree};
 use crate::random::{DiskDetail, Ratio};
@@ -79,6 +80,7 @@ impl Disk {
             decided => decided,
         };
         let mut outage = Outage { how, lost_rate: self.config.unsynced_lost, draw, lost: 0 };
+        let before = self.recorder.is_detailed.then(|| Before::of(&self.tree));
         self.handles.clear();
         self.journal.power_loss(&mut self.tree, || !outage.loses(DiskDetail::DirectoryChangeLost));
         self.tree.restart();
@@ -93,6 +95,11 @@ impl Disk {
             self.used += pages.len();
         }
         let lost = outage.lost;
+        if let Some(losses) =
+            before.map(|before| before.losses(&self.tree)).filter(|losses| !losses.is_empty())
+        {
+            self.recorder.detail(|| losses.join("\n"));
+        }
         self.recorder.incident("power_loss", lost);
     }
 

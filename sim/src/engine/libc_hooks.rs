@@ -3,7 +3,7 @@
 use std::backtrace::Backtrace;
 
 use crate::engine::property::found;
-use crate::engine::{CONTEXT, ThreadContext, real_files, report};
+use crate::engine::{CONTEXT, ThreadContext, real_files, report, trace};
 use crate::guard::{self, Hooks};
 use crate::outcome::{Finding, FindingKind};
 use crate::random::DecisionKind;
@@ -12,7 +12,8 @@ use crate::random::DecisionKind;
 pub(crate) fn install() {
     guard::install(Hooks { monotonic_now, wall_now, fill_random, host_name, refused });
     guard::changes::decide_with(real_files::permission);
-    guard::progress::report_with(report::with_running_step);
+    guard::output::collect_with(trace::output::collect);
+    guard::progress::report_with(report::with_running_step, report::blocks);
 }
 
 /// Calls `f` with this thread's context. The simulator never asks libc for time or random bytes while it

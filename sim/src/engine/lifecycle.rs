@@ -233,6 +233,7 @@ pub(crate) fn stop(node: NodeId, death: StopKind) {
                 StopKind::Exit => "exit",
                 StopKind::PowerLoss => "power off",
             };
+            world.end_lines(node);
             world.record_node(node, what, 0);
             let mut exec = context.executor.borrow_mut();
             let its_own = exec.is_running(context.task.get(), node);

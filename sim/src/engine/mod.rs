@@ -19,6 +19,7 @@ pub(crate) mod report;
 mod state;
 pub(crate) mod stream;
 pub(crate) mod trace;
+pub(crate) mod waits;
 
 pub(crate) use context::{
     CONTEXT, ContextOfWorld, ThreadContext, fenced_error, is_simulated, mark_shared_access,

@@ -75,6 +75,7 @@ impl WorldState {
         let mut disk = state.disk.take().unwrap_or_else(|| {
             let mut disk = Box::new(Disk::numbered(DiskConfig::default(), node.index() as u32));
             disk.record_events(true);
+            disk.record_details(self.trace.is_some());
             disk
         });
         if state.disk_stream == StreamId::NONE {
@@ -86,11 +87,11 @@ impl WorldState {
     }
 
     pub(crate) fn put_disk(&mut self, node: NodeId, mut disk: Box<Disk>) {
-        disk.drain_events(|event| self.record_disk(node, event));
+        disk.drain_events(|event, detail| self.record_disk(node, event, detail));
         self.nodes[node.index()].disk = Some(disk);
     }
 
-    fn record_disk(&mut self, node: NodeId, event: &DiskEvent) {
+    fn record_disk(&mut self, node: NodeId, event: &DiskEvent, detail: Option<&str>) {
         let result = event.result.unwrap_or_else(|errno| u64::MAX - u64::from(errno.unsigned_abs()));
         let a = crate::random::name_hash(&event.path) ^ crate::random::name_hash(event.op);
         self.record(code::DISK, node, a, mix(event.offset) ^ mix(event.len ^ 1) ^ result, |line, _| {
@@ -99,9 +100,14 @@ impl WorldState {
                 .field("offset", event.offset)
                 .field("len", event.len);
             match event.result {
+                // That of `open` is a handle.
+                Ok(_) if event.op == "open" => line.field("result", 0),
                 Ok(count) => line.field("result", count),
                 Err(errno) => line.text("error", &std::io::Error::from_raw_os_error(errno).to_string()),
             };
+            if let Some(detail) = detail {
+                line.text(if matches!(event.op, "read" | "write") { "payload" } else { "message" }, detail);
+            }
             if let Some(fault) = &event.fault {
                 line.text("fault", &format!("{fault:?}"));
             }

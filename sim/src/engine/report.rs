@@ -4,10 +4,11 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 
 use crate::NodeId;
-use crate::engine::executor::{TaskInfo, Wait};
+use crate::engine::executor::TaskInfo;
 use crate::engine::lifecycle;
 use crate::engine::property::found;
-use crate::engine::{CONTEXT, ThreadContext, WorldState};
+use crate::engine::waits::{self, describe, what};
+use crate::engine::{CONTEXT, ThreadContext};
 use crate::outcome::FindingKind;
 
 /// The maximum number of tasks that a report names.
@@ -39,6 +40,22 @@ pub(crate) fn never_returns() -> ! {
     // If stderr is closed, the message is lost.
     let _ = std::io::stderr().write_all(message.as_bytes());
     std::process::abort();
+}
+
+/// Describes the running task, which blocks the thread of the world, and what the others wait for.
+#[cold]
+pub(crate) fn blocks() -> String {
+    let backtrace = crate::guard::without_forks(|| std::backtrace::Backtrace::force_capture().to_string());
+    let wait = waits::primitive(&backtrace).unwrap_or("for a lock, a channel or a thread of std");
+    let place = waits::place(&backtrace).map_or_else(String::new, |place| format!(", in {place}"));
+    let mut text = format!(
+        "{} is blocked: it waits {wait}{place}\nOnly another task could release it, but all share one thread. Use the locks \
+         and channels of `sim::sync`, and `.await`",
+        running()
+    );
+    let others = CONTEXT.with(|context| waits::all(context, &[], Some(context.task.get())));
+    text.extend(others.iter().take(NAMED / 2).flat_map(|other| ["\n", &other.text]));
+    text
 }
 
 /// Records that tasks ran for longer than the limit at one instant. Names the last one.
@@ -107,30 +124,4 @@ fn waiting(context: &ThreadContext) -> String {
         write!(text, "; {error}").expect("writing to memory cannot fail");
     }
     text
-}
-
-fn describe(world: &WorldState, task: &TaskInfo) -> String {
-    let site = task.site.map_or_else(String::new, |site| format!(" (spawned at {site})"));
-    format!("task {} of node '{}'{site}", task.serial, world.node_name(task.node))
-}
-
-fn what(world: &WorldState, context: &ThreadContext, wait: Wait) -> String {
-    match wait {
-        Wait::Nothing => {
-            "for something outside of the simulator's control, such as a channel or a lock".to_owned()
-        }
-        Wait::Sleep => "for a timer that cannot fire".to_owned(),
-        Wait::Join(key) => match context.executor.borrow().info(key) {
-            Some(task) => format!("for {}", describe(world, &task)),
-            None => "for a task that has ended".to_owned(),
-        },
-        Wait::Datagram(port) => format!("for a datagram at port {port}"),
-        Wait::Accept(port) => format!("for a connection at port {port}"),
-        Wait::Stream(place, wait_for) => world.describe_stream(place, wait_for),
-        Wait::Reply(node) => format!("for a reply from node '{}'", world.node_name(node)),
-        Wait::Request(port) => format!("for a request at port {port}"),
-        Wait::Events => "for an event of its files, sockets and timers".to_owned(),
-        Wait::Disk => "for the disk".to_owned(),
-        Wait::Signal => "for a signal".to_owned(),
-    }
 }

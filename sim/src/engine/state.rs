@@ -14,7 +14,9 @@ use super::lifecycle::{Factory, Node};
 use super::property::Properties;
 use super::real_files::RealFiles;
 use super::stream::Stream;
+use super::trace::output::Printed;
 use super::trace::{Trace, code};
+use super::waits::Misses;
 use crate::config::Config;
 use crate::network::{Net, Rules};
 use crate::outcome::Finding;
@@ -83,6 +85,8 @@ pub(crate) struct WorldState {
     /// The wakers to call once no borrow is held.
     pub(crate) wakers: Vec<std::task::Waker>,
     pub(crate) real_files: RealFiles,
+    pub(crate) printed: Printed,
+    pub(crate) misses: Misses,
 }
 
 /// The panic payload that aborts a step which does not yield.
@@ -132,6 +136,8 @@ impl WorldState {
             named: FxHashMap::with_hasher(rustc_hash::FxBuildHasher),
             wakers: Vec::new(),
             real_files: RealFiles::new(),
+            printed: Printed::new(),
+            misses: Misses::new(),
         }
     }
 
@@ -179,6 +185,8 @@ impl WorldState {
         self.schedule_stream = StreamId::NONE;
         self.named.clear();
         self.real_files = RealFiles::new();
+        self.printed = Printed::new();
+        self.misses = Misses::new();
     }
 
     #[inline]

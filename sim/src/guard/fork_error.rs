@@ -12,9 +12,17 @@ pub enum ForkError {
     /// The fork ended before it returned, for example by a panic or a signal.
     #[error("the process of the world ended early ({0})")]
     Ended(String),
-    /// The code of a process in the world runs without blocking. Contains its name and where it was started.
-    #[error(
-        "{0} has run for {1:?} without waiting for anything: it computes, spins, or waits for a lock in C code"
-    )]
+    /// The code of a process in the world runs without blocking. Contains its name and where it was started. With a
+    /// duration of zero, an ordinary node has blocked the thread of the world, and the text says where.
+    #[error("{}", hangs(.0, *.1))]
     Hangs(String, Duration),
+}
+
+fn hangs(step: &str, time: Duration) -> String {
+    if time.is_zero() {
+        return step.to_owned();
+    }
+    format!(
+        "{step} has run for {time:?} without waiting for anything: it computes, spins, or waits for a lock in C code"
+    )
 }

@@ -20,6 +20,8 @@
 //! | `gethostname`, `uname` | the node's name, and the same system on all machines |
 //! | `clock_nanosleep`, `nanosleep`, `usleep`, `sleep`, `poll` without files | refused, and returns at once |
 //! | a futex wait with a timeout (`Condvar::wait_timeout`, `park_timeout`, …) | refused, `ETIMEDOUT` |
+//! | a futex wait without a timeout (`Mutex::lock`, `recv`, …), after [`refuse_files`] | ends the run if no thread releases it within seconds |
+//! | writing to the standard output or error | [collected](crate::trace::Output) |
 //! | changing files or folders, on a node, after [`refuse_files`] | refused, `EACCES` |
 //! | `pthread_create`, `fork`, `posix_spawn`, `posix_spawnp` | refused, `EAGAIN` |
 //! | `socket`, `getaddrinfo`, `gethostbyname` | refused, `EACCES`, `EAI_FAIL`, null |
@@ -86,6 +88,7 @@ mod fresh_thread;
     not(target_feature = "crt-static")
 ))]
 pub(crate) mod interpose;
+pub(crate) mod output;
 mod remains;
 mod standing;
 
@@ -93,12 +96,13 @@ use std::cell::Cell;
 use std::sync::OnceLock;
 
 pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
-pub(crate) use fork::progress;
 pub use fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 #[doc(hidden)]
 pub use fork::{in_place_of_fork, processor_time_of_children};
+pub(crate) use fork::{may_have_logger, progress};
 pub use fork_error::ForkError;
 pub use fresh_thread::on_fresh_thread;
+pub use output::without_capture;
 pub use remains::refuse_files;
 pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
 use standing::{Restored, Standing};
@@ -116,6 +120,10 @@ pub const COVERED: bool = cfg!(all(
     any(target_env = "gnu", target_env = "musl"),
     not(target_feature = "crt-static")
 ));
+
+/// The exit code of a program in which a node has blocked a world that nothing watches. The report is on the standard error.
+#[doc(hidden)]
+pub const BLOCKED: i32 = 75;
 
 /// The answers of a world, for the node whose code is running on this thread.
 ///

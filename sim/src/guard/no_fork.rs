@@ -48,9 +48,14 @@ pub fn on_watched_thread<R: Send + 'static>(
     Ok(on_fresh_thread(hash_seed, stack_size, f))
 }
 
+/// Returns true: on this platform the executable is not examined.
+pub(crate) fn may_have_logger() -> bool {
+    true
+}
+
 pub(crate) mod progress {
     use std::fmt::Arguments;
 
     /// Does nothing: on this platform worlds are not watched.
-    pub(crate) fn report_with(_: fn(&mut dyn FnMut(u64, bool, Arguments<'_>))) {}
+    pub(crate) fn report_with(_: fn(&mut dyn FnMut(u64, bool, Arguments<'_>)), _: fn() -> String) {}
 }

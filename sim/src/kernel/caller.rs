@@ -72,10 +72,14 @@ impl Caller<'_> {
             if timer.is_none() {
                 timer.set(timeout.map(time::sleep));
             }
-            match timer.as_mut().as_pin_mut() {
-                Some(timer) => timer.poll(cx).map(|()| Ok(None)),
-                None => Poll::Pending,
+            let Some(timer) = timer.as_mut().as_pin_mut() else { return Poll::Pending };
+            // A report names what the call waits for, rather than its timeout.
+            let wait = CONTEXT.with(|context| context.wait.get());
+            let poll = timer.poll(cx);
+            if matches!(wait, Wait::Events | Wait::Futex) {
+                CONTEXT.with(|context| context.wait.set(wait));
             }
+            poll.map(|()| Ok(None))
         })
         .await
     }

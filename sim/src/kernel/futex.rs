@@ -11,6 +11,8 @@ use libc::pid_t;
 use super::caller::{Arguments, Caller};
 use super::clock::Clock;
 use super::failure::{Result, ensure, errno, refuse};
+use crate::engine::CONTEXT;
+use crate::engine::executor::Wait;
 
 const PRIORITIES: &str = "a futex operation other than waiting, waking and requeueing: locks with priorities are not \
      simulated; use those of std or parking_lot";
@@ -153,6 +155,7 @@ impl Caller<'_> {
                 futexes.add(key, sleeper.clone());
                 sleeper
             });
+            CONTEXT.with(|context| context.wait.set(Wait::Futex));
             if sleeper.key.get().is_none() { Poll::Ready(Ok(0)) } else { Poll::Pending }
         });
         let waited = waited.await;

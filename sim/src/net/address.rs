@@ -172,6 +172,7 @@ impl WorldState {
         let names: Vec<&str> = self.nodes.iter().map(|node| &*node.name).collect();
         let message = format!("no node has the name '{host}'; the nodes are {}", names.join(", "));
         let asks_without_end = CONTEXT.with(|context| {
+            self.miss_name(context.node.get(), host);
             context.untimed_calls.set(context.untimed_calls.get() + WEIGHT);
             context.exceeds_untimed_calls()
         });

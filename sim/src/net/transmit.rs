@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 use std::task::Waker;
 
-use crate::NodeId;
 use crate::engine::lifecycle::NodeStatus;
 use crate::engine::trace::{Line, code};
 use crate::engine::{ThreadContext, WorldState, mark_shared_access};
 use crate::link::{Wire, nanos};
-use crate::network::{Buffer, Content, Envelope, Fate, Header, Label, Message};
+use crate::network::{Buffer, Content, Envelope, Fate, Header, Label, Message, Status, tcp};
 use crate::random::{DecisionKind, StreamId, StreamName, mix, scale};
 use crate::timers::{Kind, Planned};
+use crate::{NodeId, text};
 
 /// The latency of a message from a node to itself, in nanoseconds.
 const LOOPBACK: u64 = 10_000;
@@ -79,13 +79,9 @@ impl WorldState {
 
     /// The slow path of sending: for a link with faults or rules, for its first message, and when tracing.
     fn apply_link_faults(&mut self, index: u32) {
-        let Header { from, to, label, .. } = self.net.messages.get(index).header;
+        let Header { from, to, .. } = self.net.messages.get(index).header;
         if self.trace.is_some() {
-            let size = self.net.messages.get(index).payload.len() as u64;
-            self.write_event(code::SEND, from, |line, world| {
-                line.text("to", world.node_name(to));
-                describe(line, world, label, size);
-            });
+            self.write_send(index);
         }
         let link = self.net.link_mut(from, to);
         if link.cut {
@@ -134,6 +130,37 @@ impl WorldState {
             self.schedule_arrival(copy, stream, 0);
         }
         self.schedule_arrival(index, stream, extra);
+    }
+
+    /// Writes the sending of a message into the trace.
+    #[cold]
+    fn write_send(&mut self, index: u32) {
+        let Message { header: Header { from, to, label, content, .. }, payload } =
+            self.net.messages.get(index);
+        let (from, to, label) = (*from, *to, *label);
+        let segment = matches!(content, Content::Segment(_)).then(|| tcp::Header::decode(payload)).flatten();
+        let data = match content {
+            Content::Datagram { .. } | Content::Packet(_) => &payload[..],
+            Content::Segment(_) => payload.get(tcp::HEADER..).unwrap_or_default(),
+            _ => &[],
+        };
+        let data = match content {
+            Content::Reply { status: Status::NoListener, .. } => {
+                Some("refused: nothing listens on the port".to_owned())
+            }
+            _ => (!data.is_empty()).then(|| text::preview(data)),
+        };
+        let size = payload.len() as u64;
+        if let (Some(trace), Some(data)) = (&mut self.trace, data) {
+            trace.describe_bytes(data);
+        }
+        self.write_event(code::SEND, from, |line, world| {
+            line.text("to", world.node_name(to));
+            describe(line, world, label, size);
+            if let Some(tcp::Header { source, target, seq, .. }) = segment {
+                line.field("from_port", source.into()).field("to_port", target.into()).field("seq", seq);
+            }
+        });
     }
 
     /// Applies the first rule that selects the message. Flips the bit of a corrupted one; other effects are

@@ -166,6 +166,12 @@ impl Ports {
         ports.map(|(index, port)| PortKey { index: index as u32, generation: port.generation }).collect()
     }
 
+    /// Returns the numbers of the open ports of a node.
+    pub(crate) fn numbers_of(&self, node: NodeId) -> impl Iterator<Item = u16> {
+        let names = self.slots.iter().filter_map(|port| Some(port.binding?.name));
+        names.filter(move |name| name.node() == node).map(PortName::number)
+    }
+
     /// Frees the slot of a port whose inbox is empty.
     pub(super) fn close(&mut self, key: PortKey, wakers: &mut Vec<Waker>) {
         self.at(key.index).vacate(wakers);

@@ -42,6 +42,7 @@ mod linked;
 mod options;
 
 pub use exec::{Exit, Program, Stream, check_tracing, write_cores_to};
+pub(crate) use linked::stacks;
 pub use options::Options;
 
 use std::future::Future;

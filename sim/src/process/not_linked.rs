@@ -16,3 +16,7 @@ pub(super) mod space {
 pub(super) fn on_threads<F: Future>(test: F) -> F {
     test
 }
+
+pub(crate) fn stacks() -> Vec<crate::engine::waits::Stack> {
+    Vec::new()
+}

@@ -13,6 +13,7 @@ use std::time::Duration;
 use crate::config::Config;
 use crate::engine::candidates::Candidates;
 use crate::engine::executor::TaskKey;
+use crate::engine::waits::{self, Waiting};
 use crate::engine::{CONTEXT, ThreadContext, libc_hooks, panics, trace, with_world};
 use crate::guard::Owner;
 use crate::net::rpc::forget_connections;
@@ -114,7 +115,9 @@ impl Sim {
     /// where they are, and another `run` continues from there.
     pub fn run<F: Future>(&mut self, f: impl FnOnce(World) -> F) -> Outcome<F::Output> {
         let tracing = CONTEXT.with(|context| context.world.borrow().trace.is_some());
-        let _logs = tracing.then(|| tracing::subscriber::set_default(trace::subscriber()));
+        if tracing {
+            trace::logs::begin_on_world_thread();
+        }
         let value = CONTEXT.with(|context| {
             context.running.set(true);
             context.stop.set(false);
@@ -133,11 +136,26 @@ impl Sim {
             // Nothing can handle them any more.
             let panics = std::mem::take(&mut context.world.borrow_mut().panics);
             panics.iter().filter_map(Weak::upgrade).for_each(|panic| panic.settle());
+            context.world.borrow_mut().end_all_lines();
             context.running.set(false);
             context.node.set(NodeId::WORLD);
             value
         });
         self.outcome(value)
+    }
+
+    /// Sets how the standard streams of this program show what nodes print.
+    pub fn output(&mut self, output: trace::output::Output) {
+        with_world(|world| world.printed.shown = output);
+    }
+
+    /// Returns what the test, each task and each thread waited for when the last run ended, after the nodes that have ended with
+    /// an error and the addresses at which nothing answers.
+    ///
+    /// With `places`, threads are told with their function and line, which takes as long as a backtrace.
+    pub fn waits(&self, places: bool) -> Vec<Waiting> {
+        let stacks = if places { crate::process::stacks() } else { Vec::new() };
+        CONTEXT.with(|context| waits::all(context, &stacks, None))
     }
 
     fn outcome<T>(&self, value: Option<T>) -> Outcome<T> {
@@ -189,6 +207,8 @@ impl Drop for Sim {
             let mut nodes = std::mem::take(&mut context.world.borrow_mut().nodes);
             nodes.clear();
             context.world.borrow_mut().nodes = nodes;
+            context.world.borrow_mut().end_all_lines();
+            trace::logs::end_on_world_thread();
             guard::end_world();
             forget_connections();
             panics::take();

@@ -15,6 +15,7 @@ mod machine;
 mod memory;
 mod network;
 mod options;
+mod output;
 mod same_code;
 mod statics;
 mod threads;

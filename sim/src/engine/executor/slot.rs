@@ -55,6 +55,8 @@ pub(crate) enum Wait {
     Disk,
     /// Files, sockets or timers, in a call of libc.
     Events,
+    /// Another thread of its process.
+    Futex,
     /// A signal.
     Signal,
 }
@@ -108,6 +110,7 @@ pub(crate) type Removed = (Option<Pin<Box<dyn Runnable>>>, Option<Waker>);
 
 /// The description of a task in reports.
 pub(crate) struct TaskInfo {
+    pub(crate) key: TaskKey,
     pub(crate) node: NodeId,
     pub(crate) serial: u64,
     pub(crate) site: Option<&'static Location<'static>>,
@@ -142,6 +145,6 @@ impl Slot {
     }
 
     pub(super) fn info(&self) -> TaskInfo {
-        TaskInfo { node: self.node, serial: self.serial, site: self.site, wait: self.wait }
+        TaskInfo { key: self.key, node: self.node, serial: self.serial, site: self.site, wait: self.wait }
     }
 }

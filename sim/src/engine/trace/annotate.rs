@@ -63,6 +63,11 @@ impl Trace {
         self.memory.payload = Some(payload::describe(payload));
     }
 
+    /// Keeps the text of bytes for the send event, unless the value that they encode is described.
+    pub(crate) fn describe_bytes(&mut self, text: String) {
+        self.memory.payload.get_or_insert(text);
+    }
+
     /// Remembers the event that cut a link.
     pub(crate) fn remember_cut(&mut self, from: NodeId, to: NodeId, event: u64) {
         self.memory.cuts.insert((from, to), event);

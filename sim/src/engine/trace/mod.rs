@@ -6,12 +6,12 @@
 
 mod annotate;
 mod line;
-mod logs;
+pub(crate) mod logs;
+pub(crate) mod output;
 mod payload;
 
 pub use annotate::{is_written, operation, state};
 pub(crate) use line::Line;
-pub(crate) use logs::subscriber;
 
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState};

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
 /// The most bytes of a payload that a trace contains.
-const LONGEST: usize = 240;
+const LONGEST: usize = 1000;
 
 /// Returns a value as text, cut off where it becomes too long.
 ///

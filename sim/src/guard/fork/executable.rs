@@ -104,13 +104,57 @@ fn base() -> usize {
     base
 }
 
-fn read() -> io::Result<Vec<Variable>> {
-    let (file, base) = (File::open("/proc/self/exe")?, base());
+/// Returns whether this program implements `log::Log` outside of this crate, or has no symbols that could tell. The methods of a
+/// logger are called through pointers, so the optimiser keeps their symbols.
+pub(crate) fn may_have_logger() -> bool {
+    static ANSWER: OnceLock<bool> = OnceLock::new();
+    *ANSWER.get_or_init(|| crate::guard::suspend(|| find_logger().unwrap_or(true)))
+}
+
+fn find_logger() -> io::Result<bool> {
+    /// The method in the two manglings of Rust.
+    const METHOD: [&[u8]; 2] = [b"$log..Log$GT$3log", b"3log3Log3log"];
+    const KNOWN: [&str; 3] = ["NopLogger", "GlobalLogger", "stormglass_sim"];
+    let file = File::open("/proc/self/exe")?;
+    let (_, sections) = sections(&file)?;
+    let table = sections.iter().find(|it| it.sh_type == SYMBOLS).ok_or(io::ErrorKind::NotFound)?;
+    let names = sections.get(table.sh_link as usize).ok_or(io::ErrorKind::InvalidData)?;
+    let (mut buffer, mut done, mut has_own) = (vec![0; 1 << 16], 0, false);
+    while done < names.sh_size {
+        buffer.truncate((names.sh_size - done) as usize);
+        file.read_exact_at(&mut buffer, names.sh_offset + done)?;
+        let whole = buffer.iter().rposition(|byte| *byte == 0).map_or(buffer.len(), |end| end + 1);
+        // SAFETY: two valid slices.
+        let occurs = |part: &&[u8]| unsafe {
+            !libc::memmem(buffer.as_ptr().cast(), whole, part.as_ptr().cast(), part.len()).is_null()
+        };
+        for method in METHOD.into_iter().filter(occurs).map(String::from_utf8_lossy) {
+            for name in
+                String::from_utf8_lossy(&buffer[..whole]).split('\0').filter(|name| name.contains(&*method))
+            {
+                if !KNOWN.iter().any(|known| name.contains(known)) {
+                    return Ok(true);
+                }
+                has_own = true;
+            }
+        }
+        done += whole as u64;
+    }
+    Ok(!has_own)
+}
+
+fn sections(file: &File) -> io::Result<(Elf64_Ehdr, Vec<Elf64_Shdr>)> {
     let (mut header, mut sections) = (None, Vec::new());
-    records(&file, 0, size_of::<Elf64_Ehdr>() as u64, |it: Elf64_Ehdr| header = Some(it))?;
+    records(file, 0, size_of::<Elf64_Ehdr>() as u64, |it: Elf64_Ehdr| header = Some(it))?;
     let header = header.ok_or(io::ErrorKind::InvalidData)?;
     let length = u64::from(header.e_shnum) * size_of::<Elf64_Shdr>() as u64;
-    records(&file, header.e_shoff, length, |it: Elf64_Shdr| sections.push(it))?;
+    records(file, header.e_shoff, length, |it: Elf64_Shdr| sections.push(it))?;
+    Ok((header, sections))
+}
+
+fn read() -> io::Result<Vec<Variable>> {
+    let (file, base) = (File::open("/proc/self/exe")?, base());
+    let (header, sections) = sections(&file)?;
     let section = |index: usize| sections.get(index).ok_or(io::ErrorKind::InvalidData);
 
     let names = section(header.e_shstrndx.into())?.sh_offset;

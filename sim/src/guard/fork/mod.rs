@@ -17,6 +17,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+pub(crate) use executable::may_have_logger;
 use meter::Meter;
 use progress::{Page, State};
 pub use watch::on_watched_thread;
@@ -70,6 +71,9 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
             match sent.pop() {
                 Some(RESULT) => Ok(sent),
                 Some(PANIC) => Err(ForkError::Ended(String::from_utf8_lossy(&sent).into_owned())),
+                _ if page.state().is_blocked() => {
+                    Err(ForkError::Hangs(page.state().description(), Duration::ZERO))
+                }
                 _ if page.state().has_exited() => Err(ForkError::Ended(progress::EXIT.to_owned())),
                 _ => Err(ForkError::Ended(describe(status))),
             }
@@ -96,6 +100,7 @@ fn prepare() -> Result<Page, ForkError> {
     super::interpose::trap::is_available();
     notes::given();
     executable::variables();
+    may_have_logger();
     Ok(Page::new()?)
 }
 

@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicPtr, AtomicU8, AtomicU32, A
 use std::sync::{Arc, Once, OnceLock};
 
 use super::meter::Excess;
+use crate::guard::BLOCKED;
+use crate::guard::output::{self, Standard};
 
 /// Calls its argument with the number of events so far, whether the running step is the test's own, and its description.
 /// Does nothing if no world runs on this thread. It may interrupt any code.
@@ -18,7 +20,10 @@ pub(crate) type Report = fn(&mut dyn FnMut(u64, bool, fmt::Arguments<'_>));
 
 static REPORT: OnceLock<Report> = OnceLock::new();
 
-const TEXT: usize = 1024;
+/// Describes the running step, which blocks the thread of its world.
+static BLOCKS: OnceLock<fn() -> String> = OnceLock::new();
+
+const TEXT: usize = 3072;
 
 /// The signal that asks the thread of a world to report its step. It is ignored by default.
 const ASK: c_int = libc::SIGURG;
@@ -39,6 +44,8 @@ pub(super) struct State {
     is_test: AtomicU8,
     /// Whether the code of a node has asked to end the program.
     has_exited: AtomicBool,
+    /// Whether the code of a node has blocked the thread. The text says where.
+    is_blocked: AtomicBool,
 }
 
 /// A reference to the shared memory. Dropping it releases the memory in this process.
@@ -67,6 +74,7 @@ impl Default for State {
             events: AtomicU64::new(0),
             is_test: AtomicU8::new(0),
             has_exited: AtomicBool::new(false),
+            is_blocked: AtomicBool::new(false),
         }
     }
 }
@@ -123,6 +131,10 @@ impl State {
 
     pub(super) fn has_exited(&self) -> bool {
         self.has_exited.load(Ordering::Acquire)
+    }
+
+    pub(super) fn is_blocked(&self) -> bool {
+        self.is_blocked.load(Ordering::Acquire)
     }
 
     pub(super) fn thread(&self) -> c_int {
@@ -209,8 +221,9 @@ pub(super) fn use_page(page: Page) {
     std::mem::forget(page);
 }
 
-/// Sets the function that describes the running step. Only the first call has an effect.
-pub(crate) fn report_with(report: Report) {
+/// Sets the functions that describe the running step, and one that blocks. Only the first call has an effect.
+pub(crate) fn report_with(report: Report, blocks: fn() -> String) {
+    BLOCKS.get_or_init(|| blocks);
     REPORT.get_or_init(|| report);
 }
 
@@ -272,6 +285,27 @@ pub(crate) fn exit() {
             std::thread::park();
         }
     });
+}
+
+/// Informs the thread or the parent that watches this thread that a node has blocked it, and stops here permanently. If there is
+/// neither, ends the program with the report.
+pub(crate) fn blocked() -> ! {
+    let text = BLOCKS.get().map_or_else(String::new, |describe| describe());
+    with_current(|state| {
+        state.length.store(0, Ordering::Relaxed);
+        state.set_text(&text);
+        state.is_blocked.store(true, Ordering::Release);
+        if super::is_fork() {
+            // SAFETY: ends this fork without destructors.
+            unsafe { libc::_exit(101) };
+        }
+        loop {
+            std::thread::park();
+        }
+    });
+    output::print(Standard::Errors, format!("{text}\n").as_bytes());
+    // SAFETY: ends the program without destructors, which may wait for what the blocked code holds.
+    unsafe { libc::_exit(BLOCKED) }
 }
 
 /// Records that a process gets its turn.

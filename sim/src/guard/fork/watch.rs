@@ -58,6 +58,9 @@ pub fn on_watched_thread<R: Send + 'static>(
         let mut watch = Watch::new(thread.as_pthread_t() as pthread_t, number, state, limit);
         let interval = INTERVAL.min(limit);
         while events.recv_timeout(interval) == Err(mpsc::RecvTimeoutError::Timeout) {
+            if watch.state.is_blocked() {
+                return Err(watch.state.description());
+            }
             if watch.state.has_exited() {
                 return Err(progress::EXIT.to_owned());
             }

@@ -9,6 +9,7 @@
 //! signal handlers and libraries that start before `main` may call these functions.
 #![expect(unsafe_code, reason = "defining functions of libc is foreign code")]
 
+mod blocked;
 mod effects;
 pub(crate) mod entrance;
 mod files;

@@ -6,7 +6,9 @@ use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 use libc::{clockid_t, timespec};
 
 use super::entrance::Origin;
-use super::{Hooks, random, refuse, refuse_wait, time};
+use super::{Hooks, blocked, random, refuse, refuse_wait, time};
+use crate::guard::is_guarded;
+use crate::guard::output::{self, Standard};
 use crate::syscall::Call;
 
 const TIMED_WAIT: &str = "a wait with a time limit (futex; Condvar::wait_timeout, park_timeout, recv_timeout): the limit is in real time; \
@@ -58,7 +60,14 @@ pub(super) unsafe fn answer(hooks: &'static Hooks, call: Call, origin: Origin) -
         // Without files, `poll` is a sleep.
         libc::SYS_ppoll if second == 0 && third == 0 => slept(u64::MAX),
         libc::SYS_ppoll if second == 0 && nanos(third) > 0 => slept(nanos(third)),
-        // A wait without a timeout ends when another thread releases the lock, which another world may hold briefly.
+        libc::SYS_futex
+            if fourth == 0
+                && is_guarded()
+                && matches!(second as c_int & 0x7f, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) =>
+        {
+            // SAFETY: by this function's contract.
+            Some(unsafe { blocked::wait(call) })
+        }
         libc::SYS_futex if fourth != 0 => {
             let is_wall_clock = second as c_int & libc::FUTEX_CLOCK_REALTIME != 0;
             let clock = if is_wall_clock { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
@@ -71,8 +80,34 @@ pub(super) unsafe fn answer(hooks: &'static Hooks, call: Call, origin: Origin) -
             Some(-c_long::from(libc::ETIMEDOUT))
         }
         libc::SYS_openat if second != 0 && DEVICES.contains(&text(second)) => refused(RANDOM, libc::ENOENT),
+        libc::SYS_write | libc::SYS_writev if matches!(first as c_int, 1 | 2) && second != 0 => {
+            // SAFETY: by this function's contract.
+            Some(unsafe { print(call) })
+        }
         libc::SYS_epoll_create1 => refused(RUNTIME, libc::EACCES),
         libc::SYS_socket if origin == Origin::Function => refused(NETWORK, libc::EACCES),
         _ => None,
     }
+}
+
+/// Answers `write` or `writev` for a standard stream.
+///
+/// # Safety
+/// The arguments must be valid for the call, and its address must not be null.
+unsafe fn print(call: Call) -> c_long {
+    let [number, address, count, ..] = call.arguments;
+    let stream = if number as c_int == 1 { Standard::Output } else { Standard::Errors };
+    let whole = [libc::iovec { iov_base: address as *mut c_void, iov_len: count as usize }];
+    let parts = match call.number {
+        libc::SYS_write => &whole[..],
+        // SAFETY: the caller's array.
+        _ => unsafe {
+            std::slice::from_raw_parts(address as *const libc::iovec, (count as c_int).max(0) as usize)
+        },
+    };
+    for part in parts.iter().filter(|part| part.iov_len > 0) {
+        // SAFETY: the caller's bytes.
+        output::write(stream, unsafe { std::slice::from_raw_parts(part.iov_base.cast(), part.iov_len) });
+    }
+    parts.iter().map(|part| part.iov_len as c_long).sum()
 }

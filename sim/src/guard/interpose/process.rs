@@ -63,6 +63,6 @@ pub(crate) fn process() -> Option<&'static ProcessCalls> {
 }
 
 /// Returns the answers if this program has processes.
-pub(super) fn any_process() -> Option<&'static ProcessCalls> {
+pub(crate) fn any_process() -> Option<&'static ProcessCalls> {
     CALLS.get()
 }

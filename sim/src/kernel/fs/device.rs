@@ -1,6 +1,6 @@
 //! Devices, and the standard streams.
 
-use super::host;
+use crate::guard::output::{self, Standard};
 use crate::kernel::failure::{Result, errno};
 use crate::kernel::identity::random_bytes;
 
@@ -30,8 +30,13 @@ impl Device {
         match self {
             Device::Null | Device::Zero | Device::Random => Ok(bytes.len()),
             Device::Full => errno(libc::ENOSPC),
-            Device::Output => host::print(libc::STDOUT_FILENO, bytes),
-            Device::Errors => host::print(libc::STDERR_FILENO, bytes),
+            Device::Output | Device::Errors => {
+                output::write(
+                    if self == Device::Output { Standard::Output } else { Standard::Errors },
+                    bytes,
+                );
+                Ok(bytes.len())
+            }
             Device::Closed => errno(libc::EBADF),
         }
     }

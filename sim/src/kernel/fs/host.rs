@@ -165,16 +165,3 @@ pub(crate) fn raise_file_limit() {
         }
     }
 }
-
-/// Writes to the standard output or error of this program.
-pub(super) fn print(stream: c_int, bytes: &[u8]) -> Result<usize> {
-    let mut rest = bytes;
-    while !rest.is_empty() {
-        // SAFETY: a valid slice.
-        let written = unsafe { libc::write(stream, rest.as_ptr().cast(), rest.len()) };
-        // What happens to the output must not change the run.
-        let Some(later) = usize::try_from(written).ok().and_then(|count| rest.get(count..)) else { break };
-        rest = later;
-    }
-    Ok(bytes.len())
-}

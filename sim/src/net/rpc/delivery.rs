@@ -47,7 +47,8 @@ impl WorldState {
     fn refuse_call(&mut self, index: u32) {
         let Header { from: client, to: server, label, content, .. } = self.net.messages.get(index).header;
         self.net.messages.release(index);
-        if let Content::Call { call, .. } = content {
+        if let Content::Call { call, port, .. } = content {
+            self.miss_port(client, server, port);
             let refusal = Content::Reply { call, status: Status::NoListener };
             self.transmit(server, client, label.reply(), refusal, Vec::new());
         }

@@ -155,7 +155,10 @@ impl WorldState {
             self.settle(index);
         } else if header.flags == SYN {
             match self.listener_for(ends) {
-                None => self.reject(ends, &header, payload.len()),
+                None => {
+                    self.miss_port(ends.peer, ends.node, ends.port);
+                    self.reject(ends, &header, payload.len());
+                }
                 Some(index) if self.take_backlog(index) => {
                     let syn = self.net.streams.first_number();
                     let connection = Connection::answer(syn, &header, self.now);

@@ -19,6 +19,7 @@ use super::{LINKED, thread};
 use crate::engine::executor::Runnable;
 use crate::engine::lifecycle::{self, NodeAborts, NodeStatus, StopKind};
 use crate::engine::property::found;
+use crate::engine::trace::logs;
 use crate::engine::{CONTEXT, NeverYields, panics, report, with_world};
 use crate::kernel::{self, Signal};
 use crate::outcome::FindingKind;
@@ -36,6 +37,7 @@ pub(super) struct Running {
     /// The tokio runtime of an ordinary node.
     pub(super) runtime: OnceCell<Handle>,
     pub(super) blocks: Blocks,
+    pub(super) logs: logs::OfProcess,
     start: u64,
 }
 
@@ -54,6 +56,7 @@ impl Running {
             statics,
             runtime: OnceCell::new(),
             blocks: Blocks::new(),
+            logs: logs::OfProcess::default(),
             start: starts(node),
         });
         LINKED.processes.borrow_mut().insert(node, running.clone());

@@ -22,6 +22,7 @@ mod waiting;
 
 pub(super) use hosted::on_threads;
 pub(super) use life::add_process;
+pub(crate) use thread::stacks;
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -70,6 +71,7 @@ fn install() {
         LazyLock::force(&LINKED);
         guard::suspend(kernel::raise_file_limit);
         entrance::install();
+        guard::suspend(crate::engine::trace::logs::begin_on_world_thread);
         guard::refuse_files();
         exit::clean_up();
     });

@@ -8,7 +8,7 @@ use libc::{addrinfo, socklen_t};
 
 use super::LINKED;
 use super::waiting::answer;
-use crate::engine::with_world;
+use crate::engine::{CONTEXT, with_world};
 use crate::guard::interpose::interpose;
 use crate::guard::interpose::process::process;
 use crate::kernel::encode_address;
@@ -179,6 +179,7 @@ fn address_of(host: &str) -> Result<IpAddr, String> {
         if let Some(node) = exact.or_else(|| world.nodes.iter().find(|node| is_host(&node.name))) {
             return Ok(node.ip);
         }
+        world.miss_name(CONTEXT.with(|context| context.node.get()), host);
         let names: Vec<&str> = world.nodes.iter().map(|node| &*node.name).collect();
         Err(format!("no node has the name '{host}'; the nodes are {}", names.join(", ")))
     })

@@ -3,6 +3,7 @@
 //! Each is a task of the world's executor. Polling the task gives the thread its turn until it blocks. So at
 //! any time only one thread runs, and the executor decides which is next.
 
+use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_void};
 use std::future::Future;
@@ -19,9 +20,11 @@ use super::entrance::as_caller;
 use super::life::Running;
 use super::turn::Turn;
 use crate::NodeId;
-use crate::engine::executor::{self, Runnable};
-use crate::engine::{CONTEXT, ContextOfWorld};
-use crate::guard::interpose::process::{CreateThread, ThreadMain, enter};
+use crate::engine::executor::{self, Runnable, TaskKey};
+use crate::engine::trace::logs;
+use crate::engine::waits::Stack;
+use crate::engine::{CONTEXT, ContextOfWorld, is_simulated};
+use crate::guard::interpose::process::{CreateThread, ThreadMain, any_process, enter};
 use crate::guard::interpose::trap;
 use crate::guard::{self, Carrier, progress};
 use crate::kernel::{self, Shared};
@@ -39,6 +42,10 @@ pub(super) struct Thread {
     carrier: Carrier,
     /// The threads that wait for its end.
     joiners: RefCell<Waiters>,
+    /// Its task, while it [pauses](pause).
+    paused: Cell<Option<TaskKey>>,
+    /// Its name and its stack, in answer to [`stacks`].
+    answer: Cell<Option<(Option<String>, Backtrace)>>,
 }
 
 thread_local! {
@@ -57,6 +64,8 @@ impl Thread {
             context: ContextOfWorld::here(),
             carrier: Carrier::here(),
             joiners: RefCell::default(),
+            paused: Cell::new(None),
+            answer: Cell::new(None),
         })))
     }
 
@@ -107,6 +116,7 @@ impl Shared<Thread> {
         // SAFETY: only returns a number.
         LINKED.threads.borrow_mut().insert(unsafe { libc::pthread_self() }, self);
         enter();
+        self.running.logs.begin_thread();
     }
 }
 
@@ -125,7 +135,36 @@ pub(super) fn find(number: pthread_t) -> Option<&'static Thread> {
 /// Lets others run until the running thread is woken.
 pub(super) fn pause() {
     PAUSES.set(PAUSES.get() + 1);
-    current().turn.pause();
+    let thread = current();
+    thread.paused.set(Some(CONTEXT.with(|context| context.task.get())));
+    thread.turn.pause();
+    while !is_simulated() {
+        guard::suspend(|| {
+            let name = std::thread::current().name().map(str::to_owned);
+            thread.answer.set(Some((name, Backtrace::force_capture())));
+        });
+        thread.turn.pause();
+    }
+    thread.paused.set(None);
+    guard::suspend(logs::give_way);
+}
+
+/// Returns the stacks of the threads that wait, between runs. Each gets a turn in which it only reads its stack.
+pub(crate) fn stacks() -> Vec<Stack> {
+    if any_process().is_none() {
+        return Vec::new();
+    }
+    let is_live = |task| {
+        CONTEXT.with(|context| task == TaskKey::MAIN || context.executor.borrow().info(task).is_some())
+    };
+    let threads: Vec<&Thread> = LINKED.threads.borrow().values().copied().collect();
+    let stack = |thread: &Thread| {
+        let task = thread.paused.get().filter(|task| is_live(*task))?;
+        guard::suspend(|| thread.turn.give());
+        let (name, backtrace) = thread.answer.take()?;
+        Some(Stack { task, name, backtrace: backtrace.to_string() })
+    };
+    threads.into_iter().filter_map(stack).collect()
 }
 
 /// Returns how often the running thread has let others run.

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::task::Waker;
 
 use crate::engine::with_world;
+use crate::guard::output::Standard;
 use crate::kernel::{OuterEnd, Process};
 use crate::process::Stream;
 use crate::process::exec::Handle;
@@ -88,15 +89,8 @@ impl Streams {
 
     fn end_line(&self, output: &Output) {
         let mut line = output.line.take();
-        with_world(|world| {
-            world.annotate("log", self.node, |entry| {
-                let target = if output.stream == Stream::Stdout { "stdout" } else { "stderr" };
-                entry
-                    .text("level", "INFO")
-                    .text("target", target)
-                    .text("message", &String::from_utf8_lossy(&line));
-            });
-        });
+        let stream = if output.stream == Stream::Stdout { Standard::Output } else { Standard::Errors };
+        with_world(|world| world.log_line(self.node, stream, &line));
         guard::inside(|| self.handle.program.on_line.iter().for_each(|reader| reader(output.stream, &line)));
         let mut last_lines = output.last_lines.borrow_mut();
         if last_lines.len() == LAST_LINES {
