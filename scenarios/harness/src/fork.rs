@@ -49,6 +49,9 @@ fn run_once(run: impl FnOnce() -> Outcome, lost: impl Fn(Verdict, Violation) -> 
     };
     match guard::in_fork(STEP, || serde_json::to_vec(&run()).expect("an outcome can be written as JSON")) {
         Ok(json) => serde_json::from_slice(&json).unwrap_or_else(|error| failed(Verdict::Broken, &error)),
+        Err(ForkError::Hangs(step, Duration::ZERO)) => {
+            lost(Verdict::Liveness, Violation::new("hang", "every step returns", step))
+        }
         Err(error @ ForkError::Hangs(..)) => failed(Verdict::Liveness, &error),
         Err(ForkError::Ended(how)) if how.starts_with("std::process::exit") => {
             lost(Verdict::Broken, Violation::new("refused", "the world runs to its end", how))

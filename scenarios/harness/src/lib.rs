@@ -37,6 +37,7 @@ mod streams;
 mod terminal;
 mod test_program;
 mod units;
+mod waits;
 mod wall;
 pub mod weather;
 

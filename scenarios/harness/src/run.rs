@@ -12,6 +12,7 @@ use serde_json::json;
 use stormglass_checker::Counterexample;
 use stormglass_sim::chance::{DecisionListener, Overrides};
 use stormglass_sim::schedule::search::Run;
+use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
 use crate::outcome::{Outcome, Verdict, Violation};
@@ -136,9 +137,15 @@ pub(crate) struct Completed {
 /// next seed. `listener` receives every decision.
 pub(crate) fn on_fresh_thread(story: &Story, unit: &Unit, listener: Option<DecisionListener>) -> Completed {
     let (story, unit) = (story.clone(), unit.clone());
-    guard::on_fresh_thread(unit.seed, STACK, move || {
-        perform(&story, &unit, |config| Sim::with(Seed(unit.seed), Config { witness: listener, ..config }))
-    })
+    let is_traced = unit.trace.is_some();
+    let run = move || {
+        guard::on_fresh_thread(unit.seed, STACK, move || {
+            perform(&story, &unit, |config| {
+                Sim::with(Seed(unit.seed), Config { witness: listener, ..config })
+            })
+        })
+    };
+    if is_traced { guard::without_capture(run) } else { run() }
 }
 
 /// Makes one run of a search for all orders of events. Returns it with the choices that it had.
@@ -169,12 +176,15 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
     };
     let (seed, bug, shared) = (unit.seed, unit.bug.clone(), record.clone());
     let mut sim = new_sim(config);
+    sim.output(Output::Labelled);
     if let Some(folder) = &unit.cores {
         process::write_cores_to(folder);
     }
     let run = |world| story.run(Stage::new(world, Seed(seed), bug, shared));
     let on_threads = unit.on_threads || story.threads() == Threads::Always;
     let mut ran = if on_threads { sim.run(|world| process::on_threads(run(world))) } else { sim.run(run) };
+    let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
+    crate::waits::add(&sim, &mut ran, is_stalled, unit.trace.is_some());
     drop(sim);
     let record_of_checks = record.clone();
     let record = std::mem::take(&mut *record.borrow_mut());

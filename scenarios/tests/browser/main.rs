@@ -80,11 +80,17 @@ fn hostile_text_stays_text() {
     let Some(mut browser) = Browser::start() else { return };
     let folder = tempfile::tempdir().expect("a folder");
     let bad = serde_json::to_string(HOSTILE).expect("text");
+    let quoted = serde_json::to_string(&format!("\"{HOSTILE}\"")).expect("text");
     let trace = format!(
         r#"{{"id":1,"at":1,"node":{bad},"event":"send","to":"b","kind":{bad},"payload":{bad},"bytes":1}}
 {{"id":2,"at":9,"node":"b","event":"deliver","from":{bad},"sent":1,"kind":{bad}}}
 {{"at":9,"node":"b","event":"state","cause":2,"name":{bad},"value":{bad}}}
 {{"at":9,"node":"b","event":"client","cause":2,"client":1,"number":1,"what":"call","message":{bad}}}
+{{"at":9,"node":"b","event":"log","cause":2,"level":{bad},"target":{bad},"message":{bad}}}
+{{"id":5,"at":9,"node":"b","event":"send","cause":2,"to":{bad},"kind":"tcp data","payload":{bad}}}
+{{"id":6,"at":9,"node":"b","event":"disk","cause":2,"op":"write","path":{bad},"payload":{quoted}}}
+{{"id":7,"at":9,"node":"b","event":"disk","cause":2,"op":"power_loss","path":"/","message":{bad}}}
+{{"at":9,"node":"b","event":"wait","what":"task","message":{bad}}}
 {{"id":3,"at":10,"node":"b","event":"node","cause":2,"what":{bad}}}
 {{"id":4,"at":11,"node":"b","event":"finding","cause":2,"kind":{bad},"message":{bad}}}
 "#
@@ -94,6 +100,14 @@ fn hostile_text_stays_text() {
         return;
     }
     browser.open(&folder.path().join("page.html"));
+    browser.evaluate("document.getElementById('more').click()");
+    for place in
+        [".steps .message", ".steps .note", ".steps .disk", ".steps .loss", "#facts .chip", "#facts li"]
+    {
+        let texts = format!("[...document.querySelectorAll('{place}')].map(row => row.textContent)");
+        let are_text = browser.evaluate(&format!("{texts}.some(text => text.includes('</svg><script>'))"));
+        assert_eq!(are_text, true, "{place}: {}", browser.evaluate(&texts));
+    }
     browser.evaluate("document.querySelectorAll('.steps button').forEach(button => button.click())");
     let scripts = browser.evaluate("document.querySelectorAll('script').length");
     let others = browser.evaluate("document.querySelectorAll('img, iframe, object, link, base').length");

@@ -16,7 +16,8 @@ fn test(folder: &Path, variables: &[&str], name: &str) -> Ran {
 fn a_failure_is_reduced_explained_and_kept() {
     let folder = tempfile::tempdir().unwrap();
     let test = |variables| test(folder.path(), variables, "a_put_is_durable");
-    let first = test(&[]).has(FAILED, &["NOT LINEARIZABLE", "all it takes: one power loss"]);
+    let first = test(&[])
+        .has(FAILED, &["NOT LINEARIZABLE", "all it takes: one power loss", "its directory was never synced"]);
     let page = fs::read_to_string(first.after("page:    file://")).unwrap();
     assert!(page.contains("power loss"));
     let (file, _) = first.after("kept:").split_once(',').unwrap();

@@ -46,6 +46,20 @@ pub(super) fn hung(hang: Hang, output: &str) -> Violation {
     Violation::new("hang", "every step returns", witness)
 }
 
+/// What the first line of the report on a blocked world contains.
+const IS_BLOCKED: &str = " is blocked: ";
+
+/// Returns whether the process ended because a node blocked the thread of its world.
+pub(super) fn is_blocked(status: ExitStatus, output: &str) -> bool {
+    status.code() == Some(stormglass_sim::guard::BLOCKED) && output.contains(IS_BLOCKED)
+}
+
+/// Returns the violation of such a run. `output` ends with the report.
+pub(super) fn blocked(output: &str) -> Violation {
+    let report: Vec<&str> = output.lines().skip_while(|line| !line.contains(IS_BLOCKED)).collect();
+    Violation::new("hang", "every step returns", report.join("\n"))
+}
+
 /// Returns the violation of a run whose process was killed from outside twice, the second time while no other
 /// run was in progress.
 pub(super) fn killed_twice(status: ExitStatus) -> Violation {

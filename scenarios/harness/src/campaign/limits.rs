@@ -61,6 +61,10 @@ impl Workers {
         self.jobs.unwrap_or_else(cores)
     }
 
+    pub(crate) fn limits(self) -> Limits {
+        self.limits
+    }
+
     pub(crate) fn pool(self) -> Pool {
         self.limits.pool(self.count())
     }

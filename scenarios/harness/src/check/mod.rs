@@ -7,14 +7,16 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Seed, Sim, World, guard, process};
 
 use self::call::Call;
 use crate::fork;
 use crate::outcome::{Outcome, Verdict, Violation};
-use crate::report::headline;
+use crate::report::{headline, witness};
 use crate::run;
 use crate::seeds::{Seeds, VARIABLE};
+use crate::terminal::printable;
 
 /// Virtual time after which a test that has not ended has failed.
 const LIMIT: Duration = Duration::from_secs(3600);
@@ -104,13 +106,15 @@ fn run_once<T: Future<Output = ()> + 'static>(
     guard::refuse_files();
     let config = Config { max_time: Some(LIMIT), buggify: true, ..Config::default() };
     let mut sim = Sim::with(seed, config);
-    let ran = if on_threads { sim.run(|world| process::on_threads(test(world))) } else { sim.run(test) };
+    sim.output(Output::Labelled);
+    let mut ran = if on_threads { sim.run(|world| process::on_threads(test(world))) } else { sim.run(test) };
+    crate::waits::add(&sim, &mut ran, false, true);
     run::outcome("", seed.0, None, &ran)
 }
 
 fn failure_message(outcome: &Outcome) -> String {
     let name = std::thread::current().name().map_or_else(String::new, |name| format!(" cargo test {name}"));
-    let witness = outcome.fall.as_ref().map_or("", |fall| &fall.witness);
+    let witness = printable(&outcome.fall.iter().flat_map(witness).collect::<Vec<_>>().join("\n  "));
     let seed = outcome.seed;
     format!(
         "seed {seed}: {}\n  {witness}\n  replay:  {VARIABLE}={seed}{name}    or Seeds::one({seed:#x})",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use super::html::{WITHOUT_FAULTS, page_html, run_with_trace, run_without_faults, save};
+use super::html::{WITHOUT_FAULTS, page_html, repeat_with_trace, run_without_faults, save};
 use crate::campaign::{CampaignResult, Finding, Limits, StoryTally, Unit, Workers, write_atomically};
 use crate::error::CommandError;
 use crate::outcome::Outcome;
@@ -65,7 +65,7 @@ fn write_failure(
     let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());
     let other = run_without_faults(&unit, Limits::default())?;
     let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-    let (outcome, trace) = run_with_trace(unit, Limits::default(), None)?;
+    let (outcome, trace) = repeat_with_trace(unit, Limits::default(), None)?;
     let trace = trace.ok_or_else(|| CommandError::usage("the run ends its process, so it has no trace"))?;
     let summary = summary.as_deref();
     let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };

@@ -7,7 +7,9 @@ use clap::Args;
 use serde::Serialize;
 
 use super::CommandResult;
-use super::html::{WITHOUT_FAULTS, run_with_trace, run_without_faults, write_page, write_page_of_trace};
+use super::html::{
+    WITHOUT_FAULTS, print_cause, repeat_with_trace, run_without_faults, write_page, write_page_of_trace,
+};
 use super::progress::Progress;
 use super::replay::subject;
 use crate::campaign::{Limits, Schedules, Unit, Workers};
@@ -17,7 +19,7 @@ use crate::output::{output_file, write_output};
 use crate::page::Page;
 use crate::report;
 use crate::story::Story;
-use crate::terminal::{print_json, print_line};
+use crate::terminal::{print_json, print_line, printable};
 use crate::units::span;
 
 #[derive(Args)]
@@ -93,28 +95,29 @@ impl Explain {
                 .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         }
         let replay = if subject.file.is_some() { self.what } else { outcome.reference() };
+        let limits = Limits::default();
+        let (_, trace) = repeat_with_trace(unit.clone(), limits, None)?;
+        let summary = subject.file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         if self.json {
             print_json(&report)?;
         } else {
             print_line(&report::failure(outcome, &replay))?;
+            print_cause(outcome, summary, trace.as_deref())?;
             print_line("  probability of this failure, if the random decisions after a moment are others:")?;
             print_line(&plot(&found.curve, decisive_moment(&found)))?;
             print_line(&text(&found))?;
         }
         if let Some(path) = &self.html {
-            let limits = Limits::default();
-            let (_, trace) = run_with_trace(unit.clone(), limits, None)?;
             let other = match &found.holding {
                 Some(overrides) => {
                     let holding = Unit { overrides: overrides.clone(), ..unit };
                     (
-                        run_with_trace(holding, limits, None)?.1,
+                        repeat_with_trace(holding, limits, None)?.1,
                         "a run that holds: the same until the decision",
                     )
                 }
                 None => (run_without_faults(&unit, limits)?, WITHOUT_FAULTS),
             };
-            let summary = subject.file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
             let other = other.0.as_deref().map(|trace| (other.1, trace));
             let page = Page {
                 outcome: Some(outcome),
@@ -154,8 +157,9 @@ fn text(found: &Explanation) -> String {
         }
         None => format!("  no single decision made the failure likely: {gradually}"),
         Some(DecisiveStep { before, after, decision, sentence }) => format!(
-            "  at {}: {sentence} ({} before, {} after)\n  the decision: {} of `{}`\n",
+            "  at {}: {} ({} before, {} after)\n  the decision: {} of `{}`\n",
             at(*after),
+            printable(sentence),
             percent(*before),
             percent(*after),
             decision.index,

@@ -156,7 +156,8 @@ fn findings_text(result: &CampaignResult, folder: &Path) -> Option<String> {
     let failures = result.stories.iter().flat_map(|tally| tally.failures.values());
     let unsaved = failures.map(|failure| failure.count.saturating_sub(FILES_PER_FAILURE as u64)).sum::<u64>();
     let more = if unsaved > 0 {
-        format!(", the {FILES_PER_FAILURE} lowest seeds of each failure; {unsaved} more runs failed")
+        let runs = if unsaved == 1 { "run" } else { "runs" };
+        format!(", the {FILES_PER_FAILURE} lowest seeds of each failure; {unsaved} more {runs} failed")
     } else {
         String::new()
     };

@@ -1,6 +1,7 @@
 //! The option `--html`: a page that explains a run.
 
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use super::run::run_one;
@@ -9,6 +10,7 @@ use crate::error::CommandError;
 use crate::outcome::{Outcome, Verdict};
 use crate::output::{is_stdout, write_output};
 use crate::page::Page;
+use crate::programs;
 use crate::report;
 use crate::shrink::without_faults;
 use crate::story::Story;
@@ -21,6 +23,60 @@ pub(super) fn run_with_trace(
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(Outcome, Option<String>), CommandError> {
+    with_trace(unit, path, &|unit| run_one(unit, limits))
+}
+
+/// Does the same for a repetition of a run: what its nodes print is not shown.
+pub(super) fn repeat_with_trace(
+    unit: Unit,
+    limits: Limits,
+    path: Option<&Path>,
+) -> Result<(Outcome, Option<String>), CommandError> {
+    with_trace(unit, path, &|unit| {
+        let outcome = limits.pool(1).run_all(vec![unit])?.pop();
+        outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
+    })
+}
+
+/// Does the same for the option `--logs`: shows on stderr all that the nodes print or log.
+pub(super) fn run_with_logs(
+    unit: Unit,
+    limits: Limits,
+    path: Option<&Path>,
+) -> Result<(Outcome, Option<String>), CommandError> {
+    if programs::is_file(&unit.story) {
+        return run_with_trace(Unit { shows_logs: true, ..unit }, limits, path);
+    }
+    let (outcome, Some(trace)) = repeat_with_trace(unit.clone(), limits, path)? else {
+        // A run that ends its process leaves only what it has printed.
+        return Ok((run_one(unit, limits)?, None));
+    };
+    for line in (Page { trace: &trace, ..Page::default() }).log().map_err(CommandError::Internal)? {
+        // Stderr may be closed.
+        _ = writeln!(std::io::stderr(), "{line}");
+    }
+    Ok((outcome, Some(trace)))
+}
+
+/// Prints the steps that matter most to a failure, if it has a trace.
+pub(super) fn print_cause(
+    outcome: &Outcome,
+    summary: Option<&str>,
+    trace: Option<&str>,
+) -> Result<(), CommandError> {
+    let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else { return Ok(()) };
+    let cause = Page { trace, outcome: Some(outcome), summary, ..Page::default() }.cause();
+    for line in cause.map_err(CommandError::Internal)?.lines() {
+        print_line(&format!("    {line}"))?;
+    }
+    Ok(())
+}
+
+fn with_trace(
+    unit: Unit,
+    path: Option<&Path>,
+    run: &dyn Fn(Unit) -> Result<Outcome, CommandError>,
+) -> Result<(Outcome, Option<String>), CommandError> {
     let folder = tempfile::tempdir()?;
     let file = match path {
         Some(path) if !is_stdout(path) => std::path::absolute(path)?,
@@ -28,7 +84,7 @@ pub(super) fn run_with_trace(
     };
     // Remove an older trace, which would be mistaken for this run's if the process dies.
     _ = fs::remove_file(&file);
-    let outcome = run_one(Unit { trace: Some(file.clone()), ..unit }, limits)?;
+    let outcome = run(Unit { trace: Some(file.clone()), ..unit })?;
     let trace = match fs::read_to_string(&file) {
         Ok(trace) => Some(trace),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
@@ -51,7 +107,7 @@ pub(super) fn run_without_faults(unit: &Unit, limits: Limits) -> Result<Option<S
         return Ok(None);
     }
     let calm = Unit { overrides, until_ns: None, ..unit.clone() };
-    let (outcome, trace) = run_with_trace(calm, limits, None)?;
+    let (outcome, trace) = repeat_with_trace(calm, limits, None)?;
     Ok(trace.filter(|_| outcome.verdict == Verdict::Holds))
 }
 

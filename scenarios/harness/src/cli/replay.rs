@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::args;
-use super::html::{WITHOUT_FAULTS, run_with_trace, run_without_faults, write_page};
+use super::html::{
+    WITHOUT_FAULTS, print_cause, run_with_logs, run_with_trace, run_without_faults, write_page,
+};
 use super::run::{describe, run_traced};
 use super::{CommandResult, INTERNAL, select};
 use crate::campaign::{Finding, Limits, Schedules, Unit, build, unused_streams};
@@ -33,7 +35,7 @@ pub(crate) struct Replay {
     /// Write a page that explains the run to FILE
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Show the output of the programs of a TOML file on stderr, with virtual times
+    /// Show on stderr all that nodes and programs print or log, with virtual times
     #[arg(long)]
     logs: bool,
     /// Print the outcome as JSON
@@ -116,23 +118,24 @@ impl Replay {
             std::fs::create_dir_all(folder)
                 .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))?;
         }
-        let shown = Unit { shows_logs: select::with_logs(&unit.story, self.logs)?, ..unit.clone() };
-        let (outcome, text) = match &self.html {
-            Some(_) => run_with_trace(shown, self.limits, Some(&trace))?,
-            None => (run_traced(shown, self.limits, &trace)?, None),
+        let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
+        let (outcome, text) = match (self.logs, self.html.is_some() || summary.is_some()) {
+            (true, _) => run_with_logs(unit.clone(), self.limits, Some(&trace))?,
+            (false, true) => run_with_trace(unit.clone(), self.limits, Some(&trace))?,
+            (false, false) => (run_traced(unit.clone(), self.limits, &trace)?, None),
         };
         let replay = if file.is_some() { self.what } else { outcome.reference() };
         if self.json {
             print_json(&outcome)?;
         } else {
             print_line(&describe(&outcome, &replay))?;
-            if let Some(summary) = file.as_ref().and_then(|(_, finding)| finding.summary.as_ref()) {
+            if let Some(summary) = summary {
                 print_line(&format!("  all it takes: {summary}"))?;
+                print_cause(&outcome, Some(summary), text.as_deref())?;
             }
             print_line(&trace_lines(&outcome, &trace)?)?;
         }
         if let Some(path) = &self.html {
-            let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
             let other = run_without_faults(&unit, self.limits)?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
             let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };

@@ -8,7 +8,7 @@ use clap::Args;
 use stormglass_sim::Seed;
 
 use super::args;
-use super::html::{WITHOUT_FAULTS, run_with_trace, run_without_faults, write_page};
+use super::html::{WITHOUT_FAULTS, run_with_logs, run_with_trace, run_without_faults, write_page};
 use super::{CommandResult, select};
 use crate::campaign::Limits;
 use crate::campaign::{Schedules, Unit};
@@ -39,7 +39,7 @@ pub(crate) struct Run {
     /// Write a page that explains the run to FILE
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Show the output of the programs of a TOML file on stderr, with virtual times
+    /// Show on stderr all that nodes and programs print or log, with virtual times
     #[arg(long)]
     logs: bool,
     /// Print the outcome as JSON
@@ -63,11 +63,11 @@ impl Run {
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
         let unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
-        let shown = Unit { shows_logs: select::with_logs(story.name(), self.logs)?, ..unit.clone() };
         let (outcome, trace) = match (&self.trace, &self.html) {
-            (trace, Some(_)) => run_with_trace(shown, self.limits, trace.as_deref())?,
-            (Some(path), None) => (run_traced(shown, self.limits, path)?, None),
-            (None, None) => (run_one(shown, self.limits)?, None),
+            (trace, _) if self.logs => run_with_logs(unit.clone(), self.limits, trace.as_deref())?,
+            (trace, Some(_)) => run_with_trace(unit.clone(), self.limits, trace.as_deref())?,
+            (Some(path), None) => (run_traced(unit.clone(), self.limits, path)?, None),
+            (None, None) => (run_one(unit.clone(), self.limits)?, None),
         };
         if self.json {
             print_json(&outcome)?;

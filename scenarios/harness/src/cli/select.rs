@@ -70,16 +70,6 @@ pub(crate) fn story<'a>(all: &'a [Story], pattern: &str) -> Result<&'a Story, Co
     }
 }
 
-/// Checks the option `--logs`.
-pub(crate) fn with_logs(story: &str, logs: bool) -> Result<bool, CommandError> {
-    if logs && !programs::is_file(story) {
-        return Err(CommandError::usage(
-            "--logs shows the output of the programs of a TOML file; this story is none",
-        ));
-    }
-    Ok(logs)
-}
-
 /// Returns every bug and harmless variant of a system. Each can be planted in all stories of that system.
 pub(crate) fn bugs_of<'a>(all: &'a [Story], system: &'a str) -> impl Iterator<Item = &'static str> + use<'a> {
     all.iter()

@@ -7,6 +7,7 @@ use serde::Serialize;
 use stormglass_sim::chance::Overrides;
 
 use super::CommandResult;
+use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
 use super::replay::subject;
 use crate::campaign::{Finding, Schedules, Workers};
@@ -95,6 +96,8 @@ impl Shrink {
             print_line(&report::failure(&outcome, &replay))?;
             print_line(&format!("  before:  {}", shrunk.before))?;
             print_line(&format!("  after:   {}", shrunk.after))?;
+            let (_, trace) = repeat_with_trace(finding.unit(), self.workers.limits(), None)?;
+            print_cause(&outcome, finding.summary.as_deref(), trace.as_deref())?;
             let remaining = match (shrunk.finished, shrunk.environment_finished) {
                 (true, _) => "none of these can be removed",
                 (false, true) => {

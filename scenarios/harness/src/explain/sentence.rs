@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use stormglass_sim::chance::{Decision, DecisionKind, StreamName};
 
+use crate::report::{self, values};
 use crate::streams::{RandomStream, WeatherFault};
 use crate::units::span;
 
@@ -12,12 +13,15 @@ use crate::units::span;
 pub(super) struct Trace {
     /// The first one has the number 1.
     events: Vec<Value>,
+    /// The operations of clients, notes, states and logs.
+    remarks: Vec<Value>,
 }
 
 impl Trace {
     pub(super) fn read(lines: &str) -> Trace {
         let lines = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-        Trace { events: lines.filter(|line| !line["id"].is_null()).collect() }
+        let (remarks, events) = lines.partition(|line| line["id"].is_null());
+        Trace { events, remarks }
     }
 
     /// Returns the time of the event with this number, in nanoseconds.
@@ -41,15 +45,18 @@ impl Trace {
 pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> String {
     let Decision { stream, kind, value, calm, index, .. } = decision;
     let happened = if value == calm { "did not happen" } else { "happened" };
+    let took_part = if value == calm { "stayed away" } else { "took part" };
     match RandomStream::from(stream.as_str()) {
         RandomStream::Happens(fault) => format!("a {} {happened}", weather_fault(fault, decision, trace)),
         RandomStream::Timing(fault) => {
-            format!("the weather drew {value} for the time, place or duration of a {}", fault.noun())
+            format!("the weather chose when, where or for how long a {} strikes", fault.noun())
         }
-        RandomStream::Kind(fault) => format!("the weather drew {value} for the rate of a {}", fault.noun()),
-        RandomStream::Weather(property) => format!("the weather drew {value} for its {property}"),
-        RandomStream::Clients => format!("step {index} of `clients` {happened}"),
-        RandomStream::Servers => format!("step {index} of `servers` {happened}"),
+        RandomStream::Kind(fault) => {
+            format!("the weather chose whether and how often a {} strikes", fault.noun())
+        }
+        RandomStream::Weather(property) => format!("the weather chose its {property}"),
+        RandomStream::Clients => format!("client number {} {took_part}", index + 1),
+        RandomStream::Servers => format!("extra server number {} {took_part}", index + 1),
         RandomStream::Step(step) | RandomStream::StoryFault(step) => {
             format!("step {index} of `{step}` {happened}")
         }
@@ -63,13 +70,75 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
             )
         }
         RandomStream::Other(StreamName::Schedule) => choice(decision, trace),
-        RandomStream::Other(StreamName::Random(node)) => format!("{node} drew {value} ({kind})"),
-        RandomStream::Other(StreamName::Disk(node)) if is_disk_event(decision) => {
-            format!("on the disk of {node} a {kind} {happened}")
+        RandomStream::Other(StreamName::Random(node))
+            if decision.decision_kind() == Some(DecisionKind::SelectBranch) =>
+        {
+            format!("a `select!` on {node} tried its branch {} first", value + 1)
         }
-        RandomStream::Other(
-            StreamName::Disk(_) | StreamName::Tcp { .. } | StreamName::Buggify { .. } | StreamName::Named(_),
-        ) => format!("`{stream}` drew {value} ({kind})"),
+        RandomStream::Other(StreamName::Random(node)) => {
+            format!("{node} made a random choice{}", sequel(decision, trace))
+        }
+        RandomStream::Other(StreamName::Disk(node)) => format!("on the disk of {node} {}", on_disk(decision)),
+        RandomStream::Other(StreamName::Tcp { .. }) => {
+            let extent = if value == calm { "all its bytes" } else { "only a part of its bytes" };
+            format!("a read or write on `{stream}` passed {extent}")
+        }
+        RandomStream::Other(StreamName::Buggify { .. }) => {
+            let state =
+                if kind == "active" { ["was not enabled", "was enabled"] } else { ["did not fire", "fired"] };
+            format!("`{stream}` {}", state[usize::from(value != calm)])
+        }
+        RandomStream::Other(StreamName::Named(_)) => {
+            format!("the story made its choice of `{stream}`{}", sequel(decision, trace))
+        }
+    }
+}
+
+/// Says what the step that drew a random number did next. Only the program knows what the number itself means.
+fn sequel(decision: &Decision, trace: &Trace) -> String {
+    let text = |line: &Value, field: &str| {
+        line[field].as_str().map(|text| values::payload(text, 80)).unwrap_or_default()
+    };
+    let remarks = || trace.remarks.iter().filter(|line| line["cause"].as_u64() == Some(decision.cause));
+    let lines = || trace.effects(decision.cause).chain(remarks());
+    let of = |event: &str| lines().filter(|line| line["event"] == event).collect::<Vec<_>>();
+    let start = trace.at(decision.cause).unwrap_or(0);
+    let started: Vec<String> =
+        of("node").iter().filter(|line| line["what"] == "start").map(|line| text(line, "node")).collect();
+    if let Some(call) = of("client").iter().find(|line| line["what"] == "call") {
+        format!(", and began the operation {}", text(call, "message"))
+    } else if !started.is_empty() {
+        format!(", and started {}", values::cut(&started.join(", "), 80))
+    } else if let Some(fault) =
+        ["node", "link", "clock"].into_iter().find_map(|event| of(event).into_iter().next())
+    {
+        format!(", followed by {}", report::event(fault))
+    } else if let Some(send) = of("send").first() {
+        format!(", and sent {} to {}", text(send, "kind"), text(send, "to"))
+    } else if let Some(at) = of("timer").first().and_then(|timer| timer["at"].as_u64()) {
+        format!(", and waited for {}", span(Duration::from_nanos(at.saturating_sub(start))))
+    } else {
+        String::new()
+    }
+}
+
+/// Describes a decision of a disk.
+fn on_disk(decision: &Decision) -> String {
+    let Decision { kind, value, calm, .. } = decision;
+    match kind.strip_suffix(" latency") {
+        Some(operation) => format!("a {operation} took {}", span(Duration::from_nanos(*value))),
+        None if kind == "power loss" => {
+            let kept = match value {
+                0 => "all",
+                1..=3 => "none",
+                _ => "only some",
+            };
+            format!("a power loss left {kept} of the unsynced changes")
+        }
+        None if is_disk_event(decision) => {
+            format!("a {kind} {}", if value == calm { "did not happen" } else { "happened" })
+        }
+        None => format!("the extent of a fault was chosen: {kind}"),
     }
 }
 
@@ -139,6 +208,7 @@ fn link_fault(decision: &Decision) -> String {
                 format!("took {took}; the minimum is {min}")
             };
         }
+        Some(DecisionKind::CorruptedBit) => return format!("had its bit {value} flipped"),
         _ => return format!("had {value} for its {kind}"),
     };
     format!("was {}{participle}", if value == calm { "not " } else { "" })
@@ -160,7 +230,8 @@ mod tests {
 {"id":3,"at":5,"node":"a","event":"send","cause":1,"to":"b","kind":"Get","reply":"yes"}
 {"at":5,"node":"a","event":"log","cause":1}
 {"id":4,"at":6,"node":"b","event":"node","cause":1,"what":"crash"}
-{"id":5,"at":6,"node":"b","event":"run","cause":4,"task":3}"#,
+{"id":5,"at":6,"node":"b","event":"run","cause":4,"task":3}
+{"at":6,"node":"b","event":"client","cause":5,"what":"call","message":"put x"}"#,
         );
         assert_eq!((trace.at(4), trace.at(0), trace.at(9)), (Some(6), None, None));
         let links: Vec<Decision> = (0..2).map(|n| decision("a>b/link", n, "loss", n)).collect();
@@ -179,12 +250,16 @@ mod tests {
         );
         assert_eq!(text(&decision("story/c1", 4, "happens", 0)), "step 4 of `c1` did not happen");
         assert_eq!(text(&decision("a/disk", 4, "sync error", 1)), "on the disk of a a sync error happened");
-        assert_eq!(text(&decision("a/rand", 4, "u64", 17)), "a drew 17 (u64)");
-        assert_eq!(text(&decision("weather/loss", 0, "chance", 1)), "the weather drew 1 for its loss");
+        assert_eq!(text(&decision("a/rand", 4, "u64", 17)), "a made a random choice, followed by crash of b");
+        assert_eq!(text(&decision("weather/loss", 0, "chance", 1)), "the weather chose its loss");
         assert!(
-            text(&decision("weather/crashes/when", 4, "below", 17))
-                .ends_with("time, place or duration of a crash")
+            text(&decision("weather/crashes/when", 4, "below", 17)).ends_with("for how long a crash strikes")
         );
-        assert_eq!(text(&decision("coin", 4, "below", 17)), "`coin` drew 17 (below)");
+        let later = Decision { cause: 5, ..decision("coin", 4, "below", 17) };
+        assert_eq!(text(&later), "the story made its choice of `coin`, and began the operation put x");
+        assert_eq!(
+            text(&decision("a/disk", 0, "sync latency", 3_000_000)),
+            "on the disk of a a sync took 3 ms"
+        );
     }
 }

@@ -26,7 +26,8 @@ function storyRow(story) {
 }
 
 function eventRows(story) {
-  return story.seen.map(([event, times]) => [story.name, event, times, times ? Math.round(times * 1e6 / Math.max(story.runs, 1)) : element('b', { class: 'unsure' }, 'never')]);
+  const rate = share => share < 0.1 ? `1 in ${count(Math.round(1 / share))}` : share.toFixed(1);
+  return story.seen.map(([event, times]) => [story.name, event, times, times ? rate(times / Math.max(story.runs, 1)) : element('b', { class: 'unsure' }, 'never')]);
 }
 
 function fill(id, title, ...content) {
@@ -43,6 +44,6 @@ fill('failures', 'Failures', ...data.stories.flatMap(story => story.failures.map
 fill('failures', 'Warnings', ...data.stories.flatMap(story => story.warnings.map(warning => element('p', {}, element('b', {}, story.name), ` ${warning}`))));
 fill('stories', 'Stories', table(['story', 'result', 'runs', 'failed', 'rate', 'undecided', 'inconclusive', 'recovered within'], data.stories.map(storyRow)));
 const events = data.stories.flatMap(eventRows);
-if (events.length) fill('events', 'Events', table(['story', 'event', 'times', 'per million runs'], events));
+if (events.length) fill('events', 'Events', table(['story', 'event', 'times', 'per run'], events));
 fill('events', 'Reached by no run', ...data.unreached.map(place => element('p', {}, place)));
 document.documentElement.dataset.ready = 'yes';

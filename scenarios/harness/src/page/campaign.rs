@@ -43,16 +43,16 @@ struct StoryData<'a> {
     undecided: u64,
     inconclusive: u64,
     recovered: Option<String>,
-    failures: Vec<FailureData<'a>>,
+    failures: Vec<FailureData>,
     warnings: &'a [String],
     /// Pairs of an event and the number of times that it occurred.
     seen: Vec<(&'a str, u64)>,
 }
 
 #[derive(Serialize)]
-struct FailureData<'a> {
+struct FailureData {
     headline: String,
-    witness: &'a str,
+    witness: String,
     frequency: String,
     replay: String,
     page: Option<String>,
@@ -97,7 +97,7 @@ impl CampaignPage<'_> {
     fn story<'a>(&'a self, tally: &'a StoryTally) -> StoryData<'a> {
         let failure = |failure: FailureReport<'a>| FailureData {
             headline: report::headline(failure.outcome),
-            witness: failure.outcome.fall.as_ref().map_or("", |violation| &violation.witness),
+            witness: failure.outcome.fall.as_ref().map(report::witness).unwrap_or_default().join("\n"),
             page: (self.page_of)(&failure.replay),
             replay: report::command(&format!("replay {}", failure.replay)),
             frequency: failure.frequency,

@@ -1,20 +1,13 @@
 // Rows, buttons, filters and keys.
 
-// Returns the beginning of what the messages on the chain of causes said: a request, its answer, or both.
-function payloads(view, { messages }) {
-  const MOST = 90, { payload } = view.run.events, { chain } = view.run, isSingle = messages.filter(m => !m.answer).length === 1;
-  const parts = messages.filter(m => isSingle || chain.includes(m.arrived)).map(m => payload[m.sent] || '');
-  return parts.map(text => text.length > MOST ? text.slice(0, MOST) + '…' : text).join(' → ');
-}
-
 // Returns whether a step is on the chain of causes of the failure.
 const isOnChain = (run, step) => step.look === 'call' || step.messages?.some(m => run.chain.includes(m.arrived));
 
-const WORDS = /([\w.-]*\d[\w.-]*\w)/;
+const WORDS = /(#\w+|[\w.-]*\d(?:[\w.-]*\w)?)/;
 
 // Marks the ids and values that the evidence names: who else had to do with them.
 function marked(view, text) {
-  view.clues ||= new Set(data.witness.join(' ').split(WORDS).filter(word => /^\w.*\d/.test(word) && /[a-z]/i.test(word) && !view.run.nodes.includes(word)));
+  view.clues ||= new Set(data.witness.join(' ').split(WORDS).filter(word => /^(#\w+|[a-z][\w.-]*\d[\w.-]*)$/i.test(word) && !view.run.nodes.includes(word)));
   return text.split(WORDS).map(word => view.clues.has(word) ? element('mark', {}, word) : word);
 }
 
@@ -27,7 +20,7 @@ function rowItem(view, row) {
   const isCause = isOnChain(view.run, step);
   const marks = [step === view.picked && 'picked', view.hits.has(step) && 'hit'].filter(Boolean).join(' ');
   const alike = step.alike ? element('small', {}, ` and ${plural(step.alike, 'time')} alike`) : null;
-  const said = isCause && step.messages ? element('small', { class: 'payload' }, payloads(view, step)) : null;
+  const said = step.said ? element('small', { class: 'payload' }, ' ', ...marked(view, step.said)) : null;
   const button = element('button', { class: marks, click: () => pick(view, step) }, element('time', {}, clock(view.run.events.at[step.first])), element('span', {}, ...(step.look === 'violation' ? [step.text] : marked(view, step.text)), alike, said));
   return element('li', { class: `${step.look} ${isCause ? 'chain' : ''} ${step.wrong ? 'contradicts' : ''}` }, button);
 }

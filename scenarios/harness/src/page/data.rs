@@ -22,7 +22,7 @@ pub(super) const MAX_COMPARED_EVENTS: usize = 10_000;
 const MOST_IMPORTANT: usize = 500;
 
 /// The most characters of a payload.
-const LONGEST: usize = 240;
+const LONGEST: usize = 400;
 
 /// Chooses what the page contains of a run, about `most` events, and renumbers them.
 pub(super) fn run_data(
@@ -178,7 +178,8 @@ fn describe(trace: &Trace<'_>, index: usize) -> String {
     {
         return format!("{} woke {}", trace.called(trace.events[cause].node), trace.called(event.node));
     }
-    serde_json::from_str(trace.line(index)).map_or_else(|_| String::new(), |line| report::event(&line))
+    serde_json::from_str(trace.line(index))
+        .map_or_else(|_| String::new(), |line| cut(&report::event(&line), 5 * LONGEST))
 }
 
 fn step_data(
@@ -203,11 +204,14 @@ fn step_data(
         last: places[&step.last],
         node: step.node,
         text: step.text,
+        said: step.said,
         // JSON has no infinity.
         score: step.score.min(1e9) as f32,
         look: match step.look {
             Look::Message => "message",
             Look::Fault => "fault",
+            Look::Loss => "loss",
+            Look::Disk => "disk",
             Look::State => "state",
             Look::Operation => "operation",
             Look::Note => "note",

@@ -51,6 +51,8 @@ pub(super) struct StepData {
     pub(super) last: usize,
     pub(super) node: usize,
     pub(super) text: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) said: String,
     pub(super) score: f32,
     pub(super) look: &'static str,
     #[serde(skip_serializing_if = "String::is_empty")]

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::messages::{Exchange, Message};
+use super::segments::Role;
 use super::spans::What;
 use super::steps::{Look, Run, Step, rarity};
-use super::words::{list, time};
+use super::words::{cut, list, time};
+use crate::report::values::{self, without_runs};
 
 /// Returns a step for each exchange.
 pub(super) fn exchange_steps(run: &Run<'_, '_>) -> Vec<Step> {
@@ -52,8 +54,10 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
             callers: of_sort(What::Operation).map(|span| span.node).collect(),
             sorts,
             often,
-            accidents: run.messages.all.iter().filter(|message| is_accident(message)).count(),
-            stalls: run.violation.is_some_and(|violation| violation.oracle == "converges"),
+            accidents: run.messages.all.iter().filter(|message| message.is_accident()).count(),
+            stalls: run
+                .violation
+                .is_some_and(|violation| matches!(&*violation.oracle, "converges" | "limit" | "deadlock")),
         }
     }
 
@@ -62,7 +66,7 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         let messages = run.messages.of_exchange(exchange);
         let all: Vec<&Message> = messages.iter().map(|message| &run.messages.all[*message]).collect();
         let is_odd = |message: &&Message| {
-            is_accident(message) || message.is_copy || run.messages.is_late(run.trace, message)
+            message.is_accident() || message.is_copy || run.messages.is_late(run.trace, message)
         };
         let is_remarkable = all.iter().any(is_odd);
         let (first, from) = (all[0].sent, all[0].from);
@@ -75,6 +79,7 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         let alike = self.often[&sort] - 1;
         step.alike = if novelty > 0.0 && alike > 2 && !is_remarkable { alike } else { 0 };
         step.messages = messages;
+        step.said = said(run, exchange);
         step
     }
 
@@ -86,7 +91,7 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         let rank = self.on_chain.get(&index);
         score += rank.map_or(0.0, |rank| 8.0 / (1.0 + *rank as f64 / 8.0));
         // In a shrunk run every fault matters, unless the story drops all messages of a kind.
-        let is_needed = is_reduced && self.accidents < 6 && all.iter().any(|message| is_accident(message));
+        let is_needed = is_reduced && self.accidents < 6 && all.iter().any(|message| message.is_accident());
         if is_remarkable && (novelty > 0.0 || alike < 3 || is_needed) {
             score += if is_reduced { 5.0 } else { 1.0 };
         }
@@ -138,10 +143,66 @@ fn ranks(run: &Run<'_, '_>) -> BTreeMap<usize, usize> {
     ranks
 }
 
-/// Returns whether a message was lost at random, not by a partition or a node that was down.
-fn is_accident(message: &Message) -> bool {
-    let causes = ["Random", "Rule", "QueueFull", "InboxFull", "BacklogFull"];
-    message.lost.as_ref().is_some_and(|loss| causes.contains(&&*loss.why))
+/// The most characters of a request and of an answer in a step.
+const REQUEST: usize = 120;
+const ANSWER: usize = 80;
+
+/// Returns the beginning of what a message says.
+fn payload(run: &Run<'_, '_>, message: &Message, most: usize) -> String {
+    match run.trace.detail(message.sent).payload {
+        text if message.role != Role::Call => cut(&without_runs(&text), most),
+        text if text == "null" => String::new(),
+        text => values::payload(&text, most),
+    }
+}
+
+/// Returns what the calls of an exchange said: a request, and the different answers.
+fn said(run: &Run<'_, '_>, exchange: &Exchange) -> String {
+    let mut requests: Vec<&Message> =
+        exchange.requests.iter().map(|request| &run.messages.all[*request]).collect();
+    // The one that led to the failure comes first.
+    requests.sort_by_key(|request| !run.past.chain.contains(&request.sent));
+    if requests[0].role != Role::Call {
+        return String::new();
+    }
+    let mut answers: Vec<(String, Vec<&str>)> = Vec::new();
+    for answer in requests.iter().filter_map(|request| request.answer).map(|answer| &run.messages.all[answer])
+    {
+        let (text, name) = (payload(run, answer, ANSWER), run.trace.called(answer.from));
+        match answers.iter_mut().find(|(known, _)| *known == text) {
+            Some((_, names)) => names.push(name),
+            None => answers.push((text, vec![name])),
+        }
+    }
+    answers.retain(|(text, _)| !text.is_empty());
+    let answer = |(text, names): &(String, Vec<&str>)| match requests.len() {
+        1 => format!(" → {text}"),
+        _ => format!(" → {}: {text}", list(names)),
+    };
+    let answers: String = answers.iter().take(2).map(answer).collect();
+    format!("{}{answers}", payload(run, requests[0], REQUEST)).trim_start().to_owned()
+}
+
+/// Says what a node did by sending a message to some others.
+fn action(run: &Run<'_, '_>, message: &Message, to: &str) -> String {
+    let (kind, data) = (&run.messages.kinds[message.kind], || payload(run, message, REQUEST));
+    match message.role {
+        Role::Data if !data().is_empty() => match message.answer.map(|answer| &run.messages.all[answer]) {
+            Some(answer) if run.trace.called(answer.from) == to => {
+                format!("sends {} to {to} → {}", data(), payload(run, answer, ANSWER))
+            }
+            _ => format!("sends {} to {to}", data()),
+        },
+        Role::Call | Role::Data => format!("sends {kind} to {to}"),
+        Role::Resent => format!("sends {} to {to} again", data()),
+        Role::Connect => format!("tries to connect to {to}"),
+        Role::Refusal => format!(
+            "refuses a connection from {to}: nothing listens on port {}",
+            run.trace.detail(message.sent).from_port
+        ),
+        Role::Reset => format!("resets its connection with {to}"),
+        Role::Control => format!("sends a control packet to {to}"),
+    }
 }
 
 /// Says what was sent to whom, and what became of it.
@@ -188,6 +249,7 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
         exchange.wants_answer
             && request.lost.is_none()
             && !request.is_copy
+            && !request.is_continued
             && request.answer.is_none()
             && had_time
     });
@@ -198,5 +260,5 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     }
     let first = requests[0];
     let rest = if parts.is_empty() { String::new() } else { format!(": {}", parts.join(", ")) };
-    format!("{} sends {} to {}{rest}", trace.called(first.from), messages.kinds[first.kind], names(&requests))
+    format!("{} {}{rest}", trace.called(first.from), action(run, first, &names(&requests)))
 }

@@ -72,7 +72,7 @@ impl HistoryPage<'_> {
             title: self.title.to_owned(),
             verdict: self.verdict.clone(),
             failed: self.is_violated,
-            witness: self.sentences.iter().map(String::as_str).collect(),
+            witness: &self.sentences,
             about: format!("{} · {}", self.title, self.about),
             remarks: self.remarks,
             is_history: true,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rustc_hash::FxHashMap;
 
+use super::segments::{self, Connections, Role, Segment};
 use super::trace::{Kind, Trace};
 
 /// One message. Its fields refer to events by index.
@@ -21,6 +22,27 @@ pub(super) struct Message {
     /// The answer to a request.
     pub(super) answer: Option<usize>,
     pub(super) bytes: u64,
+    pub(super) role: Role,
+    /// Whether more data followed on its connection, so that it needs no answer of its own.
+    pub(super) is_continued: bool,
+}
+
+impl Message {
+    /// Returns whether it was lost at random, not by a partition or a node that was down.
+    pub(super) fn is_accident(&self) -> bool {
+        let causes = ["Random", "Rule", "QueueFull", "InboxFull", "BacklogFull"];
+        self.lost.as_ref().is_some_and(|loss| causes.contains(&&*loss.why))
+    }
+
+    /// Returns whether a step tells of it. What TCP sends by itself counts only if its loss is a fault or keeps a client out.
+    fn begins_step(&self) -> bool {
+        match self.role {
+            Role::Call | Role::Data => !self.is_answer,
+            Role::Connect => self.lost.is_some(),
+            Role::Refusal | Role::Reset => true,
+            Role::Control | Role::Resent => self.is_accident(),
+        }
+    }
 }
 
 /// The loss of a message.
@@ -51,15 +73,20 @@ const MIN_DELAY: u64 = 100_000;
 
 impl Messages {
     pub(super) fn of(trace: &Trace<'_>) -> Messages {
-        let mut reader =
-            Reader { trace, all: Vec::new(), kinds: BTreeMap::new(), sent: FxHashMap::default() };
+        let mut reader = Reader {
+            trace,
+            all: Vec::new(),
+            kinds: BTreeMap::new(),
+            sent: FxHashMap::default(),
+            connections: Connections::default(),
+        };
         let mut pairs = Pairs::default();
         for (index, event) in trace.events.iter().enumerate() {
             match event.kind {
                 Kind::Spawn => _ = pairs.spawned.insert(event.task, index),
                 Kind::Send => {
                     let message = reader.send(index);
-                    if reader.all[message].is_answer {
+                    if reader.all[message].is_answer && reader.all[message].role == Role::Call {
                         pairs.answer(&mut reader, message);
                     }
                 }
@@ -103,17 +130,32 @@ struct Reader<'a, 'b> {
     kinds: BTreeMap<String, usize>,
     /// The messages by their send event.
     sent: FxHashMap<usize, usize>,
+    connections: Connections,
 }
 
 impl Reader<'_, '_> {
     fn send(&mut self, index: usize) -> usize {
         let detail = self.trace.detail(index);
-        let next = self.kinds.len();
+        let (from, to) = (self.trace.events[index].node, self.trace.node(&detail.to).unwrap_or(0));
+        let (next, own) = (self.kinds.len(), self.all.len());
+        let Segment { role, answers, continues } = self.connections.send(own, from, to, &detail);
+        if let Some(earlier) = continues {
+            self.all[earlier].is_continued = true;
+        }
+        let kind = match answers {
+            Some(request) => {
+                self.all[request].answer = Some(own);
+                self.all[request].kind
+            }
+            None => *self.kinds.entry(segments::kind(role, &detail)).or_insert(next),
+        };
         let message = Message {
-            kind: *self.kinds.entry(detail.kind.into_owned()).or_insert(next),
-            from: self.trace.events[index].node,
-            to: self.trace.node(&detail.to).unwrap_or(0),
-            is_answer: !detail.reply.is_empty(),
+            kind,
+            from,
+            to,
+            role,
+            is_continued: false,
+            is_answer: answers.is_some() || !detail.reply.is_empty(),
             sent: index,
             arrived: None,
             lost: None,
@@ -160,8 +202,8 @@ struct Pairs {
 
 impl Pairs {
     fn arrived(&mut self, reader: &Reader<'_, '_>, message: usize, index: usize) {
-        let Message { from, to, kind, is_answer, .. } = reader.all[message];
-        if !is_answer {
+        let Message { from, to, kind, is_answer, role, .. } = reader.all[message];
+        if !is_answer && role == Role::Call {
             self.open.entry((from, to, kind)).or_default().push_back((message, index));
         }
     }
@@ -198,7 +240,7 @@ fn exchanges(trace: &Trace<'_>, all: &[Message], usual_delay: u64) -> Vec<Exchan
     let mut exchanges: Vec<Exchange> = Vec::new();
     let mut latest: FxHashMap<(usize, usize), usize> = FxHashMap::default();
     let mut of_sending: FxHashMap<usize, usize> = FxHashMap::default();
-    for (index, message) in all.iter().enumerate().filter(|(_, message)| !message.is_answer) {
+    for (index, message) in all.iter().enumerate().filter(|(_, message)| message.begins_step()) {
         if message.is_copy {
             // It belongs to the exchange of its original.
             if let Some(exchange) = of_sending.get(&message.sent) {

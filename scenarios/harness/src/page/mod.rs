@@ -3,18 +3,23 @@
 //! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
 //! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the
 //! violation, [`steps`] says in words what happened and how important it is, and [`data`] chooses what the
-//! page contains. [`history`] does the same for histories without a trace. All texts reach the page as JSON,
+//! page contains; [`cause`] does that for the terminal. [`history`] does the same for histories without a trace. All texts reach the page as JSON,
 //! and the scripts insert them as text, never as HTML.
 
 mod campaign;
+mod cause;
 mod cuts;
 mod data;
+mod disk_steps;
 mod drawn;
 mod exchange_steps;
 mod history;
 mod html;
 mod messages;
 mod past;
+mod relevance;
+mod segments;
+mod silence;
 mod spans;
 mod steps;
 #[cfg(test)]
@@ -30,12 +35,12 @@ pub(crate) use self::campaign::CampaignPage;
 use self::data::{MAX_COMPARED_EVENTS, MAX_EVENTS, is_cause, run_data};
 use self::drawn::RunData;
 pub(crate) use self::history::{HistoryPage, Operation, circle};
-use self::messages::{Message, Messages};
-use self::past::{Past, client_numbers, past};
-use self::spans::{Span, What, spans};
+use self::messages::Messages;
+use self::past::{client_numbers, past};
+use self::spans::{Span, spans};
 use self::steps::{Look, Run, Step, steps};
 use self::trace::Trace;
-use self::words::{list, time};
+use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
 use crate::outcome::{Outcome, Violation};
 use crate::report;
@@ -55,7 +60,7 @@ pub(crate) struct Page<'a> {
     /// The command that replays the run.
     pub(crate) replay: Option<&'a str>,
     pub(crate) explanation: Option<&'a Explanation>,
-    /// Another run with its label, for comparison.
+    /// A run that holds with its label, for comparison.
     pub(crate) other: Option<(&'a str, &'a str)>,
     /// Whether the other run is hidden until the reader asks for it.
     pub(crate) hides_other: bool,
@@ -69,7 +74,11 @@ struct Data<'a> {
     /// Whether the run failed.
     failed: bool,
     /// The evidence, the most important line first.
-    witness: Vec<&'a str>,
+    witness: &'a [String],
+    /// The evidence as it was reported, if `witness` is shorter.
+    whole_witness: Option<String>,
+    /// What the tasks of a stalled run wait for.
+    waits: Vec<String>,
     /// The violated claim, and what the story claims.
     violated: Option<&'a str>,
     claim: Option<&'a str>,
@@ -107,20 +116,22 @@ impl Page<'_> {
         let messages = Messages::of(&trace);
         let spans = spans(&trace);
         let mut past = past(&trace, &spans, violation, messages.usual_delay);
-        keep_unheard(&mut past, &trace, &messages, &spans);
+        let silence =
+            silence::confirm(&mut past, &trace, &messages, &spans, other.as_ref().map(|(_, other)| other));
+        let witness = violation.map(report::witness).unwrap_or_default();
         let run = Run {
             trace: &trace,
             messages: &messages,
             spans: &spans,
             past: &past,
             violation,
+            witness: &witness,
             is_reduced: self.summary.is_some(),
         };
         let mut steps = steps(&run);
         if let (Some((_, other)), Some(difference)) = (&other, difference) {
             mark_difference(&mut steps, &trace, other, difference);
         }
-        let silence = silence(&run);
         let clients = client_names(&run);
         let mut runs = vec![run_data("this run", &trace, &messages, &past, steps, MAX_EVENTS)];
         if let Some((name, other)) = &other {
@@ -133,7 +144,11 @@ impl Page<'_> {
         let data = Data {
             verdict: self.outcome.map_or_else(|| verdict(violation), verdict_of),
             failed: violation.is_some(),
-            witness: violation.map_or_else(Vec::new, |violation| violation.witness.lines().collect()),
+            witness: &witness,
+            whole_witness: violation
+                .filter(|it| it.witness != witness.join("\n"))
+                .map(|it| cut(&it.witness, 20_000)),
+            waits: waits(&trace, &witness),
             violated: violation.map(|violation| &*violation.claim),
             claim: self.claim,
             about: self.about(&title, &trace),
@@ -149,6 +164,39 @@ impl Page<'_> {
             ..Data::default()
         };
         Ok(html::page(&data.title, &data, html::Kind::Run))
+    }
+
+    /// Returns the steps that matter most to the failure as lines for a terminal, such as `[248 ms a] power loss: …`. They are
+    /// those with which the page opens.
+    ///
+    /// # Errors
+    /// If the text is not a trace.
+    pub(crate) fn cause(&self) -> Result<String, String> {
+        let trace = Trace::read(self.trace)?;
+        let found = finding(&trace);
+        let violation = self.outcome.and_then(|outcome| outcome.fall.as_ref()).or(found.as_ref());
+        let (messages, spans) = (Messages::of(&trace), spans(&trace));
+        let past = past(&trace, &spans, violation, messages.usual_delay);
+        let witness = violation.map(report::witness).unwrap_or_default();
+        let is_reduced = self.summary.is_some();
+        let run = Run {
+            trace: &trace,
+            messages: &messages,
+            spans: &spans,
+            past: &past,
+            violation,
+            witness: &witness,
+            is_reduced,
+        };
+        Ok(cause::cause(&trace, &steps(&run), &waits(&trace, &witness)))
+    }
+
+    /// Returns all that the nodes printed or logged, as lines for a terminal.
+    ///
+    /// # Errors
+    /// If the text is not a trace.
+    pub(crate) fn log(&self) -> Result<Vec<String>, String> {
+        Ok(cause::log(&Trace::read(self.trace)?))
     }
 
     /// Returns the line with the facts of the run.
@@ -185,37 +233,20 @@ fn verdict_of(outcome: &Outcome) -> String {
     headline.split(": ").next().unwrap_or_default().to_uppercase()
 }
 
-/// Keeps only the servers whose messages to the deciding node it never saw. A node that was down missed them
-/// for another reason.
-fn keep_unheard(past: &mut Past, trace: &Trace<'_>, messages: &Messages, spans: &[Span]) {
-    let Past { end, decided_by, .. } = *past;
-    let is_client = |node| spans.iter().any(|span| span.what == What::Operation && span.node == node);
-    let had_time = |message: &&Message| {
-        let is_down = message.lost.as_ref().is_some_and(|loss| loss.why == "NodeDown");
-        let since = trace.events[end].at.saturating_sub(trace.events[message.sent].at);
-        message.to == decided_by && message.sent < end && !is_down && since > 8 * messages.usual_delay
+/// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the recovery.
+fn waits(trace: &Trace<'_>, witness: &[String]) -> Vec<String> {
+    let waits = (0..trace.events.len()).filter(|index| trace.events[*index].kind == trace::Kind::Wait);
+    let waits: Vec<String> = waits.map(|index| cut(&trace.detail(index).message, 400)).collect();
+    if waits.first().is_some_and(|first| witness.contains(first)) {
+        return Vec::new();
+    }
+    // An idle server or a timer says little.
+    let is_idle = |wait: &str| {
+        ["the test itself", "waits for a request", "waits for a timer", "blocking pool"]
+            .iter()
+            .any(|words| wait.contains(words))
     };
-    let received: Vec<&Message> = messages.all.iter().filter(had_time).collect();
-    past.known.retain(|node, last| {
-        !is_client(*node) && received.iter().any(|message| message.from == *node && message.sent > *last)
-    });
-}
-
-/// Describes which nodes the failing node had not heard from for a long time, if it is a server.
-fn silence(run: &Run<'_, '_>) -> Option<String> {
-    let Run { trace, past, messages, .. } = run;
-    let last = past.known.values().map(|index| trace.events[*index].at).max()?;
-    let silent = trace.events[past.end].at.saturating_sub(last);
-    let names: Vec<&str> = past.known.keys().map(|node| trace.called(*node)).collect();
-    let is_client = run.spans.iter().any(|span| span.what == What::Operation && span.node == past.decided_by);
-    (silent > 20 * messages.usual_delay && !is_client).then(|| {
-        format!(
-            "{} had heard nothing of {} for {}",
-            trace.called(past.decided_by),
-            list(&names),
-            time(silent)
-        )
-    })
+    waits.into_iter().filter(|wait| !is_idle(wait)).collect()
 }
 
 /// Maps the clients of the witness to their nodes, where the names differ.
@@ -274,8 +305,15 @@ fn second_run(name: &str, trace: &Trace<'_>, first: &Trace<'_>, difference: usiz
     let mut past = past(trace, &spans, None, messages.usual_delay);
     let until = until.max(trace.events[difference].at + 50 * messages.usual_delay);
     past.end = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
-    let run =
-        Run { trace, messages: &messages, spans: &spans, past: &past, violation: None, is_reduced: true };
+    let run = Run {
+        trace,
+        messages: &messages,
+        spans: &spans,
+        past: &past,
+        violation: None,
+        witness: &[],
+        is_reduced: true,
+    };
     let mut steps = steps(&run);
     steps.iter_mut().filter(|step| step.first < difference).for_each(|step| step.score = 0.0);
     mark_difference(&mut steps, trace, first, difference);

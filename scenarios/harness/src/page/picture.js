@@ -22,8 +22,8 @@ function draw(view) {
   const focused = view.rows.find(row => row.item?.contains(document.activeElement))?.step;
   view.rows = makeRows(view);
   const width = view.story.clientWidth, nodes = drawnNodes(view);
-  const share = width < 640 ? Math.max(0.5, Math.min(0.62, 1 - nodes.length * 30 / width)) : 0.36;
-  const margin = Math.min(420, Math.max(width < 640 ? 0 : 250, width * share)), room = width - margin - 14;
+  const share = width < 640 ? Math.max(0.5, Math.min(0.62, 1 - nodes.length * 30 / width)) : Math.max(0.4, Math.min(0.68, 1 - nodes.length * 62 / width));
+  const margin = Math.min(1000, Math.max(width < 640 ? 0 : 250, width * share)), room = width - margin - 14;
   view.columns = new Map(nodes.map((node, n) => [node, (n + 0.4) * room / nodes.length]));
   view.space = room / nodes.length;
   view.list.replaceChildren(...view.rows.map(row => row.item = rowItem(view, row)));
@@ -130,6 +130,7 @@ function paintStep(view, layers, step, room) {
   }
   if (x === undefined) return;
   back.append(element('line', { x1: -10, y1: top, x2: x, y2: top, class: 'guide' }));
+  if (step.look === 'disk' || step.look === 'loss') middle.append(element('rect', { x: x - 4, y: top - 4, width: 8, height: 8, class: step.look === 'loss' ? 'wrong' : 'mark' }));
   if (step.look === 'note' || step.look === 'state') middle.append(element('circle', { cx: x, cy: top, r: 4, class: 'mark' }));
   if (step.look === 'call') {
     const to = view.columns.get(view.run.events.node[step.last]);

@@ -1,6 +1,6 @@
 // The rows of a run: the steps that are shown, and folds that count the rest. A view is one run on the page.
 
-const AT_FIRST = 14, AT_MOST = 400;
+const AT_FIRST = 20, AT_LEAST = 9, AT_MOST = 400;
 const LEAST_SCORE = 2.5;
 const hidden = { nodes: new Set(), kinds: new Set() };
 
@@ -37,6 +37,16 @@ function trim(view, keep = []) {
   old.slice(0, view.shown.size - AT_MOST).forEach(step => view.shown.delete(step));
 }
 
+// Hides the least important steps until the failure is on the first screen.
+function fit(view) {
+  const isBelow = () => view.rows.find(({ step }) => step?.look === 'violation')?.item.getBoundingClientRect().bottom + scrollY > innerHeight;
+  const steps = [...view.shown].filter(step => !step.wrong).sort((a, b) => a.score - b.score);
+  while (steps.length > AT_LEAST && isBelow()) {
+    view.shown.delete(steps.shift());
+    drawAll();
+  }
+}
+
 // Returns whether the filters let a step through.
 function isWanted(view, step) {
   if (step.look === 'violation') return true;
@@ -63,6 +73,8 @@ function makeRows(view) {
   return rows;
 }
 
+const NOUNS = { disk: ['use of a disk', 'uses of disks'], loss: ['loss', 'losses'] };
+
 // Says what a fold contains: the three most frequent sorts of steps.
 function foldText(view, { fold, gap }) {
   const sorts = new Map();
@@ -71,7 +83,7 @@ function foldText(view, { fold, gap }) {
     sorts.set(sort, (sorts.get(sort) || 0) + 1);
   }
   const most = [...sorts].sort((a, b) => b[1] - a[1]);
-  const parts = most.slice(0, 3).map(([sort, times]) => sort.startsWith('×') ? `${count(times)} ${sort}` : plural(times, sort));
+  const parts = most.slice(0, 3).map(([sort, times]) => sort.startsWith('×') ? `${count(times)} ${sort}` : plural(times, ...NOUNS[sort] || [sort]));
   if (most.length > 3) parts.push(`${count(most.slice(3).reduce((sum, [, times]) => sum + times, 0))} more`);
   if (gap) parts.push(`${plural(gap, 'step')} not on this page`);
   return '⋯ ' + parts.join(', ');
@@ -91,10 +103,10 @@ function place(view) {
   let top = 6, free = 0, now = points.length ? at[points[0].event] : 0;
   view.knots = [];
   for (const { event, row, fold } of points) {
-    if (at[event] > now && !fold) top += Math.min(7 + 5 * Math.log2(1 + (at[event] - now) / view.delay), 34);
-    if (fold) { fold.y = Math.max(top, free + 2); free = fold.y + fold.height; top = free + 4; }
+    if (at[event] > now && !fold) top += Math.min(3 + 2 * Math.log2(1 + (at[event] - now) / view.delay), 10);
+    if (fold) { fold.y = Math.max(top - 8, free); top = free = fold.y + fold.height; }
     if (row) {
-      row.y = top = Math.max(top, free + 4);
+      row.y = top = Math.max(top, free);
       free = top + row.height;
       top += 12;
     }

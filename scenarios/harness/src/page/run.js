@@ -43,9 +43,14 @@ function head() {
   $('about').textContent = data.about;
   $('title').textContent = first || (data.failed ? data.violated : 'No check failed in this run');
   $('witness').textContent = rest.join('\n');
-  if (data.violated) fact('Violated', element('b', {}, data.violated.replaceAll('_', ' ')), data.claim ? element('span', { class: 'quiet' }, ` ${data.claim}`) : null);
+  if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'with whole values'), element('code', {}, data.whole_witness)));
+  if (data.violated) fact('Violated', element('b', {}, data.violated.replaceAll('_', ' ')));
+  if (data.claim) fact('Story', element('span', { class: 'quiet' }, data.claim));
   faults(view);
-  if (data.silence) fact('Out of touch', element('span', { class: 'unheard' }, data.silence, '. What it could not know is shaded.'));
+  const losses = run.steps.filter(step => step.look === 'loss' && step.first <= run.end).slice(-3);
+  if (losses.length) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
+  if (data.waits.length) fact('Waiting', longList(data.waits.map(wait => element('li', {}, wait)), 3, 'more task'));
+  if (data.silence) fact('Out of touch', element('span', { class: 'unheard' }, data.silence, '. In a run where it hears from them, all holds. What it could not know is shaded.'));
   if (data.clients) fact('Clients', data.clients);
   if (run.cycle) fact('Because', ...run.cycle.map(([from, , why]) => element('div', {}, element('button', { class: 'chip', click: () => reveal(view, stepOf(view, from)) }, why))));
   if (data.decision) decision(view);
@@ -68,11 +73,11 @@ function legend(run) {
 function faults(view) {
   const all = new Map();
   for (const step of view.run.steps) if (step.look === 'fault' && step.first <= view.run.end) all.set(step.text, step);
-  const MOST = 6, chips = [...all.values()].slice(0, MOST).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
-  const more = all.size > MOST ? `and ${count(all.size - MOST)} more. ` : '';
-  const rest = chips.length && data.summary?.startsWith('no faults') ? 'the faults of the story itself, and no others' : data.summary;
+  const MOST = 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
+  const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
+  const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;
   if (data.summary) fact('All it takes', ...chips, element('span', { class: 'quiet' }, `${more}${rest}`));
-  else if (chips.length) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed ? 'stormglass shrink finds out which of them are needed' : ''}`));
+  else if (chips.length) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed ? '(stormglass shrink finds out which of them are needed)' : ''}`));
 }
 
 function decision(view) {
@@ -111,5 +116,6 @@ if (views[1]) {
   views[1].root.hidden = !data.hides_other;
   toggleOther();
 } else drawAll();
+fit(views[0]);
 openLink();
 document.documentElement.dataset.ready = 'yes';

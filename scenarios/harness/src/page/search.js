@@ -6,7 +6,7 @@ let hits = [], hit = -1;
 function searchText(view, step) {
   const { events } = view.run, numbers = (step.messages || []).flatMap(m => [m.sent, m.arrived, m.lost]).concat(step.first);
   const texts = numbers.filter(event => event !== undefined).map(event => `${eventText(view, event)} ${events.payload[event] || ''}`);
-  return `${step.text}\n${texts.join('\n')}`.toLowerCase();
+  return `${step.text} ${step.said || ''}\n${texts.join('\n')}`.toLowerCase();
 }
 
 function search(text) {

@@ -2,19 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::disk_steps::disk_steps;
 use super::exchange_steps::exchange_steps;
 use super::messages::Messages;
 use super::past::Past;
+use super::relevance::weigh;
 use super::spans::{Span, What};
-use super::trace::{Detail, Kind, Trace};
+use super::trace::{Kind, Trace};
 use super::words::{cut, time};
 use crate::outcome::Violation;
+use crate::report::values::{sentence, without_runs};
 
 /// The kind of a step, which decides how it is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Look {
     Message,
     Fault,
+    /// What a power loss took from a disk.
+    Loss,
+    Disk,
     State,
     Operation,
     Note,
@@ -32,6 +38,8 @@ pub(super) struct Step {
     pub(super) last: usize,
     pub(super) node: usize,
     pub(super) text: String,
+    /// What its calls and their answers said.
+    pub(super) said: String,
     pub(super) score: f64,
     pub(super) look: Look,
     /// A short label for an interval.
@@ -55,6 +63,7 @@ impl Step {
             last: first,
             node,
             text,
+            said: String::new(),
             score,
             look,
             short: String::new(),
@@ -74,6 +83,8 @@ pub(super) struct Run<'a, 'b> {
     pub(super) spans: &'b [Span],
     pub(super) past: &'b Past,
     pub(super) violation: Option<&'b Violation>,
+    /// The lines of its witness, as readers get them.
+    pub(super) witness: &'b [String],
     /// Whether `shrink` has removed all faults that the failure does not need.
     pub(super) is_reduced: bool,
 }
@@ -83,12 +94,14 @@ pub(super) fn steps(run: &Run<'_, '_>) -> Vec<Step> {
     let mut steps = exchange_steps(run);
     steps.extend(span_steps(run));
     steps.extend(notes(run));
+    steps.extend(disk_steps(run));
     steps.extend(calls_of_the_test(run));
     if let Some(violation) = run.violation {
-        let text = violation.witness.lines().next().unwrap_or(&violation.claim).to_owned();
+        let text = cut(run.witness.first().unwrap_or(&violation.claim), 240);
         steps.push(Step::new(Look::Violation, run.past.end, run.past.node, text, f64::MAX));
     }
     steps.sort_by_key(|step| (step.first, step.look));
+    weigh(run, &mut steps);
     steps
 }
 
@@ -110,7 +123,6 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
         *often.entry((span.what, &span.text)).or_default() += 1;
     }
     let operations = spans.iter().filter(|span| span.what == What::Operation).count();
-    let values = named_values(run);
     let mut seen = 0;
     let step = |(index, span): (usize, &Span)| {
         let name = trace.called(span.node);
@@ -129,10 +141,9 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
             What::Operation => {
                 seen += 1;
                 let result = if span.last.is_some() { "" } else { ", without an answer" };
-                let is_named = clues(&span.text).iter().any(|word| values.contains(word));
-                let evidence = if is_wrong { 12.0 } else { 0.0 } + if is_named { 3.0 } else { 0.0 };
+                let evidence = if is_wrong { 12.0 } else { 0.0 };
                 let score = 2.0 + 2.5 * recency(seen, operations, 3.0) + evidence;
-                (Look::Operation, format!("{name}: {}{result}", cut(&span.text, 160)), score)
+                (Look::Operation, format!("{name}: {}{result}", cut(&sentence(&span.text), 160)), score)
             }
         };
         let mut step = Step::new(look, span.first, span.node, text, if is_before { score } else { 0.1 });
@@ -179,13 +190,6 @@ fn clues(text: &str) -> BTreeSet<&str> {
     words.filter(|word| word.contains(|c: char| c.is_ascii_digit())).collect()
 }
 
-/// Returns the values and ids that the witness names. Plain numbers and node names are too common to count.
-fn named_values<'b>(run: &Run<'_, 'b>) -> BTreeSet<&'b str> {
-    let witness = run.violation.map_or("", |violation| &violation.witness);
-    let is_value = |word: &&str| word.contains(char::is_alphabetic) && run.trace.node(word).is_none();
-    clues(witness).into_iter().filter(is_value).collect()
-}
-
 /// Returns the steps for logs, notes and errors: first those that are rare or share a number with the
 /// witness.
 fn notes(run: &Run<'_, '_>) -> Vec<Step> {
@@ -193,11 +197,11 @@ fn notes(run: &Run<'_, '_>) -> Vec<Step> {
     let is_note = |kind| matches!(kind, Kind::Log | Kind::Note | Kind::Error | Kind::Property);
     let events = run.trace.events.iter().enumerate().filter(|(_, event)| is_note(event.kind));
     let read = events.map(|(index, event)| {
-        let Detail { message, name, .. } = run.trace.detail(index);
-        let text = if event.kind == Kind::Property {
-            format!("for the first time: {name}")
-        } else {
-            message.into_owned()
+        let detail = run.trace.detail(index);
+        let text = match event.kind {
+            Kind::Property => format!("for the first time: {}", detail.name),
+            Kind::Error => format!("ends with an error: {}", detail.message),
+            _ => without_runs(without_date(&detail.logged())),
         };
         (index, event, text)
     });
@@ -215,6 +219,13 @@ fn notes(run: &Run<'_, '_>) -> Vec<Step> {
         if is_caused {
             score += 1.5;
         }
+        if event.kind == Kind::Error {
+            score += 6.0;
+        } else if ["WARN", "ERROR", "FATAL", "panicked"].iter().any(|word| text.contains(word)) {
+            score += 4.0 * rare;
+        } else if !text.starts_with("DEBUG") && !text.starts_with("TRACE") {
+            score += 1.5 * rare;
+        }
         if event.kind == Kind::Note && event.node != 0 {
             // What the test does to a node: a fault.
             let text = format!("{} {}", run.trace.called(event.node), cut(text, 200));
@@ -227,6 +238,16 @@ fn notes(run: &Run<'_, '_>) -> Vec<Step> {
         Step::new(Look::Note, *index, event.node, text, score)
     };
     read.iter().enumerate().map(step).collect()
+}
+
+/// Returns a line of a log without the date with which a logger begins it: the step has the true time.
+fn without_date(line: &str) -> &str {
+    let is_date = |word: &str| {
+        word.len() >= 20
+            && word.ends_with('Z')
+            && word.chars().all(|c| c.is_ascii_digit() || "-:.TZ".contains(c))
+    };
+    line.split_once(' ').filter(|(first, _)| is_date(first)).map_or(line, |(_, rest)| rest.trim_start())
 }
 
 /// Returns the test's direct calls into a node that led to the violation. They are not messages.

@@ -29,6 +29,7 @@ pub(super) enum Kind {
     Log,
     Note,
     Error,
+    Wait,
     #[serde(other)]
     Other,
 }
@@ -80,12 +81,28 @@ pub(super) struct Detail<'a> {
     pub(super) path: Cow<'a, str>,
     #[serde(borrow)]
     pub(super) error: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) level: Cow<'a, str>,
+    pub(super) len: u64,
+    pub(super) from_port: u64,
+    pub(super) to_port: u64,
+    pub(super) seq: Option<u64>,
     pub(super) client: u64,
     pub(super) number: Option<u64>,
     pub(super) bytes: u64,
     pub(super) order: Vec<usize>,
     pub(super) operations: Vec<usize>,
     pub(super) culprit: Option<usize>,
+}
+
+impl Detail<'_> {
+    /// Returns a line of a log, after its level unless that is the usual one.
+    pub(super) fn logged(&self) -> String {
+        match &*self.level {
+            "" | "INFO" => self.message.to_string(),
+            level => format!("{level} {}", self.message),
+        }
+    }
 }
 
 /// One event.

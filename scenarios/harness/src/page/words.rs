@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+pub(super) use crate::report::values::cut;
 use crate::units::span;
 
 /// The most names in a list.
@@ -33,14 +34,6 @@ pub(super) fn time(nanos: u64) -> String {
 /// Returns the letters and digits at the beginning.
 pub(super) fn first_word(text: &str) -> &str {
     text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default()
-}
-
-/// Truncates a long text.
-pub(super) fn cut(text: &str, most: usize) -> String {
-    match text.char_indices().nth(most) {
-        Some((at, _)) => format!("{}…", &text[..at]),
-        None => text.to_owned(),
-    }
 }
 
 /// Describes a clock fault of the trace as a predicate and as a short label. `None` if it ends a fault.

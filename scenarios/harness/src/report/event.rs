@@ -31,8 +31,14 @@ pub(crate) fn event(line: &Value) -> String {
         "clock" => format!("the clock of {node}: {}", text("what")),
         "link" => format!("the link from {node} to {}: {}", text("to"), text("what")),
         "disk" => {
-            let result = if line["error"].is_null() { text("result") } else { text("error") };
-            format!("on the disk of {node}: {} of {}: {result}", text("op"), text("path"))
+            let result =
+                ["error", "message", "payload", "result"].into_iter().find(|name| !line[*name].is_null());
+            format!(
+                "on the disk of {node}: {} of {}: {}",
+                text("op"),
+                text("path"),
+                text(result.unwrap_or("result"))
+            )
         }
         "syscall" => format!("thread {} of {node} called {}", text("thread"), text("message")),
         "client" => format!("{node}: {} of {}", text("what"), text("message")),
@@ -40,7 +46,7 @@ pub(crate) fn event(line: &Value) -> String {
         "state" => format!("{node}: {}", text("value")),
         "order" => "the history was checked".into(),
         "property" => format!("{node}, for the first time: {}", text("name")),
-        "finding" | "note" | "log" | "error" => format!("{node}: {}", text("message")),
+        "finding" | "note" | "log" | "error" | "wait" => format!("{node}: {}", text("message")),
         other => format!("{node}: {other}"),
     }
 }

@@ -6,6 +6,8 @@ mod junit;
 mod publish;
 mod summary;
 mod text;
+pub(crate) mod values;
+mod witness;
 
 pub(crate) use event::{event, event_at};
 pub use invocation::command;
@@ -14,3 +16,4 @@ pub(crate) use publish::{annotations, markdown};
 pub(crate) use summary::{open_parts, standing, summary};
 pub use text::failure;
 pub(crate) use text::{headline, verdict_line, weather};
+pub(crate) use witness::witness;

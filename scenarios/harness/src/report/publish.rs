@@ -9,7 +9,7 @@ use crate::campaign::{CampaignResult, FailureReport, StoryTally};
 
 /// Returns the text of a failure without colours.
 pub(super) fn plain_failure(FailureReport { outcome, replay, frequency }: &FailureReport<'_>) -> String {
-    let witness = outcome.fall.as_ref().map_or("", |violation| violation.witness.as_str());
+    let witness = outcome.fall.as_ref().map(super::witness).unwrap_or_default().join("\n");
     let replay = command(&format!("replay {replay}"));
     format!("{} ({frequency})\n{witness}\nreplay: {replay}", headline(outcome))
 }
@@ -129,11 +129,15 @@ fn events(result: &CampaignResult) -> String {
     {
         if text.is_empty() {
             text.push_str(
-                "\n## Events\n\n| story | event | times | per million runs |\n| --- | --- | ---: | ---: |\n",
+                "\n## Events\n\n| story | event | times | per run |\n| --- | --- | ---: | ---: |\n",
             );
         }
-        let rate = *times as f64 * 1e6 / tally.runs.max(1) as f64;
-        let rate = if *times == 0 { "**never**".to_owned() } else { format!("{rate:.0}") };
+        let rate = *times as f64 / tally.runs.max(1) as f64;
+        let rate = match rate {
+            0.0 => "**never**".to_owned(),
+            ..0.1 => format!("1 in {:.0}", 1.0 / rate),
+            _ => format!("{rate:.1}"),
+        };
         _ = writeln!(text, "| {} | {} | {times} | {rate} |", tally.story, event.replace('|', "\\|"));
     }
     text

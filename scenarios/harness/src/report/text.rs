@@ -4,8 +4,10 @@
 use owo_colors::OwoColorize;
 use stormglass_sim::Schedule;
 
-use super::command;
+use super::values::{cut, without_runs};
+use super::{command, witness};
 use crate::outcome::{Outcome, Verdict, Violation};
+use crate::terminal::printable;
 use crate::units::span;
 
 /// The column at which the headline of a failure begins, if the text before it is short enough.
@@ -26,11 +28,11 @@ pub fn failure(outcome: &Outcome, replay: &str) -> String {
         width += under.len();
     }
     let gap = " ".repeat(HEADLINE.saturating_sub(width).max(2));
-    let witness: Vec<&str> = violation.witness.lines().collect();
+    let witness: Vec<String> = witness(violation).iter().map(|line| printable(line)).collect();
     let replay = command(&format!("replay {replay}"));
     format!(
         "{title}{gap}{}\n  {}\n  replay:  {}",
-        headline(outcome).red().bold(),
+        printable(&headline(outcome)).red().bold(),
         witness.join("\n  "),
         replay.cyan()
     )
@@ -64,7 +66,7 @@ fn labelled_claim(violation: &Violation) -> String {
         "unreachable" => "REACHED",
         _ => "VIOLATED",
     };
-    format!("{label}: {}", violation.claim)
+    format!("{label}: {}", cut(&without_runs(&violation.claim), 200))
 }
 
 /// Returns the line for a run that did not fail.

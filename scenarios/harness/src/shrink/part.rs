@@ -199,6 +199,10 @@ fn count(number: usize, noun: &str) -> String {
         "twelve",
     ];
     let text = WORDS.get(number).map_or_else(|| number.to_string(), |word| (*word).to_owned());
+    // Stories name their faults freely.
+    if noun.ends_with('s') && !noun.ends_with("ss") && !noun.contains(" right ") {
+        return if number == 1 { noun.to_owned() } else { format!("{noun} ({text} times)") };
+    }
     if number == 1 {
         return format!("{text} {noun}");
     }

@@ -52,7 +52,7 @@ impl Failure {
     }
 
     fn message(&self, lines: &[String]) -> String {
-        let witness = self.outcome.fall.as_ref().map_or("", |violation| &violation.witness);
+        let witness = self.outcome.fall.as_ref().map(report::witness).unwrap_or_default().join("\n");
         let text =
             format!("seed {}: {}\n{witness}\n{}", self.unit.seed, headline(&self.outcome), lines.join("\n"));
         printable(&text).replace('\n', "\n  ")
@@ -103,6 +103,7 @@ impl Failure {
             replay: Some(replay),
             ..Page::default()
         };
+        lines.extend(page.cause().unwrap_or_default().lines().map(|line| format!("  {line}")));
         let path = pages().join(format!("{}.html", self.unit.story.replace('/', ".")));
         let written = page
             .html()

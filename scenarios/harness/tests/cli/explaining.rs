@@ -52,7 +52,7 @@ fn found() {
     assert_eq!(file, report);
 
     let said = call(folder.path(), &format!("explain rough/poisoned:{seed}")).code(1);
-    assert!(said.out.contains("`coin` drew 11 (below)"), "{}", said.out);
+    assert!(said.out.contains("the story made its choice of `coin`, and waited for 50 ms"), "{}", said.out);
     assert!(said.out.contains(&format!("the decision: {round} of `coin`")), "{}", said.out);
     assert!(said.out.contains("▲ here"), "{}", said.out);
 }

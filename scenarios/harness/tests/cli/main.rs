@@ -7,6 +7,7 @@
 extern crate stormglass_harness as stormglass;
 
 mod campaigns;
+mod causes;
 mod check_answers;
 mod check_damaged;
 mod check_initial;
@@ -48,7 +49,11 @@ type Test = (&'static str, fn());
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if std::env::var_os(shell::AS_COMMAND).is_some() {
-        let small = lock::stories().into_iter().chain(vote::stories()).chain(old_names::stories());
+        let small = lock::stories()
+            .into_iter()
+            .chain(vote::stories())
+            .chain(old_names::stories())
+            .chain(causes::stories());
         let stories =
             rough::stories().into_iter().chain(schedules::stories()).chain(races::stories()).chain(small);
         return stormglass::cli(stories.collect());
@@ -56,6 +61,7 @@ fn main() -> ExitCode {
     let filters: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
     let tests = [
         campaigns::TESTS,
+        causes::TESTS,
         check_answers::TESTS,
         check_damaged::TESTS,
         check_initial::TESTS,

@@ -272,6 +272,9 @@ impl Worker {
             let (verdict, violation) = match self.hung {
                 Some(hang) => (Verdict::Liveness, exit_status::hung(hang, &output)),
                 None if from_outside => return (unit, Cause::Outside(status)),
+                None if exit_status::is_blocked(status, &output) => {
+                    (Verdict::Liveness, exit_status::blocked(&output))
+                }
                 None => (Verdict::Safety, exit_status::ended(status, &output)),
             };
             let outcome = unit.lost(verdict, violation);

@@ -1,0 +1,53 @@
+//! A run as text for the terminal: the steps that matter most, and what the nodes logged.
+
+use super::steps::{Look, Step};
+use super::trace::{Kind, Trace};
+use super::words::time;
+use crate::report::values::cut;
+use crate::terminal::printable;
+
+/// The most steps in the text, and the least score of one.
+const STEPS: usize = 10;
+const LEAST_SCORE: f64 = 2.5;
+
+/// The most characters of a line.
+const LONGEST: usize = 200;
+
+/// The most tasks that are named for a stalled run.
+const WAITS: usize = 8;
+
+/// Returns the most important steps before the failure in the order of time, and then `waits`.
+pub(super) fn cause(trace: &Trace<'_>, steps: &[Step], waits: &[String]) -> String {
+    let mut chosen: Vec<&Step> =
+        steps.iter().filter(|step| step.look != Look::Violation && step.score >= LEAST_SCORE).collect();
+    chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
+    chosen.truncate(STEPS);
+    chosen.sort_by_key(|step| (step.first, step.look));
+    let step = |step: &Step| {
+        let own = step
+            .text
+            .strip_prefix(trace.called(step.node))
+            .and_then(|rest| rest.strip_prefix(": ").or(rest.strip_prefix(' ')));
+        let text = own.unwrap_or(&step.text);
+        let text = if step.said.is_empty() { text.to_owned() } else { format!("{text} ({})", step.said) };
+        line(trace, step.first, &cut(&text, LONGEST))
+    };
+    let mut lines: Vec<String> = chosen.into_iter().map(step).collect();
+    lines.extend(waits.iter().take(WAITS).map(|wait| one_line(wait)));
+    lines.join("\n")
+}
+
+/// Returns every line that the nodes printed or logged.
+pub(super) fn log(trace: &Trace<'_>) -> Vec<String> {
+    let logs = (0..trace.events.len()).filter(|index| trace.events[*index].kind == Kind::Log);
+    logs.map(|index| line(trace, index, &trace.detail(index).logged())).collect()
+}
+
+fn line(trace: &Trace<'_>, event: usize, text: &str) -> String {
+    let event = &trace.events[event];
+    one_line(&format!("[{} {}] {text}", time(event.at), trace.nodes[event.node]))
+}
+
+fn one_line(text: &str) -> String {
+    printable(text).replace('\n', "\\n")
+}

@@ -1,0 +1,155 @@
+//! Raises the steps that have to do with the failure, whatever their kind is.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::steps::{Look, Run, Step, rarity};
+use super::trace::Kind;
+
+/// The number of faults of one kind that are shown without another reason.
+const FAULTS: usize = 3;
+
+/// Changes the scores of steps, which are in the order of their first events.
+pub(super) fn weigh(run: &Run<'_, '_>, steps: &mut [Step]) {
+    let end = steps.partition_point(|step| step.first <= run.past.end);
+    let (steps, later) = steps.split_at_mut(end);
+    later.iter_mut().for_each(|step| step.score = step.score.min(0.1));
+    by_values(run, steps);
+    by_operations(run, steps);
+    by_node(run, steps);
+    by_restarts(steps);
+    by_repetition(run, steps);
+}
+
+/// Returns the words that stand for one thing: ids, values, and short strings.
+fn values(text: &str) -> BTreeSet<&str> {
+    let words = text.split(|c: char| !(c.is_alphanumeric() || matches!(c, '.' | '-' | '_' | '#')));
+    let is_value = |word: &&str| {
+        let digits = word.chars().filter(char::is_ascii_digit).count();
+        word.starts_with('#') || digits >= 5 || digits > 0 && word.starts_with(char::is_alphabetic)
+    };
+    words.map(|word| word.trim_end_matches('.')).filter(is_value).collect()
+}
+
+/// Raises the first and the latest steps with each value that the witness names.
+fn by_values(run: &Run<'_, '_>, steps: &mut [Step]) {
+    let mut wanted = values(run.witness.first().map_or("", String::as_str));
+    wanted.retain(|value| run.trace.node(value).is_none());
+    let mut found: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (index, step) in steps.iter().enumerate() {
+        let may_have = |value: &&&str| step.text.contains(**value) || step.said.contains(**value);
+        for value in wanted.iter().filter(may_have) {
+            if values(&step.text).contains(value) || values(&step.said).contains(value) {
+                found.entry(value).or_default().push(index);
+            }
+        }
+    }
+    let mut raised: BTreeMap<usize, f64> = BTreeMap::new();
+    for indices in found.values() {
+        for (place, index) in indices.iter().enumerate() {
+            let from_edge = place.min(indices.len() - 1 - place);
+            let weight = 7.0 * rarity(indices.len(), 20.0) / (1.0 + from_edge as f64 / 3.0);
+            let known = raised.entry(*index).or_default();
+            *known = known.max(weight) + known.min(weight) / 3.0;
+        }
+    }
+    raised.into_iter().for_each(|(index, weight)| steps[index].score += weight);
+}
+
+/// Raises what the operations that contradict each other caused, above all shortly before their answers.
+fn by_operations(run: &Run<'_, '_>, steps: &mut [Step]) {
+    let Some(explained) = &run.past.explained else { return };
+    let events = &run.trace.events;
+    for span in explained.contradiction.iter().take(6).map(|span| &run.spans[*span]) {
+        let (first, last) = (span.first, span.last.unwrap_or(run.past.end));
+        let mut is_caused = vec![false; last.saturating_sub(first) + 1];
+        let within = |is_caused: &[bool], index: usize| {
+            index.checked_sub(first).and_then(|at| is_caused.get(at)) == Some(&true)
+        };
+        for index in first..=last {
+            let is_own = events[index].node == span.node && events[index].kind == Kind::Send;
+            is_caused[index - first] =
+                is_own || events[index].cause.is_some_and(|cause| within(&is_caused, cause));
+        }
+        let is_part = |step: &&mut Step| {
+            matches!(step.look, Look::Message | Look::Disk | Look::Note) && within(&is_caused, step.first)
+        };
+        for (rank, step) in steps.iter_mut().rev().filter(is_part).enumerate() {
+            step.score += 5.0 / (1.0 + rank as f64 / 6.0);
+        }
+    }
+}
+
+/// Raises the last things that the deciding node logged, wrote and exchanged.
+fn by_node(run: &Run<'_, '_>, steps: &mut [Step]) {
+    let node = run.past.decided_by;
+    if run.violation.is_none() || node == 0 {
+        return;
+    }
+    for look in [Look::Note, Look::Disk, Look::Message] {
+        let receives =
+            |step: &Step| step.messages.iter().any(|message| run.messages.all[*message].to == node);
+        let is_its =
+            |step: &&mut Step| step.look == look && step.score > 0.3 && (step.node == node || receives(step));
+        // Of each kind of message only the latest.
+        let mut kinds = BTreeSet::new();
+        let is_new = |step: &&mut Step| {
+            step.messages.first().is_none_or(|first| kinds.insert(run.messages.all[*first].kind))
+        };
+        for (rank, step) in steps.iter_mut().rev().filter(is_its).filter(is_new).take(5).enumerate() {
+            step.score += 3.0 / (1.0 + rank as f64 / 2.0);
+        }
+    }
+}
+
+/// Raises what a node did first after a crash, and what it had done to the files that it lost.
+fn by_restarts(steps: &mut [Step]) {
+    let is_down = |step: &Step| step.look == Look::Fault && step.short == "down";
+    let crashes: Vec<usize> =
+        (0..steps.len()).rev().filter(|index| is_down(&steps[*index])).take(FAULTS).collect();
+    for index in crashes {
+        let (node, restart, weight) = (steps[index].node, steps[index].last, steps[index].score / 2.0);
+        for look in [Look::Note, Look::Disk] {
+            let is_next = |step: &&mut Step| step.node == node && step.look == look && step.first > restart;
+            steps[index..].iter_mut().find(is_next).into_iter().for_each(|step| step.score += weight);
+        }
+    }
+    let losses: Vec<usize> =
+        (0..steps.len()).rev().filter(|index| steps[*index].look == Look::Loss).take(FAULTS).collect();
+    for index in losses {
+        let (earlier, [loss, ..]) = steps.split_at_mut(index) else { continue };
+        let Some(path) = loss.text.split_once("power loss: ").and_then(|(_, text)| text.split(' ').next())
+        else {
+            continue;
+        };
+        let is_on_disk = |step: &&mut Step| step.look == Look::Disk && step.node == loss.node;
+        let mut touched = earlier
+            .iter_mut()
+            .rev()
+            .filter(is_on_disk)
+            .filter(|step| step.text.split([' ', ';']).any(|word| word == path));
+        let creation = format!("create {path}");
+        for step in touched.next().into_iter().chain(touched.find(|step| step.text.contains(&creation))) {
+            step.score += loss.score / 3.0;
+        }
+    }
+}
+
+/// Lowers what a later step repeats, and faults of which there are many.
+fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
+    let mut texts: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut faults: BTreeMap<&str, usize> = BTreeMap::new();
+    let is_involved = |node: usize| run.past.chain.iter().any(|event| run.trace.events[*event].node == node);
+    for Step { look, text, score, short, node, .. } in steps.iter_mut().rev() {
+        let count = match look {
+            Look::Fault => faults.entry(short),
+            Look::Message | Look::Disk | Look::Note => texts.entry(text),
+            _ => continue,
+        };
+        let later = *count.and_modify(|count| *count += 1).or_default();
+        match look {
+            Look::Fault if later < FAULTS || later < 3 * FAULTS && is_involved(*node) => {}
+            Look::Fault => *score /= 3.0,
+            _ => *score /= 1.0 + later.saturating_sub(1).min(6) as f64 / 6.0,
+        }
+    }
+}

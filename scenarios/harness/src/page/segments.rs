@@ -1,0 +1,99 @@
+//! TCP segments as messages of the program: data with its answer, and connections that fail. The rest is no step.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::trace::Detail;
+
+/// What a message is to a reader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// A typed call, or its reply.
+    Call,
+    /// Bytes of a stream or a datagram.
+    Data,
+    /// Data that was sent before.
+    Resent,
+    Connect,
+    Refusal,
+    Reset,
+    /// An acknowledgement, the rest of a handshake, or the end of a stream.
+    Control,
+}
+
+/// One direction of a connection.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Flow {
+    from: (usize, u64),
+    to: (usize, u64),
+}
+
+/// The connections of a run so far.
+#[derive(Default)]
+pub(super) struct Connections {
+    /// The direction from each client to its server, with whether the server has accepted.
+    opened: FxHashMap<Flow, bool>,
+    /// The latest data of each client that has no answer.
+    unanswered: FxHashMap<Flow, usize>,
+    sent: FxHashSet<(Flow, u64)>,
+}
+
+/// A message that was classified.
+pub(super) struct Segment {
+    pub(super) role: Role,
+    /// The data that it answers.
+    pub(super) answers: Option<usize>,
+    /// Earlier data without an answer that it continues.
+    pub(super) continues: Option<usize>,
+}
+
+impl Connections {
+    /// Classifies the message with this index.
+    pub(super) fn send(&mut self, message: usize, from: usize, to: usize, detail: &Detail<'_>) -> Segment {
+        let flow = Flow { from: (from, detail.from_port), to: (to, detail.to_port) };
+        let back = Flow { from: flow.to, to: flow.from };
+        let (mut answers, mut continues) = (None, None);
+        let role = match &*detail.kind {
+            "udp" => Role::Data,
+            "tcp syn" => {
+                self.opened.insert(flow, false);
+                self.unanswered.remove(&flow);
+                Role::Connect
+            }
+            "tcp syn-ack" => {
+                self.opened.insert(back, true);
+                Role::Control
+            }
+            "tcp rst" if self.opened.get(&back) == Some(&false) => Role::Refusal,
+            "tcp rst" => Role::Reset,
+            "tcp data" if detail.seq.is_some_and(|seq| !self.sent.insert((flow, seq))) => Role::Resent,
+            "tcp data" => {
+                if self.opened.contains_key(&flow) {
+                    continues = self.unanswered.insert(flow, message);
+                } else {
+                    answers = self.unanswered.remove(&back);
+                }
+                Role::Data
+            }
+            "tcp ack" | "tcp fin" | "tcp probe" | "icmp" => Role::Control,
+            _ => Role::Call,
+        };
+        Segment { role, answers, continues }
+    }
+}
+
+/// Returns the name by which a message is grouped with others: for text, its first word.
+pub(super) fn kind(role: Role, detail: &Detail<'_>) -> String {
+    let word =
+        detail.payload.trim_start_matches('"').split(|c: char| !c.is_ascii_alphabetic() && c != '_').next();
+    let is_dump = detail.payload.split(' ').next().is_some_and(|first| u8::from_str_radix(first, 16).is_ok());
+    match role {
+        Role::Data | Role::Resent => {
+            word.filter(|word| (2..20).contains(&word.len()) && !is_dump).unwrap_or(&detail.kind)
+        }
+        Role::Connect => "failed connection",
+        Role::Refusal => "refused connection",
+        Role::Reset => "reset",
+        Role::Call | Role::Control => &detail.kind,
+    }
+    .to_owned()
+}

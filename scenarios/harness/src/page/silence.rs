@@ -1,0 +1,56 @@
+//! The nodes of which the deciding one had heard nothing.
+//!
+//! A silence alone is no cause. It is shown if faults made it, and a run without them both breaks the silence and holds.
+
+use super::messages::{Message, Messages};
+use super::past::Past;
+use super::spans::{Span, What};
+use super::trace::Trace;
+use super::words::{list, time};
+
+/// Keeps in `past.known` the servers whose silence the passing run `other` confirms, and describes it.
+pub(super) fn confirm(
+    past: &mut Past,
+    trace: &Trace<'_>,
+    messages: &Messages,
+    spans: &[Span],
+    other: Option<&Trace<'_>>,
+) -> Option<String> {
+    let Past { end, decided_by, .. } = *past;
+    let now = trace.events[end].at;
+    let is_client = |node| spans.iter().any(|span| span.what == What::Operation && span.node == node);
+    let other = other.map(|other| (other, Messages::of(other)));
+    past.known.retain(|node, last| {
+        let since = trace.events[*last].at;
+        // A node that was down missed messages for another reason.
+        let is_missed = |message: &Message| {
+            let is_lost =
+                message.lost.as_ref().is_some_and(|loss| !matches!(&*loss.why, "NodeDown" | "NoListener"));
+            is_lost
+                && (message.from, message.to) == (*node, decided_by)
+                && (*last..end).contains(&message.sent)
+        };
+        let is_heard = |(other, messages): &(&Trace<'_>, Messages)| {
+            let ends = [*node, decided_by].map(|node| other.node(&trace.nodes[node]));
+            let between =
+                messages.all.iter().filter(|message| [Some(message.from), Some(message.to)] == ends);
+            between
+                .filter_map(|message| message.arrived)
+                .any(|arrival| (since + 1..now).contains(&other.events[arrival].at))
+        };
+        let is_long = now.saturating_sub(since) > 20 * messages.usual_delay;
+        is_long
+            && !is_client(*node)
+            && !is_client(decided_by)
+            && messages.all.iter().any(is_missed)
+            && other.as_ref().is_some_and(is_heard)
+    });
+    let last = past.known.values().map(|index| trace.events[*index].at).max()?;
+    let names: Vec<&str> = past.known.keys().map(|node| trace.called(*node)).collect();
+    Some(format!(
+        "{} had heard nothing of {} for {}",
+        trace.called(decided_by),
+        list(&names),
+        time(now.saturating_sub(last))
+    ))
+}

@@ -1,0 +1,57 @@
+//! The witness of a failure as readers get it: one sentence, and a few lines below it.
+
+use super::values::{cut, sentence, without_runs};
+use crate::outcome::Violation;
+
+/// The most characters of a line.
+const LONGEST: usize = 240;
+
+/// The most lines into which one is divided, and the most lines of all.
+const CLAUSES: usize = 5;
+const LINES: usize = 30;
+
+/// Returns the lines of a witness, the most important one first.
+pub(crate) fn witness(violation: &Violation) -> Vec<String> {
+    // These are the checks whose witnesses print values. Others give advice, or are the program's own words.
+    let has_values = ["always", "invariant", "claim", "unreachable", "converges", "linearizable"]
+        .contains(&&*violation.oracle);
+    let mut lines = Vec::new();
+    for line in violation.witness.lines() {
+        if has_values {
+            lines.extend(clauses(&sentence(line)));
+        } else {
+            lines.push(cut(&without_runs(line), 4 * LONGEST));
+        }
+    }
+    limit(lines, LINES)
+}
+
+/// Divides a long line at its semicolons.
+fn clauses(line: &str) -> Vec<String> {
+    if line.chars().count() <= LONGEST {
+        return vec![line.to_owned()];
+    }
+    limit(line.split("; ").map(|clause| cut(clause, LONGEST)).collect(), CLAUSES)
+}
+
+fn limit(mut lines: Vec<String>, most: usize) -> Vec<String> {
+    if lines.len() > most + 1 {
+        let more = lines.split_off(most).len();
+        lines.push(format!("and {more} more"));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_line_is_divided_and_a_panic_keeps_its_values() {
+        let states = ["s1 follows s4 in term 4, and has applied 17 entries"; 9].join("; ");
+        let lines = witness(&Violation::new("converges", "c", states));
+        assert_eq!((lines.len(), &*lines[CLAUSES]), (CLAUSES + 1, "and 4 more"));
+        let panic = "left: Some(4455950914082868241)";
+        assert_eq!(witness(&Violation::new("panic", "c", panic)), [panic]);
+    }
+}

@@ -1,0 +1,39 @@
+//! Adds to a run that does not end what its tasks and threads wait for.
+
+use serde_json::json;
+use stormglass_sim::{FindingKind, Outcome, Sim, Waiting};
+
+/// The most lines in a witness, and in a trace.
+const IN_WITNESS: usize = 14;
+const IN_TRACE: usize = 200;
+
+/// Rewrites the finding of a deadlock or a limit with a line for each wait. Writes the waits into the trace, also if the story has
+/// found that the run `is_stalled`. `places` is that of [`Sim::waits`].
+pub(crate) fn add<T>(sim: &Sim, ran: &mut Outcome<T>, is_stalled: bool, places: bool) {
+    let finding = ran
+        .findings
+        .iter_mut()
+        .find(|finding| matches!(finding.kind, FindingKind::Deadlock | FindingKind::Limit));
+    if finding.is_none() && !(is_stalled && ran.trace.is_some()) {
+        return;
+    }
+    let waits = sim.waits(places);
+    if let Some(finding) = finding {
+        finding.message = witness(finding.message.split("; ").next().unwrap_or_default(), &waits);
+    }
+    let Some(trace) = &mut ran.trace else { return };
+    for Waiting { node, text, is_obstacle, .. } in waits.iter().take(IN_TRACE) {
+        let what = if *is_obstacle { "obstacle" } else { "task" };
+        let line = json!({ "at": ran.now.as_nanos() as u64, "node": node, "event": "wait", "cause": 0, "what": what, "message": text });
+        trace.extend(format!("{line}\n").bytes());
+    }
+}
+
+fn witness(head: &str, waits: &[Waiting]) -> String {
+    let mut lines = vec![head.to_owned()];
+    lines.extend(waits.iter().take(IN_WITNESS).map(|wait| wait.text.clone()));
+    if waits.len() > IN_WITNESS {
+        lines.push(format!("and {} more", waits.len() - IN_WITNESS));
+    }
+    lines.join("\n")
+}
