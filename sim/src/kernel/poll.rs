@@ -1,5 +1,6 @@
 //! `poll` and `select`.
 
+use std::cell::Cell;
 use std::ffi::c_int;
 use std::rc::Rc;
 use std::task::Poll;
@@ -12,6 +13,7 @@ use super::clock::{Clock, ROUND};
 use super::failure::{Failure, Result, ensure, errno, refuse};
 use super::file::{ERROR, File, HANG_UP, IN, OUT};
 use super::memory::{bytes_of, plain, timespec_of};
+use crate::time::Instant;
 
 plain!(pollfd);
 
@@ -26,6 +28,38 @@ pub(super) fn with_aliases(events: u32) -> u32 {
 /// Converts a timeout of `poll` or `epoll_wait`. A negative one means none.
 pub(super) fn milliseconds(timeout: u64) -> Option<Duration> {
     u64::try_from(timeout as c_int).ok().map(Duration::from_millis)
+}
+
+/// The number of calls without a timeout, one right after the other, after which a thread counts as busy-waiting.
+const BUSY: u32 = 200;
+
+/// The longest time between two such calls.
+const GAP: Duration = Duration::from_micros(100);
+
+/// A thread's latest series of calls that do not wait. Each costs real time, so those of a long series wait for longer and
+/// longer: up to 1.28 ms, or until a file is ready.
+#[derive(Default)]
+pub(super) struct Series {
+    length: Cell<u32>,
+    end: Cell<Option<Instant>>,
+}
+
+impl Series {
+    /// Returns the time for which the next call waits.
+    fn next_wait(&self) -> Duration {
+        let continues = self.end.get().is_some_and(|end| end.elapsed() <= GAP);
+        let length = if continues { self.length.get().saturating_add(1) } else { 0 };
+        self.length.set(length);
+        ROUND * (1 << (length.saturating_sub(BUSY) / 2).min(7))
+    }
+
+    /// Notes the end of a call. After an event the thread probably has work, so the waits are short again.
+    fn note_end(&self, has_events: bool) {
+        self.end.set(Some(Instant::now()));
+        if has_events {
+            self.length.set(self.length.get().min(BUSY));
+        }
+    }
 }
 
 /// A file that a call waits for.
@@ -58,7 +92,10 @@ impl Caller<'_> {
     }
 
     async fn wait_for_any(&self, all: &mut [Watched], timeout: Option<Duration>) -> Result<()> {
-        let waited = self.wait(timeout.map(|timeout| timeout.max(ROUND)), |cx| {
+        let series =
+            Some(&self.thread.polls).filter(|_| timeout == Some(Duration::ZERO) && !self.process.is_linked());
+        let least = series.map_or(ROUND, Series::next_wait);
+        let waited = self.wait(timeout.map(|timeout| timeout.max(least)), |cx| {
             for watched in &mut *all {
                 if let Some(file) = &watched.file {
                     watched.present = with_aliases(file.events()) & watched.wanted;
@@ -73,7 +110,9 @@ impl Caller<'_> {
             note_wait_for_events();
             Poll::Pending
         });
-        waited.await.map(drop).or(errno(libc::EINTR))
+        let ready = waited.await.or(errno(libc::EINTR))?;
+        series.inspect(|series| series.note_end(ready.is_some()));
+        Ok(())
     }
 
     pub(super) async fn poll(&self, address: u64, count: u64, timeout: Option<Duration>) -> Result {

@@ -52,6 +52,7 @@ pub(crate) struct Thread {
     /// By how much its sleeps may end late; `None` for the default.
     pub(super) slack: Cell<Option<std::time::Duration>>,
     pub(super) niceness: Cell<c_int>,
+    pub(super) polls: super::poll::Series,
     pub(crate) signals: ThreadSignals,
 }
 

@@ -97,6 +97,22 @@ fn clocks_advance_for_a_thread_that_only_reads_them() {
 }
 
 #[test]
+fn a_thread_that_only_polls_makes_few_calls() {
+    let program = node(|| {
+        let (reader, _writer) = std::io::pipe().unwrap();
+        let mut watched = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+        let (start, mut calls) = (SystemTime::now(), 0);
+        while start.elapsed().unwrap() < Duration::from_secs(1) {
+            // SAFETY: the pointer is to one entry.
+            assert_eq!(unsafe { libc::poll(&raw mut watched, 1, 0) }, 0);
+            calls += 1;
+        }
+        assert!((500..2000).contains(&calls), "{calls} calls");
+    });
+    output(program);
+}
+
+#[test]
 fn a_fault_runs_its_handler_and_then_ends_the_program() {
     fn descend(depth: u64) -> u64 {
         if std::hint::black_box(depth) == u64::MAX { 0 } else { std::hint::black_box(descend(depth + 1)) }
