@@ -139,7 +139,7 @@ pub(super) fn segment_number(name: &str) -> Option<u64> {
 pub(super) struct CompleteSegment {
     pub(super) number: u64,
     pub(super) length: u64,
-    /// The last entry of the log when the segment was completed.
+    /// The last entry of the log when the segment was completed, or less if the log was cut since.
     pub(super) last: Index,
 }
 
@@ -189,6 +189,10 @@ impl Segments {
                 Record::Append(entries) => self.last = entries.last().map_or(self.last, |entry| entry.index),
                 Record::Base(base) => self.last = *base,
                 Record::Hard(_) | Record::Opening { .. } => {}
+            }
+            if matches!(record, Record::Truncate(_) | Record::Base(_)) {
+                // Entries that were removed keep no segment from being deleted.
+                self.complete.iter_mut().for_each(|complete| complete.last = complete.last.min(self.last));
             }
         }
         if synced {

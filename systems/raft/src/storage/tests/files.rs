@@ -117,3 +117,27 @@ fn group_of_changes_takes_one_write_and_one_sync() {
     });
     assert_eq!(outcome.unwrap(), Duration::from_micros(9 + 12), "a write takes 9, an fsync 12");
 }
+
+#[test]
+fn overwritten_entries_keep_no_segment() {
+    let outcome = Sim::new(Seed(1)).run(|world| async move {
+        let node = world.node("server", || async {});
+        let checked = world.spawn_on(node, async move {
+            let config = Config { segment: 1, ..Config::default() };
+            let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE).await.unwrap();
+            storage.persist(&mut vec![hard(2, None), Persist::Append(entries(1, 20, 1))]).await.unwrap();
+            storage
+                .persist(&mut vec![Persist::Truncate(3), Persist::Append(entries(3, 5, 2))])
+                .await
+                .unwrap();
+            let snapshot = Snapshot { meta: meta(4, 2), bytes: vec![7; 70] };
+            write_snapshot(&config, &snapshot, Bugs::NONE).await.unwrap();
+            storage.persist(&mut vec![Persist::Compact(4)]).await.unwrap();
+            assert!(storage.log_bytes() < 1000, "{} bytes", storage.log_bytes());
+            let (_, found) = Storage::open(config, Bugs::NONE).await.unwrap();
+            assert_eq!(found.recovered.entries, entries(5, 5, 2));
+        });
+        checked.await.unwrap();
+    });
+    outcome.unwrap();
+}
