@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use clap::{Args, CommandFactory, Parser, Subcommand};
+use clap::{Arg, Args, CommandFactory, Parser, Subcommand};
 use stormglass_sim::Seed;
 
 use super::run::{describe, run_one};
@@ -44,7 +44,7 @@ struct Line {
 #[derive(Subcommand)]
 enum Command {
     /// Run a workload against the nodes, and check its history
-    #[command(after_help = EXIT_CODES, args_override_self = true)]
+    #[command(after_help = EXIT_CODES, args_override_self = true, mut_args = with_long_timeout)]
     Test(Box<Test>),
     /// Run replay, shrink, explain, determinism or fuzz on an earlier test
     With {
@@ -115,6 +115,11 @@ impl Maelstrom {
     }
 }
 
+/// Raises the default of `--timeout`: 25 interpreters may need minutes. A node that hangs is noticed without it.
+fn with_long_timeout(argument: Arg) -> Arg {
+    if argument.get_id() == "timeout" { argument.default_value("1h") } else { argument }
+}
+
 /// Returns the story of a test, and makes worker processes and printed commands refer to it.
 fn enter(store: Store) -> Story {
     set_prefix(vec!["maelstrom".into(), "with".into(), store.folder.clone().into()]);
@@ -123,7 +128,8 @@ fn enter(store: Store) -> Story {
 
 /// Runs a command of the harness on the story.
 fn harness(story: &Story, words: Vec<OsString>) -> CommandResult {
-    match Harness::command().no_binary_name(true).try_get_matches_from(words) {
+    let command = Harness::command().mut_subcommands(|command| command.mut_args(with_long_timeout));
+    match command.no_binary_name(true).try_get_matches_from(words) {
         Ok(matches) => Harness::execute(&matches, std::slice::from_ref(story)),
         Err(error) if error.use_stderr() => Err(CommandError::usage(error.to_string())),
         Err(help) => Ok(help.print().map(|()| 0)?),
@@ -132,7 +138,8 @@ fn harness(story: &Story, words: Vec<OsString>) -> CommandResult {
 
 impl Test {
     fn execute(&self) -> CommandResult {
-        let settings = self.settings.clone().resolved().map_err(CommandError::Usage)?;
+        let settings =
+            self.settings.clone().inheriting().and_then(Settings::resolved).map_err(CommandError::Usage)?;
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
         let store = Store::create(&self.store, settings, seed)
             .map_err(|error| CommandError::usage(format!("--store {}: {error}", self.store.display())))?;

@@ -17,6 +17,7 @@ mod services;
 mod settings;
 mod store;
 mod story;
+mod surroundings;
 mod topology;
 mod workload;
 

@@ -1,6 +1,7 @@
 //! A node under test: an executable whose standard streams are connected to the network.
 
 use std::cell::RefCell;
+use std::path::Path;
 use std::rc::Rc;
 
 use stormglass_sim::NodeId;
@@ -11,9 +12,7 @@ use super::journal::{RUNNING, WELL_FORMED};
 use super::message::{Message, quoted};
 use super::network::Network;
 use super::settings::Settings;
-
-/// The working directory, on the node's own disk.
-const FOLDER: &str = "/tmp/node";
+use super::surroundings::top_folders;
 
 /// The most bytes of a node's standard error that are kept. When there are more, the older half is dropped.
 const MAX_STDERR: usize = 128 << 20;
@@ -27,8 +26,11 @@ pub(super) struct Node {
 }
 
 fn program(settings: &Settings) -> Program {
-    let mut program = Program::new(&settings.bin).args(&settings.args).current_dir(FOLDER).piped_stdin();
-    for path in settings.bin.parent().into_iter().chain(settings.readable.iter().map(AsRef::as_ref)) {
+    let mut program =
+        Program::new(&settings.bin).args(&settings.args).current_dir(&settings.folder).piped_stdin();
+    let paths = [&*settings.bin, &*settings.folder].into_iter().chain(settings.args.iter().map(Path::new));
+    let folders = top_folders(paths, &settings.env);
+    for path in folders.iter().chain(&settings.readable).map(AsRef::as_ref).chain(settings.bin.parent()) {
         program = program.readable(path);
     }
     for (name, value) in settings.env.iter().filter_map(|variable| variable.split_once('=')) {

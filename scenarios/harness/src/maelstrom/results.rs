@@ -17,6 +17,9 @@ use super::workload::Workload;
 use crate::outcome::{Verdict, Violation};
 use crate::terminal::print_note;
 
+/// The oracle of a result that is undecided. Reports print it instead of the claim.
+const UNDECIDED: &str = "workload";
+
 type Found = Option<(Verdict, Violation)>;
 
 /// The end of a run. Dropping it writes the files, so that a run has them even if it ends without the checks.
@@ -93,7 +96,7 @@ fn successes(journal: &Journal, figures: &Figures) -> Found {
     );
     Some((
         Verdict::Undecided,
-        Violation::new("claim", "each kind of operation succeeds at least once", witness),
+        Violation::new(UNDECIDED, "each kind of operation succeeds at least once", witness),
     ))
 }
 
@@ -142,5 +145,6 @@ fn check(history: &[Operation], settings: &Settings, rules: &workloads::Settings
         }
     };
     lines.extend(report.remarks);
-    Some((verdict, Violation::new("claim", claim, lines.join("\n"))))
+    let oracle = if verdict == Verdict::Undecided { UNDECIDED } else { "claim" };
+    Some((verdict, Violation::new(oracle, claim, lines.join("\n"))))
 }

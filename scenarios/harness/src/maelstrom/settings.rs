@@ -27,10 +27,10 @@ pub(crate) struct Settings {
     /// Arguments of the program
     #[arg(value_name = "ARGS")]
     pub(super) args: Vec<String>,
-    /// A variable of the program's environment, which is not inherited
+    /// A variable of the program's environment, besides PATH and a few others that it inherits
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     pub(super) env: Vec<String>,
-    /// A file or folder that the program may read, besides its own folder and the system's
+    /// A file or folder that the program may read, besides those around it, the current folder and PATH
     #[arg(long, value_name = "PATH")]
     pub(super) readable: Vec<PathBuf>,
     /// What the clients do
@@ -91,6 +91,9 @@ pub(crate) struct Settings {
     /// The number that `concurrency` stands for.
     #[arg(skip)]
     pub(super) clients: usize,
+    /// The working directory of the nodes. What they write there goes to their own disks.
+    #[arg(skip)]
+    pub(super) folder: PathBuf,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -102,6 +105,13 @@ pub(super) enum Distribution {
 }
 
 impl Settings {
+    /// Adds the working directory and the inherited variables of this process.
+    pub(crate) fn inheriting(mut self) -> Result<Settings, String> {
+        self.folder = std::env::current_dir().map_err(|error| format!("the current folder: {error}"))?;
+        self.env.splice(..0, super::surroundings::inherited());
+        Ok(self)
+    }
+
     /// Makes paths absolute, and works out the nodes and clients. The error says which flag is wrong.
     pub(crate) fn resolved(mut self) -> Result<Settings, String> {
         let absolute = |flag: &str, path: &PathBuf| {
