@@ -52,6 +52,8 @@ pub use stormglass_harness::{
     Call, Client, Finding, History, Outcome, ReadResult, Seeds, Stage, Step, Story, Verdict, Violation,
     Weather, WriteResult, check, cli, lies, linearizable, weather,
 };
+#[cfg(feature = "labs")]
+pub use stormglass_labs as labs;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.
 ///
 /// The test runs the function with many seeds, on all cores. When the function returns, its clients have a minute of virtual time

@@ -1,8 +1,11 @@
-//! The examples of the guide "Test your own": nodes for Maelstrom's workloads. With the
+//! The examples of the guide "Test your own": nodes for Maelstrom's workloads, and a Raft under the labs' stories. With the
 //! variable `ROLE` this program is one of them.
 
 #[path = "../examples/maelstrom_node.rs"]
 mod node;
+#[cfg(feature = "labs")]
+#[path = "../examples/own_raft/main.rs"]
+mod own_raft;
 
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -27,9 +30,13 @@ const WORKLOADS: [[&str; 3]; 10] = [
 fn main() -> ExitCode {
     match env::var(ROLE).as_deref() {
         Ok("node") => node::main(),
+        #[cfg(feature = "labs")]
+        Ok("raft") => return own_raft::main(),
         _ if env::args().any(|word| word == "--list") => {}
         _ => {
             let folder = tempfile::tempdir().unwrap();
+            #[cfg(feature = "labs")]
+            the_raft_passes_and_its_mistakes_are_found(folder.path());
             wrong_flags_are_refused_by_name(folder.path());
             if let Err(why) = stormglass::sim::process::check_tracing() {
                 println!("SKIPPED: the nodes for Maelstrom: {why}");
@@ -66,6 +73,14 @@ fn test_of_node(folder: &Path, workload: &str, flags: &str) -> Command {
         maelstrom(folder, &format!("test -w {workload} {common} {flags} --env {ROLE}=node --bin"));
     command.arg(env::current_exe().unwrap()).arg(workload);
     command
+}
+
+#[cfg(feature = "labs")]
+fn the_raft_passes_and_its_mistakes_are_found(folder: &Path) {
+    for (line, text) in [("fuzz --from 1 --seeds 1", "28 runs"), ("bugs --seeds 50", "3 of 3 caught")] {
+        let mut command = Command::new(env::current_exe().unwrap());
+        expect(command.args(line.split(' ')).env(ROLE, "raft").current_dir(folder), 0, text);
+    }
 }
 
 fn wrong_flags_are_refused_by_name(folder: &Path) {

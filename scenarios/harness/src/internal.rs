@@ -7,6 +7,7 @@ pub use crate::error::{CommandError, CommandResult};
 pub use crate::history::violation;
 pub use crate::output::{is_stdout, output_file, write_output};
 pub use crate::report::{command as command_line, failure as failure_text};
+pub use crate::servers::Servers;
 pub use crate::story_test::{Settings, StoryTest};
 pub use crate::terminal::{print_json, print_line, print_note};
 pub use crate::test_program::TestProgram;

@@ -28,6 +28,7 @@ mod programs;
 mod report;
 mod run;
 mod seeds;
+mod servers;
 mod shell;
 mod shrink;
 mod stage;

@@ -63,6 +63,7 @@ fn every_snippet_of_a_guide_is_compiled() {
         "docs/examples/numbers.rs",
         "docs/examples/numbers_fixed.rs",
         "docs/examples/numbers_stories.rs",
+        "scenarios/examples/own_raft/main.rs",
         "docs/examples/visits.rs",
         "docs/examples/visits_fixed.rs",
         "docs/examples/visits_stories.rs",

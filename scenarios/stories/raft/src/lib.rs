@@ -12,6 +12,7 @@ use stormglass_raft::bugs::Bug;
 pub use serve::Member;
 pub use stories::background::{Work, millis};
 pub use stories::cluster::{Plan, RaftCluster, Server, with_small_limits};
+pub use stories::lab::LabObserver;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {

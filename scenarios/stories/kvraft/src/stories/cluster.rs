@@ -90,12 +90,6 @@ impl Cluster {
         self.stage.storm(weather, &self.nodes(), &self.clients.nodes()).await;
     }
 
-    /// Sets one of the labs' networks between clients and servers and among servers.
-    pub(super) fn network(&self, profile: Profile) {
-        profile.among(self.world, &self.nodes());
-        self.lines(profile);
-    }
-
     /// Sets one of the labs' networks between clients and servers only.
     pub(super) fn lines(&self, profile: Profile) {
         profile.set(self.world, &self.clients.nodes(), &self.nodes());
@@ -108,19 +102,24 @@ impl Cluster {
         self.agree(&self.all(), within).await;
         self.raft.rests(within).await;
         self.raft.report_events();
-        let counts = self.probe.ghost(spec::Ghost::counts).unwrap_or_default();
-        let events = [
-            (counts.repeated, "a copy was not executed again"),
-            (counts.ended, "a session ended"),
-            (counts.maybe, "a put ended as maybe"),
-            (counts.refused, "a put was refused for certain"),
-            (counts.not_done, "a client gave up for certain"),
-            (counts.restored, "a snapshot was restored"),
-            (counts.cut, "a scan was cut off"),
-            (counts.raced, "two keys of a scan's range changed meanwhile"),
-        ];
-        kit::report_events(&self.stage, events);
+        report_events(&self.stage, &self.probe);
     }
+}
+
+/// Reports the events that the store's observer has counted.
+pub(super) fn report_events(stage: &Stage, probe: &Probe) {
+    let counts = probe.ghost(spec::Ghost::counts).unwrap_or_default();
+    let events = [
+        (counts.repeated, "a copy was not executed again"),
+        (counts.ended, "a session ended"),
+        (counts.maybe, "a put ended as maybe"),
+        (counts.refused, "a put was refused for certain"),
+        (counts.not_done, "a client gave up for certain"),
+        (counts.restored, "a snapshot was restored"),
+        (counts.cut, "a scan was cut off"),
+        (counts.raced, "two keys of a scan's range changed meanwhile"),
+    ];
+    kit::report_events(stage, events);
 }
 
 /// A client with its clerk.

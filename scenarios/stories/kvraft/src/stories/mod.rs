@@ -6,7 +6,6 @@ mod costs;
 mod handlers;
 mod lab;
 mod lab_rsm;
-mod lab_singular;
 mod leaders;
 mod messages;
 mod results;
@@ -29,6 +28,5 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(swarm::stories());
     stories.extend(lab_rsm::stories());
     stories.extend(lab::stories());
-    stories.extend(lab_singular::stories());
     stories
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_kit::about;
 use stormglass_raft::protocol::ReadProof;
 use stormglass_sim::NodeId;
-use stormglass_sim::chance::Ratio;
+use stormglass_sim::chance::{Ratio, Stream};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
@@ -104,6 +104,10 @@ impl RaftCluster {
                 }
             }
         }
+    }
+
+    pub(super) fn stream(&self) -> Stream {
+        self.world.stream("workload")
     }
 
     /// Returns the node of the server with this index.

@@ -13,8 +13,6 @@ use stormglass_sim::notify_watchers;
 pub(super) struct Entries {
     /// The value applied at each index, and the checksum up to it.
     entries: Vec<Option<(u64, u64)>>,
-    /// The last index that each server has applied since its latest start.
-    reached: Vec<(ServerId, Index)>,
     /// The first difference between two servers.
     pub(super) difference: Option<String>,
 }
@@ -23,30 +21,8 @@ pub(super) struct Entries {
 pub(super) type AppliedLog = Rc<RefCell<Entries>>;
 
 impl Entries {
-    /// Returns the value that was applied at an index.
-    pub(super) fn value(&self, index: Index) -> Option<u64> {
-        self.entries.get(usize::try_from(index).ok()?)?.map(|(value, _)| value)
-    }
-
-    /// Returns the last index that a server has applied.
-    pub(super) fn reached(&self, server: ServerId) -> Index {
-        self.reached.iter().find(|(id, _)| *id == server).map_or(0, |&(_, index)| index)
-    }
-
-    /// Returns all applied values in the order of the log.
-    pub(super) fn values(&self) -> impl Iterator<Item = u64> {
-        self.entries.iter().flatten().map(|&(value, _)| value)
-    }
-
     fn sum(&self, index: Index) -> Option<u64> {
         self.entries.get(usize::try_from(index).ok()?)?.map(|(_, sum)| sum)
-    }
-
-    fn set_reached(&mut self, server: ServerId, index: Index) {
-        match self.reached.iter_mut().find(|(id, _)| *id == server) {
-            Some(reached) => reached.1 = index,
-            None => self.reached.push((server, index)),
-        }
     }
 
     fn check(&mut self, index: Index, value: u64, sum: u64) -> Result<(), String> {
@@ -83,7 +59,6 @@ pub(super) struct ChecksumMachine {
 impl ChecksumMachine {
     /// Creates a machine that has applied nothing. Its snapshots have `bulk` extra bytes.
     pub(super) fn new(log: &AppliedLog, server: ServerId, bulk: usize) -> ChecksumMachine {
-        log.borrow_mut().set_reached(server, 0);
         ChecksumMachine { log: log.clone(), server, last: 0, sum: 0, bulk }
     }
 
@@ -111,7 +86,6 @@ impl StateMachine for ChecksumMachine {
         self.sum = (self.sum ^ value ^ index << 32).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(23);
         self.last = index;
         let mut log = self.log.borrow_mut();
-        log.set_reached(self.server, index);
         if let Err(wrong) = log.check(index, value, self.sum) {
             log.report(format!("at s{}: {wrong}", self.server));
         }
@@ -142,7 +116,6 @@ impl StateMachine for ChecksumMachine {
                 self.server
             ));
         }
-        log.set_reached(self.server, last);
         Ok(())
     }
 }

@@ -18,8 +18,8 @@ use stormglass_raft::message::{Configuration, Index, ServerId, Term};
 use stormglass_raft::server::{self, ProposalQueue, SnapshotPolicy, StateMachine, Status};
 use stormglass_raft::spec::{self, Probe};
 use stormglass_raft::{protocol, storage};
-use stormglass_sim::World;
 use stormglass_sim::time::timeout;
+use stormglass_sim::{NodeId, World};
 
 use super::checksum_machine::{AppliedLog, ChecksumMachine, command};
 
@@ -70,6 +70,27 @@ impl Plan {
         }
     }
 
+    /// Completes the settings of a server.
+    pub(super) fn configure<S>(
+        &self,
+        config: server::Config<S>,
+        probe: &Probe,
+        queue: &ProposalQueue,
+    ) -> server::Config<S> {
+        let is_founder = config.protocol.id <= self.founders;
+        let voters: BTreeSet<ServerId> = (1..=self.founders).filter(|_| is_founder).collect();
+        server::Config {
+            initial: Configuration { voters, ..Configuration::default() },
+            storage: storage::Config { segment: self.segment, ..storage::Config::default() },
+            patience: self.patience,
+            apply_pause: self.apply_pause,
+            queue: self.queue,
+            probe: probe.clone(),
+            door: queue.clone(),
+            ..config
+        }
+    }
+
     /// Makes a snapshot after this many entries.
     pub fn snapshots(mut self, entries: u64) -> Plan {
         self.snapshots.entries = Some(entries);
@@ -113,8 +134,6 @@ pub struct RaftCluster {
     /// The number of servers in the initial configuration.
     pub(super) founders: u64,
     pub(super) heartbeat: Duration,
-    /// What the checksum machines have applied. Empty for other state machines.
-    pub(super) applied_log: AppliedLog,
     clients: Clients,
     /// The last value returned by [`fresh`](RaftCluster::fresh).
     last_value: Rc<Cell<u64>>,
@@ -175,40 +194,41 @@ impl RaftCluster {
         let (mut servers, mut nodes) = (Vec::new(), Vec::new());
         for id in all {
             let protocol = protocol::Config { id, ..plan.protocol.clone() };
-            let founders: BTreeSet<ServerId> = (1..=plan.founders).filter(|_| id <= plan.founders).collect();
             let queue = ProposalQueue::new();
-            let config = server::Config {
-                initial: Configuration { voters: founders, ..Configuration::default() },
-                storage: storage::Config { segment: plan.segment, ..storage::Config::default() },
-                patience: plan.patience,
-                apply_pause: plan.apply_pause,
-                queue: plan.queue,
-                probe: probe.clone(),
-                door: queue.clone(),
-                ..make(protocol, peers.clone())
-            };
+            let config = plan.configure(make(protocol, peers.clone()), &probe, &queue);
             nodes.push(kit::start_server(world, &format!("s{id}"), config, server::run));
             servers.push(Server { id, queue });
         }
-        let (checked, applied) = (probe.clone(), applied_log.clone());
+        let checked = probe.clone();
         stage.watch_probes(move || {
             kit::check_properties(&checked)?;
-            match &applied.borrow().difference {
+            match &applied_log.borrow().difference {
                 Some(difference) => {
                     Err(Violation::new("claim", "the states of all servers are equal", difference.clone()))
                 }
                 None => Ok(()),
             }
         });
+        RaftCluster::on_nodes(stage, &plan, probe, servers.into(), nodes)
+    }
+
+    /// Returns the cluster of servers that run already.
+    pub(super) fn on_nodes(
+        stage: &Stage,
+        plan: &Plan,
+        probe: Probe,
+        servers: Rc<[Server]>,
+        nodes: Vec<NodeId>,
+    ) -> RaftCluster {
+        let world = stage.world();
         RaftCluster {
             stage: stage.clone(),
             world,
             probe,
-            servers: servers.into(),
+            servers,
             nodes: Servers::new(world, nodes),
             founders: plan.founders,
             heartbeat: plan.protocol.heartbeat,
-            applied_log,
             clients: Clients::new(stage),
             last_value: Rc::default(),
         }
@@ -259,18 +279,23 @@ impl RaftCluster {
 
     /// Reports the events of the run, for the [`sometimes`](stormglass_harness::Story::sometimes) of the story.
     pub fn report_events(&self) {
-        let counts = self.probe.ghost(spec::Ghost::counts).unwrap_or_default();
-        let events = [
-            (counts.elected.saturating_sub(1), "leadership changed"),
-            (counts.truncated, "a log was cut"),
-            (counts.installed, "a snapshot was installed"),
-            (counts.compacted, "a log was compacted"),
-            (counts.booted.saturating_sub(self.servers.len() as u64), "a server restarted"),
-            (counts.changed, "the membership changed"),
-            (counts.read, "a read was served"),
-        ];
-        kit::report_events(&self.stage, events);
+        report_events(&self.stage, &self.probe, self.servers.len() as u64);
     }
+}
+
+/// Reports the events that the observer of a cluster with this number of servers has counted.
+pub(super) fn report_events(stage: &Stage, probe: &Probe, servers: u64) {
+    let counts = probe.ghost(spec::Ghost::counts).unwrap_or_default();
+    let events = [
+        (counts.elected.saturating_sub(1), "leadership changed"),
+        (counts.truncated, "a log was cut"),
+        (counts.installed, "a snapshot was installed"),
+        (counts.compacted, "a log was compacted"),
+        (counts.booted.saturating_sub(servers), "a server restarted"),
+        (counts.changed, "the membership changed"),
+        (counts.read, "a read was served"),
+    ];
+    kit::report_events(stage, events);
 }
 
 /// A client of the list.

@@ -1,136 +1,156 @@
-//! The servers, the network and the helper functions of the Raft tests of MIT 6.5840.
+//! This Raft as an implementation of the labs' trait. Its properties are checked after every step there, too.
 
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::io;
+use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_harness::Stage;
-use stormglass_harness::weather::Profile;
-use stormglass_raft::message::Index;
-use stormglass_sim::chance::Stream;
-use stormglass_sim::time::sleep;
+use stormglass_kit as kit;
+use stormglass_labs::raft::{Accepted, Machine, Raft, Status};
+use stormglass_labs::{Observer, Setup};
+use stormglass_raft::message::{Index, ServerId, Term};
+use stormglass_raft::protocol;
+use stormglass_raft::server::{self, ProposalQueue, SnapshotPolicy, StateMachine};
+use stormglass_raft::spec::Probe;
+use stormglass_sim::NodeId;
+use stormglass_sim::task::spawn;
 
-use super::checksum_machine::command;
-use super::cluster::{Plan, RaftCluster};
+use super::background::millis;
+use super::cluster::{Plan, RaftCluster, Server, report_events};
+use super::statuses::watch_statuses;
 
-/// The time limit of an election in the course's instructions.
-pub(super) const ELECTION: Duration = Duration::from_secs(5);
+/// The size of the largest cluster of the labs.
+const MAX_SERVERS: ServerId = 7;
 
-/// The time limit of one agreement.
-const AGREEMENT: Duration = Duration::from_secs(10);
+/// The deadline of an election in the course's instructions.
+const ELECTION: Duration = Duration::from_secs(5);
 
-/// Starts servers with the settings of the course: ten heartbeats per second, and no no-op at the start of a
-/// term, so that the first command has index 1.
-pub(super) fn start(stage: &Stage, servers: u64, profile: Profile, snapshots: Option<u64>) -> RaftCluster {
-    let mut plan = Plan::of(stage, servers);
-    plan.protocol.noop = false;
-    plan.protocol.heartbeat = Duration::from_millis(100);
-    plan.protocol.election = Duration::from_millis(300)..=Duration::from_millis(600);
-    plan.snapshots.entries = snapshots;
-    plan.segment = 512;
-    // Late replies still count.
-    plan.patience = Duration::from_secs(2);
-    let cluster = RaftCluster::new(stage, plan);
-    profile.among(stage.world(), &cluster.nodes());
-    cluster
+/// What the servers of one run of the labs share.
+pub struct LabObserver {
+    /// The settings of the servers, apart from their number.
+    pub plan: Plan,
+    stage: Stage,
+    probe: Probe,
+    servers: Rc<[Server]>,
+    /// The number of those that the story uses.
+    count: Cell<u64>,
 }
 
-impl RaftCluster {
-    pub(super) fn stream(&self) -> Stream {
-        self.world.stream("workload")
+impl LabObserver {
+    /// Checks Raft's properties from now on. Leaders send ten heartbeats per second.
+    pub fn new(stage: &Stage) -> LabObserver {
+        let mut plan = Plan::of(stage, 0);
+        plan.protocol.heartbeat = millis(100);
+        plan.protocol.election = millis(300)..=millis(600);
+        let servers = (1..=MAX_SERVERS).map(|id| Server { id, queue: ProposalQueue::new() }).collect();
+        LabObserver { plan, stage: stage.clone(), probe: kit::observer(stage), servers, count: Cell::new(0) }
     }
 
-    /// Returns how many servers have applied the entry at this index.
-    pub(super) fn applied(&self, index: Index) -> usize {
-        let log = self.applied_log.borrow();
-        match log.value(index) {
-            None => 0,
-            Some(_) => self.servers.iter().filter(|server| log.reached(server.id) >= index).count(),
-        }
+    /// Returns the cluster of the servers on these nodes.
+    pub fn cluster(&self, nodes: Vec<NodeId>) -> RaftCluster {
+        let (plan, servers) =
+            (Plan { founders: self.count.get(), ..self.plan.clone() }, &self.servers[..nodes.len()]);
+        RaftCluster::on_nodes(&self.stage, &plan, self.probe.clone(), servers.into(), nodes)
     }
 
-    /// `checkOneLeader`: waits until a connected server leads, and returns it.
-    pub(super) async fn one_leader(&self) -> usize {
-        self.elected(&self.connected(), ELECTION).await
-    }
-
-    /// `one`: proposes a command and waits until `expected` servers have applied it. With `retry` it is
-    /// proposed again if a leader fails.
-    pub(super) async fn one(&self, expected: usize, retry: bool) -> Index {
-        self.one_of(0, expected, retry).await
-    }
-
-    /// Does the same with a command that has `more` extra bytes.
-    pub(super) async fn one_of(&self, more: usize, expected: usize, retry: bool) -> Index {
-        let (start, value) = (self.world.now(), self.fresh());
-        while self.world.now() - start < AGREEMENT {
-            let mut taken = None;
-            for at in self.connected() {
-                taken = self.propose_bytes(at, command(value, more)).await;
-                if taken.is_some() {
-                    break;
-                }
+    /// Starts a server on the current node, and returns its queue. `make` adds the state machine.
+    pub fn start<S: StateMachine>(
+        &self,
+        setup: &Setup,
+        make: impl FnOnce(protocol::Config, BTreeMap<ServerId, String>) -> server::Config<S>,
+    ) -> ProposalQueue {
+        let Server { id, queue } = self.servers[setup.me].clone();
+        self.count.set(setup.servers.len() as u64);
+        let plan = Plan { founders: self.count.get(), ..self.plan.clone() };
+        let config = make(
+            protocol::Config { id, ..plan.protocol.clone() },
+            (1..).zip(setup.servers.clone()).collect(),
+        );
+        let (running, stage) = (server::run(plan.configure(config, &self.probe, &queue)), self.stage.clone());
+        drop(spawn(async move {
+            if let Err(error) = running.await {
+                stage.fail("a server with a sound disk keeps running", format!("s{id}: {error}"));
             }
-            match taken {
-                None => sleep(Duration::from_millis(50)).await,
-                Some((index, _)) if self.reaches(index, value, expected).await => return index,
-                Some(_) if retry => {}
-                Some((index, _)) => {
-                    let witness = format!("{value} at index {index}: {}", self.standing(&self.all()));
-                    self.stage.fail("an accepted command is applied within 2 s", witness);
-                }
-            }
-        }
-        self.stalled("a command is applied within 10 s", &self.all()).await;
-        0
+        }));
+        queue
+    }
+}
+
+impl Observer for LabObserver {
+    /// The servers must also have the same log, commit index and leader.
+    fn settle(&self, servers: Vec<NodeId>) -> LocalBoxFuture<'_, ()> {
+        let cluster = self.cluster(servers);
+        Box::pin(async move { _ = cluster.agree(&cluster.all(), ELECTION).await })
     }
 
-    /// Waits for at most 2 s until `expected` servers have applied an entry. Returns whether it has this
-    /// value.
-    pub(super) async fn reaches(&self, index: Index, value: u64, expected: usize) -> bool {
-        let start = self.world.now();
-        let mut pause = Duration::from_millis(1);
-        while self.world.now() - start < Duration::from_secs(2) {
-            if self.applied(index) >= expected {
-                return self.applied_log.borrow().value(index) == Some(value);
-            }
-            sleep(pause).await;
-            pause = (2 * pause).min(Duration::from_millis(20));
-        }
-        false
+    fn report_events(&self) -> bool {
+        report_events(&self.stage, &self.probe, self.count.get());
+        true
+    }
+}
+
+pub(super) struct LabRaft(ProposalQueue);
+
+impl Raft for LabRaft {
+    const STEPS_DOWN: bool = true;
+
+    async fn start(setup: Setup, machine: Machine) -> io::Result<LabRaft> {
+        let observer: &LabObserver = setup.observer().expect("made by `observer`");
+        let snapshots = SnapshotPolicy { entries: machine.snapshot_interval(), bytes: None };
+        let machine = Rc::new(RefCell::new(machine));
+        Ok(LabRaft(observer.start(&setup, |protocol, peers| {
+            let config = server::Config::new(protocol, peers, move || LabMachine(machine.clone()));
+            server::Config { snapshots, ..config }
+        })))
     }
 
-    /// Checks that no entry is applied at this index within 2 s.
-    pub(super) async fn never_applied(&self, index: Index) {
-        sleep(Duration::from_secs(2)).await;
-        let applied = self.applied(index);
-        self.stage.claim(applied == 0, "without a quorum nothing is applied", || {
-            format!("the entry at {index} was applied by {applied} servers")
-        });
+    async fn submit(&self, command: Vec<u8>) -> Option<Accepted> {
+        self.0.propose(command).await.ok().map(|(index, term)| Accepted { index, term })
     }
 
-    /// Crashes a server, or cuts its power: the seed decides. The course's tests lose no data in either case.
-    pub(super) fn stop(&self, at: usize) {
-        let crashes = self.stream().below(2) == 0;
-        if !self.stage.fault_enabled(if crashes { "crash" } else { "power loss" }) {
-            return;
-        }
-        if crashes {
-            self.crash(at);
-        } else {
-            self.power_off(at);
-        }
+    async fn execute(&self, command: Vec<u8>) -> bool {
+        self.0.submit(command).await.is_ok()
     }
 
-    /// Returns the number of requests between servers so far.
-    pub(super) fn requests(&self) -> u64 {
-        let kinds = self.world.counters().kinds;
-        let requests = ["PreVote", "RequestVote", "AppendEntries", "InstallSnapshot", "TimeoutNow"];
-        requests.iter().filter_map(|name| kinds.get(*name)).map(|tally| tally.messages).sum()
+    fn status(&self) -> Status {
+        let shown =
+            |own: server::Status| Status { term: own.term, leads: own.leads, log_bytes: own.log_bytes };
+        self.0.status().map(shown).unwrap_or_default()
     }
 
-    /// Ends a story of the course: all servers run, are connected and must agree.
-    pub(super) async fn all_agree(&self) {
-        let all = self.all();
-        self.agree(&all, ELECTION).await;
-        self.report_events();
+    fn observer(stage: &Stage) -> Rc<dyn Observer> {
+        let mut observer = LabObserver::new(stage);
+        // The first command has index 1.
+        observer.plan.protocol.noop = false;
+        observer.plan.segment = 512;
+        // Late replies still count.
+        observer.plan.patience = Duration::from_secs(2);
+        watch_statuses(stage, observer.probe.clone(), observer.servers.clone());
+        Rc::new(observer)
+    }
+}
+
+struct LabMachine(Rc<RefCell<Machine>>);
+
+impl StateMachine for LabMachine {
+    fn apply(&mut self, index: Index, _: Term, command: &[u8]) -> Vec<u8> {
+        self.0.borrow_mut().apply(index, command);
+        Vec::new()
+    }
+
+    fn read(&self, _: &[u8]) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        self.0.borrow().snapshot()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+        self.0.borrow_mut().restore(snapshot);
+        Ok(())
     }
 }

@@ -8,11 +8,7 @@ pub(crate) mod background;
 mod checksum_machine;
 pub(crate) mod cluster;
 mod costs;
-mod lab;
-mod lab_agreement;
-mod lab_elections;
-mod lab_persistence;
-mod lab_snapshots;
+pub(crate) mod lab;
 mod leaders;
 mod losses;
 mod membership;
@@ -45,9 +41,6 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(losses::stories());
     stories.extend(scripted::stories());
     stories.extend(swarm::stories());
-    stories.extend(lab_elections::stories());
-    stories.extend(lab_agreement::stories());
-    stories.extend(lab_persistence::stories());
-    stories.extend(lab_snapshots::stories());
+    stories.extend(stormglass_labs::raft::stories::<lab::LabRaft>("raft"));
     stories
 }

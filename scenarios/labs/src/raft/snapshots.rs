@@ -3,8 +3,8 @@
 use stormglass_harness::weather::Profile::{self, LabReliable, LabUnreliable};
 use stormglass_harness::{Stage, Story};
 
-use super::cluster::RaftCluster;
-use super::lab::start;
+use super::cluster::Cluster;
+use super::{Implementation, Suite};
 
 /// The maximal size of a log in bytes.
 const MAX_LOG: u64 = 2000;
@@ -17,9 +17,10 @@ enum Absence {
     Crash,
 }
 
-pub(super) fn stories() -> Vec<Story> {
+pub(super) fn stories(suite: Suite<'_>) -> Vec<Story> {
     let story = |name, claim, absence, profile| {
-        Story::new(name, claim, move |stage| snapshots(stage, absence, profile))
+        suite
+            .story(name, claim, move |stage, raft| snapshots(stage, raft, absence, profile))
             .sometimes("a log was compacted")
     };
     let small = "Logs stay below 2000 bytes while all servers are up to date";
@@ -27,25 +28,23 @@ pub(super) fn stories() -> Vec<Story> {
     let installs =
         |name, absence, profile| story(name, behind, absence, profile).sometimes("a snapshot was installed");
     vec![
-        story("raft/lab_snapshot_basic", small, Absence::None, LabReliable),
-        installs("raft/lab_snapshot_install", Absence::Cut, LabReliable),
-        installs("raft/lab_snapshot_install_unreliable", Absence::Cut, LabUnreliable),
-        installs("raft/lab_snapshot_install_crash", Absence::Crash, LabReliable),
-        installs("raft/lab_snapshot_install_unreliable_crash", Absence::Crash, LabUnreliable),
-        Story::new(
-            "raft/lab_snapshot_all_crash",
-            "After a crash of all servers the log continues",
-            all_crash,
-        )
-        .sometimes("a log was compacted"),
-        Story::new("raft/lab_snapshot_init", "A snapshot survives a second crash of all servers", init)
+        story("snapshot_basic", small, Absence::None, LabReliable),
+        installs("snapshot_install", Absence::Cut, LabReliable),
+        installs("snapshot_install_unreliable", Absence::Cut, LabUnreliable),
+        installs("snapshot_install_crash", Absence::Crash, LabReliable),
+        installs("snapshot_install_unreliable_crash", Absence::Crash, LabUnreliable),
+        suite
+            .story("snapshot_all_crash", "After a crash of all servers the log continues", all_crash)
+            .sometimes("a log was compacted"),
+        suite
+            .story("snapshot_init", "A snapshot survives a second crash of all servers", init)
             .sometimes("a log was compacted"),
     ]
 }
 
 /// `TestSnapshotBasic3D` to `TestSnapshotInstallUnCrash3D`, with eight rounds.
-async fn snapshots(stage: Stage, absence: Absence, profile: Profile) {
-    let cluster = start(&stage, 3, profile, Some(10));
+async fn snapshots(stage: Stage, raft: Implementation, absence: Absence, profile: Profile) {
+    let cluster = raft.cluster(&stage, 3, profile, Some(10));
     cluster.one(3, true).await;
     let mut leader = cluster.one_leader().await;
     for round in 0..8 {
@@ -78,27 +77,23 @@ async fn snapshots(stage: Stage, absence: Absence, profile: Profile) {
     cluster.all_agree().await;
 }
 
-fn check_log_sizes(cluster: &RaftCluster) {
-    for status in cluster.all().into_iter().filter_map(|at| cluster.status(at)) {
-        cluster.stage.claim(
-            status.log_bytes < MAX_LOG,
-            "entries that a snapshot replaces are deleted",
-            || {
-                let (first, last) = (status.first_index, status.last_index);
-                format!("the log of s{} has {} bytes, entries {first} to {last}", status.id, status.log_bytes)
-            },
-        );
+fn check_log_sizes(cluster: &Cluster) {
+    for at in cluster.all() {
+        let bytes = cluster.status(at).map_or(0, |status| status.log_bytes);
+        cluster.stage.claim(bytes < MAX_LOG, "entries that a snapshot replaces are deleted", || {
+            format!("the log of s{} has {bytes} bytes; it must stay below {MAX_LOG}", at + 1)
+        });
     }
 }
 
-fn restart_all(cluster: &RaftCluster) {
+fn restart_all(cluster: &Cluster) {
     cluster.all().into_iter().for_each(|at| cluster.stop(at));
     cluster.all().into_iter().for_each(|at| cluster.restart(at));
 }
 
 /// `TestSnapshotAllCrash3D`.
-async fn all_crash(stage: Stage) {
-    let cluster = start(&stage, 3, LabUnreliable, Some(10));
+async fn all_crash(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 3, LabUnreliable, Some(10));
     cluster.one(3, true).await;
     for _ in 0..5 {
         for _ in 0..5 + cluster.stream().below(10) {
@@ -114,8 +109,8 @@ async fn all_crash(stage: Stage) {
 }
 
 /// `TestSnapshotInit3D`.
-async fn init(stage: Stage) {
-    let cluster = start(&stage, 3, LabUnreliable, Some(10));
+async fn init(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 3, LabUnreliable, Some(10));
     for _ in 0..12 {
         cluster.one(3, true).await;
     }

@@ -8,50 +8,51 @@ use std::time::Duration;
 use futures::future::join_all;
 use stormglass_harness::weather::Profile;
 use stormglass_harness::{Stage, Story};
-use stormglass_raft::message::Index;
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
 
-use super::cluster::{RaftCluster, Server};
-use super::lab::start;
+use super::cluster::Cluster;
+use super::{Accepted, Implementation, Suite};
 
-pub(super) fn stories() -> Vec<Story> {
+pub(super) fn stories(suite: Suite<'_>) -> Vec<Story> {
     let restarts = "Agreements survive crashes of any number of servers";
     let churn = "Entries that a client saw committed are still in all logs after the faults end";
     vec![
-        Story::new("raft/lab_persist_1", restarts, persist_1),
-        Story::new("raft/lab_persist_2", restarts, persist_2),
-        Story::new("raft/lab_persist_3", restarts, persist_3),
-        Story::new(
-            "raft/lab_figure_8",
-            "All servers agree although leaders crash as soon as they have appended an entry",
-            figure_8,
-        )
-        .sometimes("leadership changed"),
-        Story::new(
-            "raft/lab_unreliable_agree",
+        suite.story("persist_1", restarts, persist_1),
+        suite.story("persist_2", restarts, persist_2),
+        suite.story("persist_3", restarts, persist_3),
+        suite
+            .story(
+                "figure_8",
+                "All servers agree although leaders crash as soon as they have appended an entry",
+                figure_8,
+            )
+            .sometimes("leadership changed"),
+        suite.story(
+            "unreliable_agree",
             "Commands of five clients are applied although one message in ten is lost",
             unreliable_agree,
         ),
-        Story::new(
-            "raft/lab_figure_8_unreliable",
-            "Five servers agree within 10 s although replies are lost or seconds late",
-            figure_8_unreliable,
-        )
-        .sometimes("a log was cut"),
-        Story::new("raft/lab_reliable_churn", churn, |stage| churn_test(stage, Profile::LabReliable)),
-        Story::new("raft/lab_unreliable_churn", churn, |stage| churn_test(stage, Profile::LabUnreliable)),
+        suite
+            .story(
+                "figure_8_unreliable",
+                "Five servers agree within 10 s although replies are lost or seconds late",
+                figure_8_unreliable,
+            )
+            .sometimes("a log was cut"),
+        suite.story("reliable_churn", churn, |stage, raft| churn_test(stage, raft, Profile::LabReliable)),
+        suite.story("unreliable_churn", churn, |stage, raft| churn_test(stage, raft, Profile::LabUnreliable)),
     ]
 }
 
-fn restart_all(cluster: &RaftCluster) {
+fn restart_all(cluster: &Cluster) {
     cluster.all().into_iter().for_each(|at| cluster.stop(at));
     cluster.restart_all();
 }
 
 /// `TestPersist13C`.
-async fn persist_1(stage: Stage) {
-    let cluster = start(&stage, 3, Profile::LabReliable, None);
+async fn persist_1(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 3, Profile::LabReliable, None);
     cluster.one(3, true).await;
     restart_all(&cluster);
     cluster.one(3, true).await;
@@ -72,8 +73,8 @@ async fn persist_1(stage: Stage) {
 }
 
 /// `TestPersist23C`, with three rounds.
-async fn persist_2(stage: Stage) {
-    let cluster = start(&stage, 5, Profile::LabReliable, None);
+async fn persist_2(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 5, Profile::LabReliable, None);
     for _ in 0..3 {
         cluster.one(5, true).await;
         let leader = cluster.one_leader().await;
@@ -92,8 +93,8 @@ async fn persist_2(stage: Stage) {
 }
 
 /// `TestPersist33C`: of a quorum only one server's disk remains.
-async fn persist_3(stage: Stage) {
-    let cluster = start(&stage, 3, Profile::LabReliable, None);
+async fn persist_3(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 3, Profile::LabReliable, None);
     cluster.one(3, true).await;
     let leader = cluster.one_leader().await;
     let (cut, other) = ((leader + 2) % 3, (leader + 1) % 3);
@@ -110,8 +111,8 @@ async fn persist_3(stage: Stage) {
 }
 
 /// `TestFigure83C`, with three hundred rounds.
-async fn figure_8(stage: Stage) {
-    let cluster = start(&stage, 5, Profile::LabReliable, None);
+async fn figure_8(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 5, Profile::LabReliable, None);
     let stream = cluster.stream();
     cluster.one(1, true).await;
     for _ in 0..300 {
@@ -134,7 +135,7 @@ async fn figure_8(stage: Stage) {
 }
 
 /// Proposes a command at every running server. Returns the last one that accepted it.
-async fn propose_everywhere(cluster: &RaftCluster) -> Option<usize> {
+async fn propose_everywhere(cluster: &Cluster) -> Option<usize> {
     let mut leader = None;
     for at in cluster.all() {
         if cluster.propose(at, cluster.fresh()).await.is_some() {
@@ -144,15 +145,15 @@ async fn propose_everywhere(cluster: &RaftCluster) -> Option<usize> {
     leader
 }
 
-async fn pause(cluster: &RaftCluster) {
+async fn pause(cluster: &Cluster) {
     let stream = cluster.stream();
     let most = if stream.below(10) == 0 { 500 } else { 13 };
     sleep(Duration::from_millis(stream.below(most))).await;
 }
 
 /// `TestUnreliableAgree3C`, with ten rounds.
-async fn unreliable_agree(stage: Stage) {
-    let cluster = start(&stage, 5, Profile::LabUnreliable, None);
+async fn unreliable_agree(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 5, Profile::LabUnreliable, None);
     for _ in 0..10 {
         join_all((0..5).map(|_| cluster.one(1, true))).await;
     }
@@ -162,8 +163,8 @@ async fn unreliable_agree(stage: Stage) {
 }
 
 /// `TestFigure8Unreliable3C`, with three hundred rounds. From the sixtieth on replies are late.
-async fn figure_8_unreliable(stage: Stage) {
-    let cluster = start(&stage, 5, Profile::LabUnreliable, None);
+async fn figure_8_unreliable(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 5, Profile::LabUnreliable, None);
     let stream = cluster.stream();
     cluster.one(1, true).await;
     for round in 0..300 {
@@ -192,8 +193,8 @@ async fn figure_8_unreliable(stage: Stage) {
 }
 
 /// `TestReliableChurn3C` and `TestUnreliableChurn3C`, with eight rounds.
-async fn churn_test(stage: Stage, profile: Profile) {
-    let cluster = start(&stage, 5, profile, None);
+async fn churn_test(stage: Stage, raft: Implementation, profile: Profile) {
+    let cluster = raft.cluster(&stage, 5, profile, None);
     let stream = cluster.stream();
     let (is_over, seen) = (Rc::new(Cell::new(false)), Rc::new(RefCell::new(Vec::new())));
     let clients: Vec<_> =
@@ -227,9 +228,9 @@ async fn churn_test(stage: Stage, profile: Profile) {
     }
     cluster.one(5, true).await;
     cluster.all_agree().await;
-    let reached = |server: &Server| cluster.applied_log.borrow().reached(server.id);
-    let least = cluster.servers.iter().map(reached).min().unwrap_or(0);
-    let lost: Vec<Index> = seen.borrow().iter().filter(|index| **index > least).copied().collect();
+    let least =
+        cluster.all().into_iter().map(|at| cluster.applied_log.borrow().reached(at)).min().unwrap_or(0);
+    let lost: Vec<u64> = seen.borrow().iter().filter(|index| **index > least).copied().collect();
     let claim = "entries that a client saw committed are in all logs";
     stage.claim(lost.is_empty(), claim, || {
         format!("entries {lost:?} are missing in a log that ends at {least}")
@@ -239,14 +240,14 @@ async fn churn_test(stage: Stage, profile: Profile) {
     }
 }
 
-async fn client(cluster: RaftCluster, me: u64, is_over: Rc<Cell<bool>>, seen: Rc<RefCell<Vec<Index>>>) {
+async fn client(cluster: Cluster, me: u64, is_over: Rc<Cell<bool>>, seen: Rc<RefCell<Vec<u64>>>) {
     while !is_over.get() {
         let value = cluster.fresh();
         let mut taken = None;
         for at in cluster.all() {
             taken = cluster.propose(at, value).await.or(taken);
         }
-        let Some((index, _)) = taken else {
+        let Some(Accepted { index, .. }) = taken else {
             sleep(Duration::from_millis(79 + 17 * me)).await;
             continue;
         };

@@ -6,32 +6,32 @@ use stormglass_harness::weather::Profile;
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::time::sleep;
 
-use super::cluster::RaftCluster;
-use super::lab::{ELECTION, start};
+use super::cluster::Cluster;
+use super::{Implementation, Suite};
 
-pub(super) fn stories() -> Vec<Story> {
+pub(super) fn stories(suite: Suite<'_>) -> Vec<Story> {
     vec![
-        Story::new("raft/lab_initial_election", "A leader is elected within 5 s and remains leader", initial),
-        Story::new(
-            "raft/lab_re_election",
+        suite.story("initial_election", "A leader is elected within 5 s and remains leader", initial),
+        suite.story(
+            "re_election",
             "Connected servers elect a leader within 5 s if they are a majority, and none otherwise",
             again,
         ),
-        Story::new(
-            "raft/lab_many_elections",
+        suite.story(
+            "many_elections",
             "With three of seven servers disconnected, the others elect a leader within 5 s",
             many,
         ),
     ]
 }
 
-fn terms(cluster: &RaftCluster) -> Vec<u64> {
+fn terms(cluster: &Cluster) -> Vec<u64> {
     cluster.all().into_iter().filter_map(|at| cluster.status(at)).map(|status| status.term).collect()
 }
 
 /// `TestInitialElection3A`, which only warns if the term changes without a failure.
-async fn initial(stage: Stage) {
-    let cluster = start(&stage, 3, Profile::LabReliable, None);
+async fn initial(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 3, Profile::LabReliable, None);
     cluster.one_leader().await;
     sleep(Duration::from_millis(50)).await;
     let first = terms(&cluster);
@@ -46,20 +46,20 @@ async fn initial(stage: Stage) {
 }
 
 /// `TestReElection3A`.
-async fn again(stage: Stage) {
-    let cluster = start(&stage, 3, Profile::LabReliable, None);
+async fn again(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 3, Profile::LabReliable, None);
     let first = cluster.one_leader().await;
     cluster.isolate(first);
     cluster.one_leader().await;
     cluster.reconnect(first);
-    let second = cluster.agree(&cluster.all(), ELECTION).await;
+    let second = cluster.agree().await;
     let next = (second + 1) % 3;
     cluster.isolate(second);
     cluster.isolate(next);
     sleep(Duration::from_secs(2)).await;
-    for at in cluster.all() {
+    for at in cluster.all().into_iter().filter(|at| raft.steps_down || *at != second) {
         let leads = cluster.status(at).is_some_and(|status| status.leads);
-        stage.claim(!leads, "no server leads without a quorum", || cluster.standing(&cluster.all()));
+        stage.claim(!leads, "no server leads without a quorum", || cluster.standing());
     }
     cluster.reconnect(next);
     cluster.one_leader().await;
@@ -68,8 +68,8 @@ async fn again(stage: Stage) {
 }
 
 /// `TestManyElections3A`, with six rounds.
-async fn many(stage: Stage) {
-    let cluster = start(&stage, 7, Profile::LabReliable, None);
+async fn many(stage: Stage, raft: Implementation) {
+    let cluster = raft.cluster(&stage, 7, Profile::LabReliable, None);
     cluster.one_leader().await;
     for _ in 0..6 {
         let mut chosen = cluster.all();

@@ -3,78 +3,79 @@
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
+use stormglass_harness::Story;
 use stormglass_harness::weather::Profile;
-use stormglass_harness::{Stage, Story};
-use stormglass_sim::time::{sleep, timeout};
+use stormglass_sim::time::sleep;
 
-use super::checksum_machine::command;
-use super::cluster::RaftCluster;
-use super::lab::start;
+use super::cluster::Cluster;
+use super::{Accepted, Suite};
 
 /// Name, claim, function and number of servers.
-type Test = (&'static str, &'static str, fn(RaftCluster) -> LocalBoxFuture<'static, ()>, u64);
+type Test = (&'static str, &'static str, fn(Cluster) -> LocalBoxFuture<'static, ()>, usize);
 
-pub(super) fn stories() -> Vec<Story> {
-    let story = |name, claim, run: fn(RaftCluster) -> _, servers| {
-        Story::new(name, claim, move |stage: Stage| run(start(&stage, servers, Profile::LabReliable, None)))
+pub(super) fn stories(suite: Suite<'_>) -> Vec<Story> {
+    let story = |name, claim, run: fn(Cluster) -> _, servers| {
+        suite.story(name, claim, move |stage, raft| {
+            run(raft.cluster(&stage, servers, Profile::LabReliable, None))
+        })
     };
     let boxed: [Test; 10] = [
         (
-            "raft/lab_basic_agree",
+            "basic_agree",
             "Three commands are applied at indexes 1, 2 and 3",
             |cluster| Box::pin(basic(cluster)),
             3,
         ),
         (
-            "raft/lab_rpc_bytes",
+            "rpc_bytes",
             "A command is sent about once to each server",
             |cluster| Box::pin(rpc_bytes(cluster)),
             3,
         ),
         (
-            "raft/lab_follower_failure",
+            "follower_failure",
             "A leader without followers applies nothing",
             |cluster| Box::pin(follower_failure(cluster)),
             3,
         ),
         (
-            "raft/lab_leader_failure",
+            "leader_failure",
             "Commands accepted by isolated leaders are neither applied nor acknowledged",
             |cluster| Box::pin(leader_failure(cluster)),
             3,
         ),
         (
-            "raft/lab_fail_agree",
+            "fail_agree",
             "A disconnected follower catches up after it returns",
             |cluster| Box::pin(fail_agree(cluster)),
             3,
         ),
         (
-            "raft/lab_fail_no_agree",
+            "fail_no_agree",
             "With three of five servers disconnected nothing is applied until they return",
             |cluster| Box::pin(fail_no_agree(cluster)),
             5,
         ),
         (
-            "raft/lab_concurrent_starts",
+            "concurrent_starts",
             "Commands proposed at the same time are all applied",
             |cluster| Box::pin(concurrent(cluster)),
             3,
         ),
         (
-            "raft/lab_rejoin",
+            "rejoin",
             "Uncommitted entries of an isolated leader are overwritten after it returns",
             |cluster| Box::pin(rejoin(cluster)),
             3,
         ),
         (
-            "raft/lab_backup",
+            "backup",
             "Logs that differ in fifty entries become equal within 3 s",
             |cluster| Box::pin(backup(cluster)),
             5,
         ),
         (
-            "raft/lab_count",
+            "count",
             "An election, ten agreements and an idle second take few requests",
             |cluster| Box::pin(count(cluster)),
             3,
@@ -84,7 +85,7 @@ pub(super) fn stories() -> Vec<Story> {
 }
 
 /// `TestBasicAgree3B`.
-async fn basic(cluster: RaftCluster) {
+async fn basic(cluster: Cluster) {
     for index in 1..=3 {
         let early = cluster.applied(index);
         cluster
@@ -99,7 +100,7 @@ async fn basic(cluster: RaftCluster) {
 }
 
 /// `TestRPCBytes3B`: 200,000 bytes for ten commands of 5,000.
-async fn rpc_bytes(cluster: RaftCluster) {
+async fn rpc_bytes(cluster: Cluster) {
     cluster.one(3, false).await;
     let before = cluster.world.counters().total().bytes;
     for index in 2..12 {
@@ -115,7 +116,7 @@ async fn rpc_bytes(cluster: RaftCluster) {
 }
 
 /// `TestFollowerFailure3B`.
-async fn follower_failure(cluster: RaftCluster) {
+async fn follower_failure(cluster: Cluster) {
     cluster.one(3, false).await;
     let leader = cluster.one_leader().await;
     cluster.isolate((leader + 1) % 3);
@@ -125,7 +126,7 @@ async fn follower_failure(cluster: RaftCluster) {
     let leader = cluster.one_leader().await;
     cluster.isolate((leader + 2) % 3);
     cluster.isolate((leader + 1) % 3);
-    let taken = cluster.propose(leader, cluster.fresh()).await.map(|(index, _)| index);
+    let taken = cluster.propose(leader, cluster.fresh()).await.map(|accepted| accepted.index);
     cluster
         .stage
         .claim(taken == Some(4), "a leader accepts a command", || format!("{taken:?} in place of 4"));
@@ -133,7 +134,7 @@ async fn follower_failure(cluster: RaftCluster) {
 }
 
 /// `TestLeaderFailure3B`; clients wait for their answers here, too, and none may come.
-async fn leader_failure(cluster: RaftCluster) {
+async fn leader_failure(cluster: Cluster) {
     cluster.one(3, false).await;
     let first = cluster.one_leader().await;
     cluster.isolate(first);
@@ -142,19 +143,17 @@ async fn leader_failure(cluster: RaftCluster) {
     let last = cluster.one(2, true).await;
     let second = cluster.one_leader().await;
     cluster.isolate(second);
-    for server in cluster.servers.iter() {
-        let asked =
-            timeout(Duration::from_millis(100), server.queue.submit(command(cluster.fresh(), 0))).await;
-        let done = asked.is_ok_and(|answer| answer.is_ok());
-        cluster.stage.claim(!done, "an entry on a single server is not acknowledged", || {
-            format!("s{} did", server.id)
-        });
+    for at in cluster.all() {
+        let done = cluster.acknowledges(at).await;
+        cluster
+            .stage
+            .claim(!done, "an entry on a single server is not acknowledged", || format!("s{} did", at + 1));
     }
     cluster.never_applied(last + 1).await;
 }
 
 /// `TestFailAgree3B`.
-async fn fail_agree(cluster: RaftCluster) {
+async fn fail_agree(cluster: Cluster) {
     cluster.one(3, false).await;
     let follower = (cluster.one_leader().await + 1) % 3;
     cluster.isolate(follower);
@@ -171,19 +170,19 @@ async fn fail_agree(cluster: RaftCluster) {
 }
 
 /// `TestFailNoAgree3B`.
-async fn fail_no_agree(cluster: RaftCluster) {
+async fn fail_no_agree(cluster: Cluster) {
     cluster.one(5, false).await;
     let leader = cluster.one_leader().await;
     let others = [1, 2, 3].map(|more| (leader + more) % 5);
     others.iter().for_each(|&at| cluster.isolate(at));
-    let taken = cluster.propose(leader, cluster.fresh()).await.map(|(index, _)| index);
+    let taken = cluster.propose(leader, cluster.fresh()).await.map(|accepted| accepted.index);
     cluster
         .stage
         .claim(taken == Some(2), "a leader accepts a command", || format!("{taken:?} in place of 2"));
     cluster.never_applied(2).await;
     others.iter().for_each(|&at| cluster.reconnect(at));
     let leader = cluster.stable_leader().await;
-    let taken = cluster.propose(leader, cluster.fresh()).await.map(|(index, _)| index);
+    let taken = cluster.propose(leader, cluster.fresh()).await.map(|accepted| accepted.index);
     cluster.stage.claim(matches!(taken, Some(2 | 3)), "a new leader continues the log", || {
         format!("{taken:?} in place of 2 or 3")
     });
@@ -191,7 +190,7 @@ async fn fail_no_agree(cluster: RaftCluster) {
     cluster.all_agree().await;
 }
 
-impl RaftCluster {
+impl Cluster {
     /// Waits until a leader has been in office for a second.
     async fn stable_leader(&self) -> usize {
         self.one_leader().await;
@@ -201,16 +200,16 @@ impl RaftCluster {
 }
 
 /// `TestConcurrentStarts3B`: five attempts, because the term may change meanwhile.
-async fn concurrent(cluster: RaftCluster) {
+async fn concurrent(cluster: Cluster) {
     for _ in 0..5 {
         let leader = cluster.one_leader().await;
-        let Some((_, term)) = cluster.propose(leader, cluster.fresh()).await else { continue };
+        let Some(Accepted { term, .. }) = cluster.propose(leader, cluster.fresh()).await else { continue };
         let values: Vec<u64> = (0..5).map(|_| cluster.fresh()).collect();
         let taken = join_all(values.iter().map(|&value| cluster.propose(leader, value))).await;
-        if !taken.iter().all(|taken| taken.is_some_and(|(_, other)| other == term)) {
+        if !taken.iter().all(|taken| taken.is_some_and(|accepted| accepted.term == term)) {
             continue;
         }
-        for ((index, _), &value) in taken.into_iter().flatten().zip(&values) {
+        for (Accepted { index, .. }, &value) in taken.into_iter().flatten().zip(&values) {
             let reached = cluster.reaches(index, value, 3).await;
             cluster.stage.claim(reached, "an accepted command is applied", || {
                 format!("entry {index} by {} of 3", cluster.applied(index))
@@ -224,11 +223,11 @@ async fn concurrent(cluster: RaftCluster) {
         );
         return;
     }
-    cluster.stalled("a leader remains in office for a moment", &cluster.all()).await;
+    cluster.stalled("a leader remains in office for a moment").await;
 }
 
 /// `TestRejoin3B`.
-async fn rejoin(cluster: RaftCluster) {
+async fn rejoin(cluster: Cluster) {
     cluster.one(3, true).await;
     let first = cluster.one_leader().await;
     cluster.isolate(first);
@@ -246,7 +245,7 @@ async fn rejoin(cluster: RaftCluster) {
 }
 
 /// `TestBackup3B`.
-async fn backup(cluster: RaftCluster) {
+async fn backup(cluster: Cluster) {
     cluster.one(5, true).await;
     let first = cluster.one_leader().await;
     let at = |more| (first + more) % 5;
@@ -283,7 +282,7 @@ async fn backup(cluster: RaftCluster) {
 }
 
 /// `TestCount3B`: 30 requests until there is a leader, 42 for eleven commands, 60 in an idle second.
-async fn count(cluster: RaftCluster) {
+async fn count(cluster: Cluster) {
     let limited = |requests: u64, most: u64, what: &str| {
         cluster.stage.claim((1..=most).contains(&requests), "few requests are sent", || {
             format!("{requests} for {what}; at most {most}")
@@ -292,18 +291,22 @@ async fn count(cluster: RaftCluster) {
     cluster.one_leader().await;
     limited(cluster.requests(), 30, "an election");
     for _ in 0..5 {
-        let leader = cluster.agree(&cluster.all(), Duration::from_secs(5)).await;
+        let leader = cluster.agree().await;
         let before = cluster.requests();
-        let Some((first, term)) = cluster.propose(leader, cluster.fresh()).await else { continue };
+        let Some(Accepted { index: first, term }) = cluster.propose(leader, cluster.fresh()).await else {
+            continue;
+        };
         let mut taken = Vec::new();
         for value in (0..10).map(|_| cluster.fresh()) {
-            taken.extend(cluster.propose(leader, value).await.map(|(index, other)| (index, other, value)));
+            taken.extend(cluster.propose(leader, value).await.map(|accepted| (accepted, value)));
         }
         let places = taken.iter().zip(first + 1..);
-        if taken.len() < 10 || !places.clone().all(|((index, other, _), at)| (*index, *other) == (at, term)) {
+        if taken.len() < 10
+            || !places.clone().all(|((accepted, _), index)| *accepted == Accepted { index, term })
+        {
             continue;
         }
-        for (index, _, value) in &taken {
+        for (Accepted { index, .. }, value) in &taken {
             let reached = cluster.reaches(*index, *value, 3).await;
             cluster
                 .stage
@@ -315,5 +318,5 @@ async fn count(cluster: RaftCluster) {
         limited(cluster.requests() - before, 60, "an idle second");
         return;
     }
-    cluster.stalled("a leader remains in office for a moment", &cluster.all()).await;
+    cluster.stalled("a leader remains in office for a moment").await;
 }
