@@ -14,6 +14,9 @@ pub(crate) const RUNNING: &str = "a node keeps running";
 pub(super) const WELL_FORMED: &str = "a node prints only messages";
 pub(super) const ANSWERS: &str = "a reply has the form that its request asks for";
 
+/// The oracle of a result that is undecided. Reports print it instead of the claim.
+pub(super) const UNDECIDED: &str = "workload";
+
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct Counts {
     pub(super) sent: u64,
@@ -30,7 +33,7 @@ pub(super) struct Journal {
     /// A line for each message that is sent or received, in a run whose files are kept.
     pub(super) messages: Option<String>,
     pub(super) stderr: BTreeMap<String, Vec<u8>>,
-    /// The first breach of the protocol. It ends the run.
+    /// The first breach of the protocol, or of `--message-limit`. It ends the run.
     pub(super) breach: Option<Violation>,
     /// Whether the run has reached its end. `shrink` cuts runs off.
     pub(super) is_complete: bool,
@@ -64,7 +67,7 @@ impl Journal {
             .lines()
             .rev()
             .filter(|line| !line.trim().is_empty())
-            .take(12)
+            .take(20)
             .map(super::message::quoted)
             .collect();
         lines.reverse();

@@ -71,7 +71,12 @@ impl Network {
 
     /// Reports that a node has broken the protocol, which ends the run.
     pub(super) fn breach(&self, claim: &str, witness: String) {
-        self.journal.borrow_mut().breach.get_or_insert_with(|| Violation::new("claim", claim, witness));
+        self.end(Violation::new("claim", claim, witness));
+    }
+
+    /// Ends the run. The first reason counts.
+    pub(super) fn end(&self, reason: Violation) {
+        self.journal.borrow_mut().breach.get_or_insert(reason);
         self.breached.notify_one();
     }
 }

@@ -8,11 +8,12 @@ use stormglass_sim::NodeId;
 use stormglass_sim::process::{self, Exit, Program, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::journal::{RUNNING, WELL_FORMED};
+use super::journal::{RUNNING, UNDECIDED, WELL_FORMED};
 use super::message::{Message, quoted};
 use super::network::Network;
 use super::settings::Settings;
 use super::surroundings::top_folders;
+use crate::outcome::Violation;
 
 /// The most bytes of a node's standard error that are kept. When there are more, the older half is dropped.
 const MAX_STDERR: usize = 128 << 20;
@@ -21,6 +22,7 @@ pub(super) struct Node {
     pub(super) name: String,
     pub(super) id: NodeId,
     network: Network,
+    message_limit: u64,
     /// The messages that the current start of the program has printed.
     outbox: Rc<RefCell<Option<UnboundedSender<Message>>>>,
 }
@@ -72,7 +74,13 @@ impl Node {
         };
         let id = network.world.exec(name, program(settings).on_line(on_line).on_exit(on_exit));
         network.join(name, id);
-        let node = Node { name: name.to_owned(), id, network: network.clone(), outbox };
+        let node = Node {
+            name: name.to_owned(),
+            id,
+            network: network.clone(),
+            message_limit: settings.message_limit,
+            outbox,
+        };
         node.connect();
         node
     }
@@ -88,8 +96,15 @@ impl Node {
         let (outbox, mut printed) = unbounded_channel();
         self.outbox.replace(Some(outbox));
         let (world, id, network) = (self.network.world, self.id, self.network.clone());
+        let (name, limit) = (self.name.clone(), self.message_limit);
         drop(world.spawn_on(id, async move {
+            let (mut second, mut count) = (0, 0);
             while let Some(message) = printed.recv().await {
+                let now = world.now().as_secs();
+                (second, count) = (now, if now == second { count + 1 } else { 1 });
+                if count > limit {
+                    return network.end(flood(&name, limit, &message));
+                }
                 network.send(message);
             }
         }));
@@ -109,6 +124,16 @@ impl Node {
             network.receive(deliver).await;
         }));
     }
+}
+
+/// Computing takes no virtual time, so a run whose messages multiply would take hours.
+fn flood(name: &str, limit: u64, last: &Message) -> Violation {
+    let witness = format!(
+        "{name} has sent more than {limit} messages in one second, last: {}\nDo the nodes pass on what they have seen before? \
+         If so many are intended, raise --message-limit",
+        quoted(&last.line)
+    );
+    Violation::new(UNDECIDED, "a node sends a limited number of messages", witness)
 }
 
 fn keep_stderr(network: &Network, name: &str, line: &[u8]) {

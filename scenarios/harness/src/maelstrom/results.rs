@@ -9,16 +9,13 @@ use stormglass_checker::workloads::{self, Operation, Outcome};
 
 use super::client::Client;
 use super::figures::{Figures, Outcomes};
-use super::journal::{ANSWERS, Journal};
+use super::journal::{ANSWERS, Journal, UNDECIDED};
 use super::message::quoted;
 use super::settings::Settings;
 use super::store::Store;
 use super::workload::Workload;
 use crate::outcome::{Verdict, Violation};
 use crate::terminal::print_note;
-
-/// The oracle of a result that is undecided. Reports print it instead of the claim.
-const UNDECIDED: &str = "workload";
 
 type Found = Option<(Verdict, Violation)>;
 
@@ -38,7 +35,12 @@ impl Ending {
     pub(super) fn check(&self) -> Found {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
         if let Some(breach) = &journal.breach {
-            return Some((Verdict::Safety, breach.clone()));
+            let verdict = if breach.oracle == UNDECIDED { Verdict::Undecided } else { Verdict::Safety };
+            return Some((verdict, breach.clone()));
+        }
+        if settings.rate == 0.0 && !settings.workload.has_final_reads() {
+            // No operations were asked for: the test is that the nodes run and print only messages.
+            return None;
         }
         if !journal.is_complete {
             // Without its end a history shows neither what is lost nor what is unanswered.
@@ -144,6 +146,12 @@ fn check(history: &[Operation], settings: &Settings, rules: &workloads::Settings
             )
         }
     };
+    if settings.workload == Workload::TxnRwRegister && lines.iter().any(|line| line.contains("garbage-read"))
+    {
+        lines.push(
+            "a missing key must read as null; if your nodes answer 0 on purpose, add --initial 0".into(),
+        );
+    }
     lines.extend(report.remarks);
     let oracle = if verdict == Verdict::Undecided { UNDECIDED } else { "claim" };
     Some((verdict, Violation::new(oracle, claim, lines.join("\n"))))

@@ -88,6 +88,12 @@ pub(crate) struct Settings {
     /// Writes to a key before another one replaces it, for transactions and kafka
     #[arg(long, value_name = "N", default_value = "16", value_parser = value_parser!(u64).range(1..))]
     pub(super) max_writes_per_key: u64,
+    /// For txn-rw-register, the number that the nodes answer for a missing key instead of null
+    #[arg(long, value_name = "N", value_parser = value_parser!(i64).range(..=0), allow_negative_numbers = true)]
+    pub(super) initial: Option<i64>,
+    /// Most messages of one node in a virtual second; more end the run as unknown
+    #[arg(long, value_name = "N", default_value = "10000")]
+    pub(super) message_limit: u64,
     /// The number that `concurrency` stands for.
     #[arg(skip)]
     pub(super) clients: usize,
@@ -144,6 +150,9 @@ impl Settings {
         self.clients = clients.filter(|clients| (1..=MAX_NODES).contains(clients)).ok_or_else(|| {
             format!("--concurrency {text}: expected 1 to {MAX_NODES} clients, as a number or per node, such as 10 or 2n")
         })?;
+        if self.initial.is_some() && self.workload != Workload::TxnRwRegister {
+            return Err("--initial applies only to the workload txn-rw-register".into());
+        }
         super::node::check(&self)?;
         Ok(self)
     }

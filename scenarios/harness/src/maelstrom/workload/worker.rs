@@ -136,7 +136,16 @@ impl Worker {
             .zip(done)
             .is_some_and(|(asked, done)| asked.len() == done.len() && asked.iter().zip(done).all(completes))
         {
-            return Ok(micro_operations(&reply.body["txn"]));
+            let mut steps = reply.body["txn"].clone();
+            let is_missing =
+                |step: &&mut Json| self.settings.initial.is_some_and(|initial| step[2] == initial);
+            steps
+                .as_array_mut()
+                .into_iter()
+                .flatten()
+                .filter(is_missing)
+                .for_each(|read| read[2] = Json::Null);
+            return Ok(micro_operations(&steps));
         }
         let read = if has_lists { "a list or null" } else { "its value or null" };
         let expected =
