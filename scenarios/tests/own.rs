@@ -45,6 +45,7 @@ fn main() -> ExitCode {
             right_nodes_pass_and_mistakes_are_found(folder.path());
             a_seed_repeats(folder.path());
             a_breach_of_the_protocol_is_explained(folder.path());
+            a_wrapper_finds_its_files(folder.path());
         }
     }
     ExitCode::SUCCESS
@@ -127,6 +128,8 @@ fn a_breach_of_the_protocol_is_explained(folder: &Path) {
         (reply(r#""type":"init_ok""#), 255, "expected \"in_reply_to\""),
         (reply(r#""type":"init","in_reply_to":1"#), 1, "expected the type \"init_ok\""),
     ];
+    expect(&mut test_of_node(folder, "echo", "--message-limit 5"), 2, "raise --message-limit");
+    expect(&mut test_of_node(folder, "echo", "--rate 0"), 0, "holds");
     for (script, code, text) in cases {
         expect(
             maelstrom(folder, "test -w echo --nodes n1 --seed 1 --bin /bin/sh -- -c").arg(script),
@@ -134,4 +137,13 @@ fn a_breach_of_the_protocol_is_explained(folder: &Path) {
             text,
         );
     }
+}
+
+fn a_wrapper_finds_its_files(folder: &Path) {
+    fs::write(folder.join("workload.txt"), "echo").unwrap();
+    let program = env::current_exe().unwrap();
+    let (name, path) = (program.file_name().unwrap().display(), program.parent().unwrap().display());
+    let mut command = maelstrom(folder, &format!("test -w echo --nodes n1 --time-limit 2 --env {ROLE}=node"));
+    command.args(["--bin", "/bin/sh", "--", "-c", &format!("exec {name} $(cat workload.txt)")]);
+    expect(command.env("PATH", format!("{path}:/usr/bin:/bin")), 0, "holds");
 }
