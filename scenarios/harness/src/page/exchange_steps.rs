@@ -144,8 +144,8 @@ fn ranks(run: &Run<'_, '_>) -> BTreeMap<usize, usize> {
 }
 
 /// The most characters of a request and of an answer in a step.
-const REQUEST: usize = 120;
-const ANSWER: usize = 80;
+const REQUEST: usize = 150;
+const ANSWER: usize = 100;
 
 /// Returns the beginning of what a message says.
 fn payload(run: &Run<'_, '_>, message: &Message, most: usize) -> String {

@@ -99,6 +99,7 @@ impl Messages {
                 _ => {}
             }
         }
+        reader.name_variants();
         let Reader { all, kinds, .. } = reader;
         let mut names = vec![String::new(); kinds.len()];
         kinds.into_iter().for_each(|(name, index)| names[index] = name);
@@ -168,6 +169,32 @@ impl Reader<'_, '_> {
         self.all.len() - 1
     }
 
+    /// Divides each kind of request that is an envelope for several variants: `Packet Vote`, `Packet Ping`.
+    fn name_variants(&mut self) {
+        let requests = self.all.iter().enumerate().filter(|(_, it)| it.role == Role::Call && !it.is_answer);
+        let mut variants: BTreeMap<usize, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
+        for (index, request) in requests {
+            let detail = self.trace.detail(request.sent);
+            if let Some(variant) = variant(&detail.payload) {
+                variants
+                    .entry(request.kind)
+                    .or_default()
+                    .entry(format!("{} {variant}", detail.kind))
+                    .or_default()
+                    .push(index);
+            }
+        }
+        for (name, requests) in variants.into_values().filter(|variants| variants.len() > 1).flatten() {
+            let next = self.kinds.len();
+            let kind = *self.kinds.entry(name).or_insert(next);
+            for request in requests {
+                for message in [Some(request), self.all[request].answer].into_iter().flatten() {
+                    self.all[message].kind = kind;
+                }
+            }
+        }
+    }
+
     fn message(&self, index: usize) -> Option<usize> {
         self.sent.get(&self.trace.events[index].cause?).copied()
     }
@@ -189,6 +216,16 @@ impl Reader<'_, '_> {
         self.all[message].arrived = Some(index);
         Some(message)
     }
+}
+
+/// Returns the variant of an enum near the beginning of a payload. Unlike fields, variants begin with a capital.
+fn variant(payload: &str) -> Option<&str> {
+    let start = payload.find(|c: char| c.is_ascii_uppercase()).filter(|start| *start < 40)?;
+    let (before, rest) = payload.split_at(start);
+    let name = &rest[..rest.find(|c: char| !c.is_ascii_alphanumeric())?];
+    let is_key =
+        (before.is_empty() || before.ends_with('{')) && before.matches('"').count().is_multiple_of(2);
+    is_key.then_some(name)
 }
 
 /// Finds the request of an answer.

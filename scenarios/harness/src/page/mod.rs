@@ -218,7 +218,8 @@ impl Page<'_> {
 fn finding(trace: &Trace<'_>) -> Option<Violation> {
     let index = trace.events.iter().position(|event| event.kind == trace::Kind::Finding)?;
     let detail = trace.detail(index);
-    let (claim, witness) = detail.message.split_once(": ").unwrap_or((&detail.message, &detail.message));
+    let message = detail.message.strip_prefix("story: ").unwrap_or(&detail.message);
+    let (claim, witness) = message.split_once(": ").unwrap_or((message, message));
     Some(Violation::new(&detail.kind, claim, witness))
 }
 

@@ -17,6 +17,7 @@ pub(super) fn weigh(run: &Run<'_, '_>, steps: &mut [Step]) {
     by_operations(run, steps);
     by_node(run, steps);
     by_restarts(steps);
+    by_recency(steps);
     by_repetition(run, steps);
 }
 
@@ -101,6 +102,14 @@ fn by_node(run: &Run<'_, '_>, steps: &mut [Step]) {
     }
 }
 
+/// Raises the last messages before the failure.
+fn by_recency(steps: &mut [Step]) {
+    for (rank, step) in steps.iter_mut().rev().filter(|step| step.look == Look::Message).take(16).enumerate()
+    {
+        step.score += 2.0 / (1.0 + rank as f64 / 6.0);
+    }
+}
+
 /// Raises what a node did first after a crash, and what it had done to the files that it lost.
 fn by_restarts(steps: &mut [Step]) {
     let is_down = |step: &Step| step.look == Look::Fault && step.short == "down";
@@ -136,20 +145,26 @@ fn by_restarts(steps: &mut [Step]) {
 
 /// Lowers what a later step repeats, and faults of which there are many.
 fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
-    let mut texts: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut faults: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut texts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    let mut faults: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let is_involved = |node: usize| run.past.chain.iter().any(|event| run.trace.events[*event].node == node);
-    for Step { look, text, score, short, node, .. } in steps.iter_mut().rev() {
+    let mut clocks = BTreeSet::new();
+    for Step { look, text, said, score, short, node, .. } in steps.iter_mut().rev() {
+        // Of the errors of a clock, the latest counts.
+        if *look == Look::Fault && short.starts_with("clock") && !clocks.insert((*node, &**short)) {
+            *score /= 6.0;
+            continue;
+        }
         let count = match look {
-            Look::Fault => faults.entry(short),
-            Look::Message | Look::Disk | Look::Note => texts.entry(text),
+            Look::Fault => faults.entry((short, "")),
+            Look::Message | Look::Disk | Look::Note => texts.entry((text, said)),
             _ => continue,
         };
         let later = *count.and_modify(|count| *count += 1).or_default();
         match look {
             Look::Fault if later < FAULTS || later < 3 * FAULTS && is_involved(*node) => {}
             Look::Fault => *score /= 3.0,
-            _ => *score /= 1.0 + later.saturating_sub(1).min(6) as f64 / 6.0,
+            _ => *score /= 1.0 + later.min(4) as f64 / 4.0,
         }
     }
 }

@@ -1,6 +1,6 @@
 // The rows of a run: the steps that are shown, and folds that count the rest. A view is one run on the page.
 
-const AT_FIRST = 20, AT_LEAST = 9, AT_MOST = 400;
+const AT_FIRST = 24, AT_LEAST = 9, AT_MOST = 400;
 const LEAST_SCORE = 2.5;
 const hidden = { nodes: new Set(), kinds: new Set() };
 
@@ -11,7 +11,7 @@ function newView(run, root) {
   view.names = root.querySelector('.names');
   view.story = root.querySelector('.story');
   view.delay = usualDelay(run);
-  const worthy = run.steps.filter(step => step.score >= LEAST_SCORE);
+  const worthy = run.steps.filter(step => step.score >= (data.is_history || !data.failed ? LEAST_SCORE : LEAST_SCORE / 3));
   choose(view, AT_FIRST, worthy.length < 6 ? run.steps.filter(step => step.score > 0) : worthy);
   return view;
 }

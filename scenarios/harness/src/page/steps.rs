@@ -142,7 +142,7 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
                 seen += 1;
                 let result = if span.last.is_some() { "" } else { ", without an answer" };
                 let evidence = if is_wrong { 12.0 } else { 0.0 };
-                let score = 2.0 + 2.5 * recency(seen, operations, 3.0) + evidence;
+                let score = 0.8 + 3.7 * recency(seen, operations, 1.5) + evidence;
                 (Look::Operation, format!("{name}: {}{result}", cut(&sentence(&span.text), 160)), score)
             }
         };

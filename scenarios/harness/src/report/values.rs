@@ -42,10 +42,12 @@ pub(crate) fn sentence(text: &str) -> String {
             |other: &&&Group<'_>| **other != group && (other.name, other.open) == (group.name, group.open);
         let rival = groups.iter().find(is_rival).copied();
         let styles = [(DEEPEST, None), (DEEPEST, rival), (3, rival), (2, rival), (1, rival)];
-        let mut texts =
-            styles.into_iter().map(|(depth, rival)| Style { depth, has_bytes: false }.group(group, rival, 0));
+        let mut texts = styles
+            .into_iter()
+            .map(|(depth, rival)| Style { depth, form: Form::Debug }.group(group, rival, 0));
         let fitting = texts.find(|text| text.chars().count() <= ROOM);
-        fitting.unwrap_or_else(|| cut(&Style { depth: 1, has_bytes: false }.group(group, rival, 0), 2 * ROOM))
+        fitting
+            .unwrap_or_else(|| cut(&Style { depth: 1, form: Form::Debug }.group(group, rival, 0), 2 * ROOM))
     };
     parts.iter().map(shown).collect()
 }
@@ -53,11 +55,12 @@ pub(crate) fn sentence(text: &str) -> String {
 /// Shortens the payload of a call to about `most` characters.
 pub(crate) fn payload(text: &str, most: usize) -> String {
     let parts = parts(&mut &*text, None, 0);
-    let shown = |depth| {
-        parts.iter().map(|part| Style { depth, has_bytes: true }.part(part, None, 0)).collect::<String>()
+    let shown = |(depth, form)| {
+        parts.iter().map(|part| Style { depth, form }.part(part, None, 0)).collect::<String>()
     };
-    let fitting = [DEEPEST, 4].into_iter().map(shown).find(|text| text.chars().count() <= most);
-    fitting.unwrap_or_else(|| cut(&shown(3), most))
+    let styles = [(DEEPEST, Form::Payload), (DEEPEST, Form::BarePayload), (4, Form::BarePayload)];
+    let fitting = styles.into_iter().map(shown).find(|text| text.chars().count() <= most);
+    fitting.unwrap_or_else(|| cut(&shown((3, Form::BarePayload)), most))
 }
 
 /// Truncates a long text.
@@ -164,12 +167,20 @@ impl Part<'_> {
 struct Style {
     /// The number of levels of brackets that are shown.
     depth: usize,
-    /// Whether a long list of small numbers is one of bytes.
-    has_bytes: bool,
+    form: Form,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Form {
+    Debug,
+    /// That of calls in a trace, `key "x", owner {number 7}`. A long list of small numbers is one of bytes.
+    Payload,
+    /// The same without the names of inner fields that hold strings, ids or further fields.
+    BarePayload,
 }
 
 impl Style {
-    const WHOLE: Style = Style { depth: DEEPEST, has_bytes: false };
+    const WHOLE: Style = Style { depth: DEEPEST, form: Form::Debug };
 
     fn part(self, part: &Part<'_>, rival: Option<&Part<'_>>, level: usize) -> String {
         match part {
@@ -192,22 +203,28 @@ impl Style {
         if let Some(bytes) = self.bytes(group) {
             return cut(&without_runs(&text::preview(&bytes)), STRING);
         }
+        if let Some(duration) = duration(group) {
+            return text::span(duration);
+        }
         let is_record = *open == '{' && !name.is_empty();
-        let is_transparent =
-            items.len() == 1 && (*name == "Some" || self.has_bytes && *open == '{' && name.is_empty());
+        let is_transparent = items.len() == 1
+            && (*name == "Some" || self.form != Form::Debug && *open == '{' && name.is_empty());
         let below = level + usize::from(!is_transparent);
         let item = |(index, item): (usize, &Vec<Part<'_>>)| {
             let other = rival.and_then(|rival| rival.items.get(index));
-            if below > self.depth || other == Some(item) {
+            if below > self.depth && !is_small(group) || other == Some(item) {
                 return "…".to_owned();
             }
             let part = |(index, part)| self.part(part, other.and_then(|other| other.get(index)), below);
             let text: String = item.iter().enumerate().map(part).collect();
+            if self.form == Form::BarePayload && *open == '{' && name.is_empty() {
+                return bare(&text).to_owned();
+            }
             if is_record { text.trim_end().replacen(": ", " ", 1) } else { text.trim_end().to_owned() }
         };
         let mut shown: Vec<String> = items.iter().enumerate().map(item).collect();
         shown.dedup_by(|one, other| one == other && one == "…");
-        if *open != '(' && !is_record && shown.len() > ITEMS && (*open == '[' || !self.has_bytes) {
+        if *open != '(' && !is_record && shown.len() > ITEMS && (*open == '[' || self.form == Form::Debug) {
             let left_out = shown.len() - 5;
             shown.splice(2..2 + left_out, [format!("… {left_out} more")]);
         }
@@ -215,7 +232,7 @@ impl Style {
         match () {
             () if is_transparent => shown,
             // The name of the field says enough.
-            () if is_record && level > 0 && !self.has_bytes => format!("({shown})"),
+            () if is_record && level > 0 && self.form == Form::Debug => format!("({shown})"),
             () if is_record => format!("{name} ({shown})"),
             () => format!("{name}{open}{shown}{}", closing(*open)),
         }
@@ -223,13 +240,36 @@ impl Style {
 
     fn bytes(self, group: &Group<'_>) -> Option<Vec<u8>> {
         // The last item may be cut off.
-        let (_, items) = group.items.split_last().filter(|_| self.has_bytes && group.items.len() > 12)?;
+        let (_, items) =
+            group.items.split_last().filter(|_| self.form != Form::Debug && group.items.len() > 12)?;
         let byte =
             |item: &Vec<Part<'_>>| if let [Part::Text(text)] = item[..] { text.parse().ok() } else { None };
         let mut bytes: Vec<u8> = items.iter().map(byte).collect::<Option<_>>()?;
         bytes.extend(group.items.last().and_then(byte));
         Some(bytes)
     }
+}
+
+/// Returns whether a group has only a few short words.
+fn is_small(group: &Group<'_>) -> bool {
+    group.items.len() <= 2
+        && group.items.iter().all(|item| matches!(item[..], [Part::Text(text)] if text.len() <= 6))
+}
+
+/// Returns the duration that a payload has as `{secs 1, nanos 0}`.
+fn duration(group: &Group<'_>) -> Option<Duration> {
+    let [seconds, nanos] = &group.items[..] else { return None };
+    let ([Part::Text(seconds)], [Part::Text(nanos)]) = (&seconds[..], &nanos[..]) else { return None };
+    Duration::from_secs(seconds.strip_prefix("secs ")?.parse().ok()?)
+        .checked_add(Duration::from_nanos(nanos.strip_prefix("nanos ")?.parse().ok()?))
+}
+
+/// Returns a field without its name, if the value speaks for itself.
+fn bare(field: &str) -> &str {
+    let is_bare = |(name, value): &(&str, &str)| {
+        name.starts_with(char::is_lowercase) && value.starts_with(['"', '#', '{'])
+    };
+    field.split_once(' ').filter(is_bare).map_or(field, |(_, value)| value).trim_end()
 }
 
 /// Replaces the long numbers of a text, and `None`.
@@ -241,7 +281,7 @@ fn words(text: &str) -> String {
             from.split_at(from.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(from.len()));
         shorter.push_str(before);
         match word.parse::<u128>() {
-            Ok(number) if word.len() >= 13 => shorter.push_str(&long_number(number, shorter.ends_with('.'))),
+            Ok(number) if word.len() >= 12 => shorter.push_str(&long_number(number, shorter.ends_with('.'))),
             _ if word == "None" => shorter.push_str("none"),
             _ => shorter.push_str(word),
         }
@@ -257,9 +297,13 @@ fn long_number(number: u128, is_in_name: bool) -> String {
     let since = |unit: u128| {
         number.checked_mul(unit)?.checked_sub(epoch).filter(|nanos| *nanos < LONGEST_RUN.as_nanos())
     };
+    let is_amount = number.is_multiple_of(1000) || number == u128::from(u64::MAX);
+    // Milliseconds or microseconds from 2017 to 2033.
+    let is_date =
+        [1, 1000].iter().any(|unit| (1_500_000_000_000..2_000_000_000_000).contains(&(number / unit)));
     match [1, 1_000, 1_000_000].into_iter().find_map(since).filter(|_| !is_in_name) {
         Some(nanos) => format!("t={:?}", Duration::from_nanos(nanos as u64)),
-        None if number < 10_u128.pow(16) || number == u128::from(u64::MAX) => number.to_string(),
+        None if is_amount || is_date => number.to_string(),
         None => {
             let hash = ((number ^ number >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             format!("#{:04x}", hash >> 48)
@@ -305,6 +349,8 @@ mod tests {
     fn bytes_in_a_payload_are_text() {
         let text = format!("data {:?}, change {{Put \"a\"}}", b"a longer greeting");
         assert_eq!(payload(&text, 80), r#"data "a longer greeting", change Put "a""#);
+        let text = r#"to {owner {host "a", port 7}, term 2}, wait {secs 0, nanos 5000000}"#;
+        assert_eq!(payload(text, 45), r#"to {{"a", port 7}, term 2}, wait 5 ms"#);
     }
 
     proptest! {

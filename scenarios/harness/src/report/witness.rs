@@ -26,8 +26,17 @@ pub(crate) fn witness(violation: &Violation) -> Vec<String> {
     limit(lines, LINES)
 }
 
-/// Divides a long line at its semicolons.
+/// Divides a long line before a record that ends it, or at its semicolons.
 fn clauses(line: &str) -> Vec<String> {
+    let is_record = |rest: &str| {
+        let name = rest.split_once(" (").map_or("", |(name, _)| name);
+        name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphanumeric) && rest.ends_with(')')
+    };
+    if let Some((head, record)) =
+        line.split_once(": ").filter(|(_, rest)| line.len() > LONGEST / 2 && is_record(rest))
+    {
+        return vec![cut(head, LONGEST), cut(record, LONGEST)];
+    }
     if line.chars().count() <= LONGEST {
         return vec![line.to_owned()];
     }
