@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_sim::{Config, text};
 
 /// The number of characters that a value may take.
-const ROOM: usize = 100;
+const ROOM: usize = 110;
 
 /// The depth below which brackets count as text.
 const DEEPEST: usize = 24;
@@ -41,13 +41,19 @@ pub(crate) fn sentence(text: &str) -> String {
         let is_rival =
             |other: &&&Group<'_>| **other != group && (other.name, other.open) == (group.name, group.open);
         let rival = groups.iter().find(is_rival).copied();
-        let styles = [(DEEPEST, None), (DEEPEST, rival), (3, rival), (2, rival), (1, rival)];
-        let mut texts = styles
-            .into_iter()
-            .map(|(depth, rival)| Style { depth, form: Form::Debug }.group(group, rival, 0));
-        let fitting = texts.find(|text| text.chars().count() <= ROOM);
-        fitting
-            .unwrap_or_else(|| cut(&Style { depth: 1, form: Form::Debug }.group(group, rival, 0), 2 * ROOM))
+        let shown = |depth, rival| Style { depth, form: Form::Debug }.group(group, rival, 0);
+        let fitting = |text: &String| text.chars().count() <= ROOM;
+        match rival {
+            Some(_) => Some(shown(DEEPEST, None))
+                .filter(fitting)
+                .unwrap_or_else(|| cut(&shown(DEEPEST, rival), ROOM)),
+            None => {
+                let mut texts = [DEEPEST, 3, 2].into_iter().map(|depth| shown(depth, None));
+                texts
+                    .find(fitting)
+                    .unwrap_or_else(|| cut(&shown(1 + usize::from(group.open == '['), None), ROOM))
+            }
+        }
     };
     parts.iter().map(shown).collect()
 }
@@ -224,7 +230,8 @@ impl Style {
         };
         let mut shown: Vec<String> = items.iter().enumerate().map(item).collect();
         shown.dedup_by(|one, other| one == other && one == "…");
-        if *open != '(' && !is_record && shown.len() > ITEMS && (*open == '[' || self.form == Form::Debug) {
+        let is_long = shown.len() > ITEMS && shown.iter().map(String::len).sum::<usize>() > STRING / 2;
+        if *open != '(' && !is_record && is_long && (*open == '[' || self.form == Form::Debug) {
             let left_out = shown.len() - 5;
             shown.splice(2..2 + left_out, [format!("… {left_out} more")]);
         }
@@ -281,7 +288,9 @@ fn words(text: &str) -> String {
             from.split_at(from.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(from.len()));
         shorter.push_str(before);
         match word.parse::<u128>() {
-            Ok(number) if word.len() >= 12 => shorter.push_str(&long_number(number, shorter.ends_with('.'))),
+            Ok(number) if word.len() >= 12 && !word.starts_with('0') => {
+                shorter.push_str(&long_number(number, shorter.ends_with('.')))
+            }
             _ if word == "None" => shorter.push_str("none"),
             _ => shorter.push_str(word),
         }
@@ -324,7 +333,11 @@ mod tests {
             sentence(text),
             r#"a has Row (version 3, value "c3, {1", owner (number 7)), not none (called by b)"#
         );
-        assert_eq!(sentence("x is [1, 2, 3, 4, 5, 6, 7, 8, 9]"), "x is [1, 2, … 4 more, 7, 8, 9]");
+        assert_eq!(
+            sentence(&format!("x is {:?}", Vec::from_iter(1..=40))),
+            "x is [1, 2, … 35 more, 38, 39, 40]"
+        );
+        assert_eq!(sentence("log-00000000000000000007 is damaged"), "log-00000000000000000007 is damaged");
         assert_eq!(sentence(&format!("it read \"a{}\"", "x".repeat(900))), "it read \"ax…(900 × x)\"");
         assert_eq!(sentence("at 1577836800299111604, 12 ms late"), "at t=299.111604ms, 12 ms late");
     }
