@@ -90,7 +90,7 @@ fn hostile_text_stays_text() {
 {{"id":5,"at":9,"node":"b","event":"send","cause":2,"to":{bad},"kind":"tcp data","payload":{bad}}}
 {{"id":6,"at":9,"node":"b","event":"disk","cause":2,"op":"write","path":{bad},"payload":{quoted}}}
 {{"id":7,"at":9,"node":"b","event":"disk","cause":2,"op":"power_loss","path":"/","message":{bad}}}
-{{"at":9,"node":"b","event":"wait","what":"task","message":{bad}}}
+{{"at":9,"node":"b","event":"wait","what":"task","message":{quoted}}}
 {{"id":3,"at":10,"node":"b","event":"node","cause":2,"what":{bad}}}
 {{"id":4,"at":11,"node":"b","event":"finding","cause":2,"kind":{bad},"message":{bad}}}
 "#
