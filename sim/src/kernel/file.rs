@@ -10,8 +10,9 @@ use super::epoll::{Epoll, Interest};
 use super::eventfd::Counter;
 use super::fs::{Device, DiskFile, HostFile, Text};
 use super::pipe::Pipe;
+use super::process::Process;
 use super::shared::Shared;
-use super::signal::SignalFile;
+use super::signal::{Signal, SignalFile};
 use super::socket::Socket;
 use super::timer::Timer;
 use crate::NodeId;
@@ -34,6 +35,8 @@ pub(crate) struct File {
     pub(crate) kind: Kind,
     /// The access mode and the status flags, as `F_GETFL` returns them.
     pub(crate) flags: Cell<c_int>,
+    /// The process that gets `SIGIO`, with `O_ASYNC`.
+    pub(super) owner: RefCell<Weak<Process>>,
     this: Weak<File>,
     /// The registrations of this file in `epoll` instances.
     pub(super) watchers: RefCell<Vec<Rc<Interest>>>,
@@ -78,6 +81,7 @@ impl File {
             node: CONTEXT.with(|context| context.node.get()),
             kind,
             flags: Cell::new(flags),
+            owner: RefCell::default(),
             this: this.clone(),
             watchers: RefCell::default(),
             waiters: RefCell::default(),
@@ -109,6 +113,15 @@ impl File {
         first.into_iter().chain(others).for_each(Waker::wake);
         for interest in &*self.watchers.borrow() {
             interest.notify(events);
+        }
+    }
+
+    /// Sends `SIGIO`, if the owner has asked for it.
+    pub(super) fn signal_owner(&self) {
+        if self.flags.get() & libc::O_ASYNC != 0
+            && let Some(owner) = self.owner.borrow().upgrade()
+        {
+            owner.send(Signal { number: libc::SIGIO, code: libc::SI_KERNEL, sender: 0, value: 0 }, None);
         }
     }
 

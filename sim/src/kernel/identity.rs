@@ -48,6 +48,10 @@ impl Limits {
         self.0[libc::RLIMIT_STACK as usize].get()[0]
     }
 
+    pub(super) fn threads(&self) -> u64 {
+        self.0[libc::RLIMIT_NPROC as usize].get()[0]
+    }
+
     pub(super) fn file_size(&self) -> u64 {
         self.0[libc::RLIMIT_FSIZE as usize].get()[0]
     }
@@ -70,7 +74,8 @@ impl Caller<'_> {
         if let Some([soft, hard]) = self.memory.get_optional::<[u64; 2]>(new)? {
             ensure(soft <= hard, libc::EINVAL)?;
             let unenforced = [libc::RLIMIT_CPU, libc::RLIMIT_DATA, libc::RLIMIT_AS, libc::RLIMIT_NPROC];
-            if soft < before[0] && unenforced.contains(&(resource as _)) {
+            let is_counted = matches!(resource as _, libc::RLIMIT_NPROC) && !self.process.is_linked();
+            if soft < before[0] && !is_counted && unenforced.contains(&(resource as _)) {
                 return refuse(
                     "setrlimit with a lower limit for memory, processor time or threads: these are not counted",
                 );
@@ -105,16 +110,27 @@ impl Caller<'_> {
         self.memory.put(out, &info).map(|()| 0)
     }
 
-    /// A node has one processor.
+    /// Returns the number of processors that the node reports, at most 64.
+    pub(super) fn processors(&self) -> u32 {
+        self.kernel.programs.processors.get().max(1)
+    }
+
+    fn all_processors(&self) -> u64 {
+        u64::MAX >> (64 - self.processors())
+    }
+
     pub(super) fn sched_getaffinity(&self, [pid, size, out, ..]: Arguments) -> Result {
         self.own(pid)?;
         ensure(size as u32 >= 8, libc::EINVAL)?;
-        self.memory.put(out, &1_u64).map(|()| 8)
+        self.memory.put(out, &self.all_processors()).map(|()| 8)
     }
 
     pub(super) fn sched_setaffinity(&self, [pid, size, set, ..]: Arguments) -> Result {
         self.own(pid)?;
-        ensure(size as u32 > 0 && self.memory.get::<u8>(set)? & 1 != 0, libc::EINVAL).map(|()| 0)
+        let set = self.memory.bytes(set, (size as u32).min(8) as usize)?;
+        // Only one thread runs at a time, so any set holds.
+        let has_one = set.iter().zip(self.all_processors().to_le_bytes()).any(|(set, all)| set & all != 0);
+        ensure(has_one, libc::EINVAL).map(|()| 0)
     }
 
     pub(super) fn getcpu(&self, [processor, node, ..]: Arguments) -> Result {

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 use std::ffi::c_int;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use super::caller::{Arguments, Caller};
 use super::failure::{Result, ensure, errno, known_flags, refuse};
@@ -172,6 +172,17 @@ impl Caller<'_> {
         self.memory.put_optional(to_offset, &(target.unwrap_or(0) + count)).map(|()| count as i64)
     }
 
+    /// Answers `splice` from a file to a pipe. For other kinds of files programs read and write instead.
+    pub(super) async fn splice(&self, [from, from_offset, to, to_offset, limit, flags]: Arguments) -> Result {
+        let target = self.file(to)?;
+        let Kind::Pipe(pipe) = &target.kind else { return errno(libc::EINVAL) };
+        ensure(to_offset == 0, libc::ESPIPE)?;
+        ensure(flags as u32 <= 0xf && position(&*self.file(from)?).is_some(), libc::EINVAL)?;
+        let room = (pipe.capacity() as u64).saturating_sub(pipe.unread() as u64);
+        ensure(room > 0 || flags as u32 & libc::SPLICE_F_NONBLOCK == 0, libc::EAGAIN)?;
+        self.copy([from, from_offset, to, 0, limit.min(room.max(1)), 0], false).await
+    }
+
     pub(super) fn lseek(&self, [number, offset, whence, ..]: Arguments) -> Result {
         let file = self.opened_file(number)?;
         ensure((0..=libc::SEEK_HOLE).contains(&(whence as c_int)), libc::EINVAL)?;
@@ -212,10 +223,10 @@ impl Caller<'_> {
             (libc::F_SETFD, _) => self.set_close_on_exec(number, value & libc::FD_CLOEXEC != 0),
             (libc::F_GETFL, _) => Ok(file.flags.get().into()),
             _ if file.is_path() => errno(libc::EBADF),
-            (libc::F_SETFL, _) if value & libc::O_ASYNC != 0 => {
-                refuse("O_ASYNC: files send no signals; use poll")
-            }
+            (libc::F_SETOWN, _) => self.set_owner(file, value),
+            (libc::F_GETOWN, _) => Ok(file.owner.borrow().upgrade().map_or(0, |owner| owner.pid.into())),
             (libc::F_SETFL, _) => {
+                set_asynchronous(file, value & libc::O_ASYNC != 0)?;
                 file.flags.update(|flags| flags & !CHANGEABLE | value & CHANGEABLE);
                 Ok(0)
             }
@@ -236,9 +247,21 @@ impl Caller<'_> {
         }
     }
 
+    fn set_owner(&self, file: &File, pid: c_int) -> Result {
+        let owner = match pid {
+            ..0 => return refuse("F_SETOWN with a process group: it is not simulated"),
+            0 => Weak::new(),
+            _ if pid == self.process.pid => Rc::downgrade(self.process),
+            _ => self.kernel.programs.get(pid).map_or(errno(libc::ESRCH), |it| Ok(Rc::downgrade(&it)))?,
+        };
+        file.owner.replace(owner);
+        Ok(0)
+    }
+
     pub(super) fn ioctl(&self, [number, request, argument, ..]: Arguments) -> Result {
         const UNREAD: c_int = libc::FIONREAD as c_int;
         const NONBLOCKING: c_int = libc::FIONBIO as c_int;
+        const ASYNCHRONOUS: c_int = libc::FIOASYNC as c_int;
         const CLOSE_ON_EXEC: c_int = libc::FIOCLEX as c_int;
         const KEEP_ON_EXEC: c_int = libc::FIONCLEX as c_int;
         const UNSENT: c_int = libc::TIOCOUTQ as c_int;
@@ -249,6 +272,7 @@ impl Caller<'_> {
                 file.flags.update(|flags| flags & !libc::O_NONBLOCK | flag);
                 Ok(0)
             }
+            (ASYNCHRONOUS, _) => set_asynchronous(&file, self.memory.get::<c_int>(argument)? != 0),
             (CLOSE_ON_EXEC | KEEP_ON_EXEC, _) => self.set_close_on_exec(number, request == CLOSE_ON_EXEC),
             (UNREAD | UNSENT, Kind::Socket(socket)) => socket.control(self, request, argument),
             (UNREAD, Kind::Pipe(pipe)) => self.memory.put(argument, &(pipe.unread() as c_int)).map(|()| 0),
@@ -264,4 +288,13 @@ impl Caller<'_> {
             _ => errno(libc::ENOTTY),
         }
     }
+}
+
+/// Sets or clears `O_ASYNC`.
+fn set_asynchronous(file: &File, on: bool) -> Result {
+    if on && !matches!(&file.kind, Kind::Socket(socket) if socket.can_signal()) {
+        return refuse("O_ASYNC: only local stream sockets send signals; use poll");
+    }
+    file.flags.update(|flags| flags & !libc::O_ASYNC | if on { libc::O_ASYNC } else { 0 });
+    Ok(0)
 }

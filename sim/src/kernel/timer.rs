@@ -34,6 +34,8 @@ pub(crate) struct Timer {
     expiries: Cell<u64>,
     /// The expiries for which the last signal stands, besides its own.
     overrun: Cell<u64>,
+    /// For a timer of processor time: how much of it the process must have used at the next expiry.
+    due: Cell<Option<Duration>>,
     sleep: RefCell<Option<Pin<Box<Sleep>>>>,
     waker: Waker,
 }
@@ -97,6 +99,7 @@ impl Timer {
             interval: Cell::default(),
             expiries: Cell::default(),
             overrun: Cell::default(),
+            due: Cell::default(),
             sleep: RefCell::default(),
             waker: Waker::from(Arc::new(Expires(Shared::new(this.clone())))),
         })
@@ -125,6 +128,14 @@ impl Timer {
     }
 
     fn expire(&self, process: &Process) {
+        if let Some(due) = self.due.get() {
+            let rest = due.saturating_sub(process.family.used.get());
+            if !rest.is_zero() {
+                self.deadline.set(Some(Clock::Monotonic.now() + rest.max(Duration::from_millis(1))));
+                return self.arm();
+            }
+            self.due.set(Some(due + self.interval.get()));
+        }
         self.advance();
         if self.expiries.get() == 0 {
             return self.arm();
@@ -155,6 +166,10 @@ impl Timer {
     /// Sets the timer, and returns its previous setting.
     fn set(&self, Setting { value, interval }: Setting, is_absolute: bool) -> Setting {
         let previous = self.get();
+        let used = self.due.get().and(self.process.upgrade()).map(|process| process.family.used.get());
+        self.due.set(used.map(|used| if is_absolute { value } else { used + value }));
+        // `expire` waits for the rest of a processor time.
+        let is_absolute = is_absolute && used.is_none();
         let delay = if is_absolute { value.saturating_sub(self.clock.now()) } else { value };
         self.deadline.set((!value.is_zero()).then(|| Clock::Monotonic.now() + delay));
         self.interval.set(interval);
@@ -249,7 +264,11 @@ impl Caller<'_> {
                 Target::Signal { signal: signal(event.sigev_signo, event.sigev_value.sival_ptr as u64), tid }
             }
         };
-        timers.by_id.borrow_mut().insert(id, Timer::new(self.process, Clock::from_id(clock)?, target));
+        let timer = Timer::new(self.process, Clock::from_id(clock)?, target);
+        let counts_use =
+            matches!(clock as c_int, libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID | ..0);
+        timer.due.set((counts_use && !self.process.is_linked()).then_some(Duration::ZERO));
+        timers.by_id.borrow_mut().insert(id, timer);
         self.memory.put(out, &id).map(|()| 0)
     }
 

@@ -11,6 +11,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
 fn only_a_power_loss_takes_unsynced_files() {
+    needs_tracing!();
     let after = |seed, loses_power| {
         let outcome = Sim::new(Seed(seed)).run(|world| async move {
             let lines = Lines::default();
@@ -35,6 +36,7 @@ fn only_a_power_loss_takes_unsynced_files() {
 
 #[test]
 fn synced_directories_and_new_files_keep_their_paths() {
+    needs_tracing!();
     for seed in 1..8 {
         let outcome = Sim::new(Seed(seed)).run(|world| async move {
             let script = "test -d /tmp/a/b && test -f d/f && exit
@@ -51,6 +53,7 @@ fn synced_directories_and_new_files_keep_their_paths() {
 
 #[test]
 fn a_paused_node_gets_its_signal_later() {
+    needs_tracing!();
     run(|world| async move {
         let node = world.exec("job", sh("trap 'exit 5' TERM; sleep 100 & wait"));
         time::sleep(SECOND).await;
@@ -65,6 +68,7 @@ fn a_paused_node_gets_its_signal_later() {
 
 #[test]
 fn an_observer_can_stop_and_start_its_node() {
+    needs_tracing!();
     run(|world| async move {
         let own = move || world.id("job").unwrap();
         let program = sh("echo ready; sleep 100").on_line(move |_, _| world.crash(own()));
@@ -88,6 +92,7 @@ fn traced() -> usize {
 
 #[test]
 fn no_real_process_outlives_its_node_or_its_world() {
+    needs_tracing!();
     let mut sim = Sim::new(Seed(1));
     let started = sim.run(|world| async move {
         let nodes = ["a", "b"].map(|name| world.exec(name, sh("sleep 100 & sleep 100 & wait")));
@@ -105,6 +110,7 @@ fn no_real_process_outlives_its_node_or_its_world() {
 #[test]
 fn executables_run_next_to_linked_processes() {
     use stormglass_sim::{guard, process};
+    needs_tracing!();
     // A fork needs a program with one thread, so this test runs again alone.
     if std::env::var_os("IS_ALONE").is_none() {
         let mut again = std::process::Command::new(std::env::current_exe().unwrap());

@@ -1,16 +1,41 @@
-//! Executables as nodes. They need only `sh`, coreutils and this program.
+//! Executables as nodes. They need only `sh`, coreutils, util-linux and this program.
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
-#![expect(clippy::disallowed_methods, unsafe_code, reason = "programs use std and libc directly")]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    unsafe_code,
+    reason = "programs use std and libc directly"
+)]
+
+/// Ends a test, and says so, if this host forbids tracing.
+macro_rules! needs_tracing {
+    () => {
+        if crate::is_skipped() {
+            return;
+        }
+    };
+}
 
 mod faults;
 mod programs;
 mod shell;
 
 use std::cell::RefCell;
+use std::io::Write;
 use std::rc::Rc;
 
-use stormglass_sim::process::{Exit, Program};
+use stormglass_sim::process::{Exit, Program, check_tracing};
 use stormglass_sim::{Outcome, Seed, Sim, World};
+
+fn is_skipped() -> bool {
+    if std::env::var_os("ON_NODE").is_some() {
+        return false;
+    }
+    let Err(why) = check_tracing() else { return false };
+    // Unlike `eprintln`, this is shown for a test that passes.
+    _ = writeln!(std::io::stderr(), "SKIPPED: {}: {why}", std::thread::current().name().unwrap());
+    true
+}
 
 fn sh(script: &str) -> Program {
     Program::new("/bin/sh").args(["-c", script])

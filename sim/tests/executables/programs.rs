@@ -1,10 +1,12 @@
 //! Tests that run this program as a node.
 
+use std::ffi::CStr;
 use std::io::{Read, Write};
 use std::os::fd::AsRawFd;
 use std::ptr::null_mut;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::{Barrier, Mutex};
 use std::thread;
 use std::time::{Duration, SystemTime};
 
@@ -28,6 +30,7 @@ fn node(main: impl FnOnce()) -> Program {
 
 #[test]
 fn it_connects_to_other_nodes_by_name() {
+    needs_tracing!();
     let client = node(|| {
         let mut greeting = String::new();
         std::net::TcpStream::connect("server:7").unwrap().read_to_string(&mut greeting).unwrap();
@@ -46,6 +49,7 @@ fn it_connects_to_other_nodes_by_name() {
 
 #[test]
 fn the_seed_orders_threads_which_keep_their_registers() {
+    needs_tracing!();
     let program = node(|| {
         let work = |name: f64| {
             for round in 1..4 {
@@ -69,6 +73,7 @@ fn the_seed_orders_threads_which_keep_their_registers() {
 
 #[test]
 fn a_spinning_thread_is_parked_at_the_same_point() {
+    needs_tracing!();
     let program = node(|| {
         static IS_SET: AtomicBool = AtomicBool::new(false);
         thread::spawn(|| {
@@ -86,6 +91,7 @@ fn a_spinning_thread_is_parked_at_the_same_point() {
 
 #[test]
 fn clocks_advance_for_a_thread_that_only_reads_them() {
+    needs_tracing!();
     output(node(|| {
         // SAFETY: only reads the counter.
         let count = || unsafe { std::arch::x86_64::_rdtsc() };
@@ -98,6 +104,7 @@ fn clocks_advance_for_a_thread_that_only_reads_them() {
 
 #[test]
 fn a_thread_that_only_polls_makes_few_calls() {
+    needs_tracing!();
     let program = node(|| {
         let (reader, _writer) = std::io::pipe().unwrap();
         let mut watched = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
@@ -117,6 +124,7 @@ fn a_fault_runs_its_handler_and_then_ends_the_program() {
     fn descend(depth: u64) -> u64 {
         if std::hint::black_box(depth) == u64::MAX { 0 } else { std::hint::black_box(descend(depth + 1)) }
     }
+    needs_tracing!();
     let ended = alone(1, node(|| _ = descend(0))).unwrap();
     assert_eq!(ended.exit, Exit::Signal(libc::SIGABRT));
     assert!(ended.lines.iter().any(|line| line.contains("overflowed its stack")), "{ended:?}");
@@ -124,6 +132,7 @@ fn a_fault_runs_its_handler_and_then_ends_the_program() {
 
 #[test]
 fn forks_share_mapped_files_and_segments() {
+    needs_tracing!();
     // SAFETY: valid arguments; each mapping has a page. The child makes only system calls.
     output(node(|| unsafe {
         let mut file =
@@ -158,17 +167,127 @@ fn forks_share_mapped_files_and_segments() {
 }
 
 #[test]
+fn several_processors_find_a_race_between_critical_sections() {
+    needs_tracing!();
+    let program = node(|| {
+        let (count, start) = (Mutex::new(0), Barrier::new(2));
+        let add = || {
+            start.wait();
+            for _ in 0..50 {
+                thread::yield_now();
+                let before = *count.lock().unwrap();
+                *count.lock().unwrap() = before + 1;
+            }
+        };
+        thread::scope(|scope| _ = [scope.spawn(add), scope.spawn(add)]);
+        println!("{} {}", thread::available_parallelism().unwrap(), count.lock().unwrap());
+    });
+    assert_eq!(output(program.clone()).last().unwrap(), "1 100");
+    let run = |seed| alone(seed, program.clone().processors(3));
+    let loses = |seed: &u64| {
+        let line = run(*seed).unwrap().lines.pop().unwrap();
+        assert!(line.starts_with("3 "), "{line}");
+        line != "3 100"
+    };
+    let seed = (1..300).find(loses).expect("a seed loses an update");
+    assert_eq!(run(seed).digest, run(seed).digest);
+}
+
+#[test]
+fn it_lists_its_interfaces() {
+    needs_tracing!();
+    // SAFETY: valid arguments; the list has addresses of IPv4 where their family says so.
+    let lines = output(node(|| unsafe {
+        let mut next = null_mut();
+        assert_eq!(libc::getifaddrs(&raw mut next), 0);
+        while let Some(entry) = next.as_ref() {
+            if entry.ifa_addr.as_ref().is_some_and(|it| it.sa_family == libc::AF_INET as u16) {
+                let ip =
+                    entry.ifa_addr.cast::<libc::sockaddr_in>().read_unaligned().sin_addr.s_addr.to_ne_bytes();
+                println!(
+                    "{:?} {} {ip:?}",
+                    CStr::from_ptr(entry.ifa_name),
+                    libc::if_nametoindex(entry.ifa_name)
+                );
+            }
+            next = entry.ifa_next;
+        }
+        let (socket, mut list) = (libc::socket(libc::AF_INET, libc::SOCK_DGRAM, 0), [0_u64; 2]);
+        assert_eq!((libc::ioctl(socket, libc::SIOCGIFCONF as _, &raw mut list), list[0]), (0, 80));
+        assert_eq!(libc::if_nametoindex(c"eth1".as_ptr()), 0);
+    }));
+    assert_eq!(lines[lines.len() - 2..], [r#""lo" 1 [127, 0, 0, 1]"#, r#""eth0" 2 [10, 0, 0, 2]"#]);
+}
+
+#[test]
+fn a_local_socket_signals_its_owner() {
+    static SIGNALS: AtomicU32 = AtomicU32::new(0);
+    extern "C" fn count(_: i32) {
+        SIGNALS.fetch_add(1, SeqCst);
+    }
+    needs_tracing!();
+    output(node(|| {
+        let (mut own, mut other) = std::os::unix::net::UnixStream::pair().unwrap();
+        // SAFETY: valid arguments; the handler only counts.
+        unsafe {
+            libc::signal(libc::SIGIO, count as *const () as usize);
+            assert_eq!(libc::ioctl(own.as_raw_fd(), libc::FIOASYNC, &1), 0);
+            assert_eq!(libc::fcntl(own.as_raw_fd(), libc::F_SETOWN, libc::getpid()), 0);
+        }
+        let signals = || {
+            thread::sleep(Duration::from_millis(1));
+            SIGNALS.load(SeqCst)
+        };
+        own.write_all(b"x").unwrap();
+        other.read_exact(&mut [0]).unwrap();
+        assert_eq!(signals(), 0, "room is reported only after a send has found none");
+        other.write_all(b"x").unwrap();
+        assert_eq!(signals(), 1);
+    }));
+}
+
+#[test]
+fn a_timer_of_processor_time_does_not_count_sleep() {
+    needs_tracing!();
+    let program = node(|| {
+        // SAFETY: valid arguments; zeros are a valid setting.
+        unsafe {
+            let (mut timer, mut setting): (_, libc::itimerspec) = (null_mut(), std::mem::zeroed());
+            setting.it_value.tv_nsec = 2_000_000;
+            assert_eq!(libc::timer_create(libc::CLOCK_PROCESS_CPUTIME_ID, null_mut(), &raw mut timer), 0);
+            assert_eq!(libc::timer_settime(timer, 0, &raw const setting, null_mut()), 0);
+        }
+        thread::sleep(Duration::from_secs(1));
+        println!("slept");
+        (0..10_000).for_each(|_| _ = std::process::id());
+    });
+    let ended = alone(1, program).unwrap();
+    assert_eq!((ended.exit, ended.lines.last().unwrap().as_str()), (Exit::Signal(libc::SIGALRM), "slept"));
+}
+
+#[test]
 fn a_call_that_is_not_simulated_is_named() {
+    needs_tracing!();
     // SAFETY: has no arguments.
-    let findings = alone(1, node(|| _ = unsafe { libc::syscall(libc::SYS_io_uring_setup, 0, 0) })).findings;
+    let findings = alone(1, node(|| _ = unsafe { libc::syscall(libc::SYS_inotify_init1, 0) })).findings;
     assert!(
-        findings[0].kind == FindingKind::Refused && findings[0].message.contains("io_uring_setup"),
+        findings[0].kind == FindingKind::Refused && findings[0].message.contains("inotify_init1"),
         "{findings:?}"
     );
 }
 
 #[test]
+fn a_missing_call_is_named_if_the_program_fails() {
+    needs_tracing!();
+    // SAFETY: has no pointers.
+    let program = node(|| assert!(unsafe { libc::syscall(libc::SYS_io_uring_setup, 0, 0) } >= 0));
+    let lines = alone(1, program).unwrap().lines;
+    assert!(lines.last().unwrap().contains("io_uring_setup has failed with ENOSYS"), "{lines:?}");
+}
+
+#[test]
 fn two_runs_differ_first_at_the_call_that_does() {
+    needs_tracing!();
     let trace = |word: &str| {
         let config = stormglass_sim::Config { trace: true, ..Default::default() };
         let program = crate::sh("sleep 1; echo $WORD").env("WORD", word).env_remove("PATH");

@@ -2,18 +2,14 @@
 
 use std::time::Duration;
 
-use stormglass_sim::process::{Exit, Program, check_tracing};
+use stormglass_sim::process::{Exit, Program};
 use stormglass_sim::time;
 
 use crate::{Lines, alone, output, run, sh};
 
 #[test]
-fn this_host_can_trace() {
-    assert_eq!(check_tracing(), Ok(()));
-}
-
-#[test]
 fn pipelines_run_in_virtual_time() {
+    needs_tracing!();
     let script =
         "sleep 86400 & wait; date -u +%F; seq 30000 | sort -rn | head -n 1; uname -n; id -u; echo $ZONE";
     assert_eq!(output(sh(script).env("ZONE", "west")), ["2020-01-02", "30000", "job", "1000", "west"]);
@@ -21,6 +17,7 @@ fn pipelines_run_in_virtual_time() {
 
 #[test]
 fn a_seed_repeats_and_another_differs() {
+    needs_tracing!();
     let of = |seed| alone(seed, sh("od -N8 /dev/urandom & date +%N & cksum /proc/self/maps; wait"));
     let [first, again, other] = [1, 1, 2].map(of);
     assert_eq!((first.digest, &first.value), (again.digest, &again.value));
@@ -29,12 +26,23 @@ fn a_seed_repeats_and_another_differs() {
 
 #[test]
 fn written_bytes_are_in_the_digest() {
+    needs_tracing!();
     let [one, other] = ["a", "b"].map(|text| alone(1, sh("echo $X >/dev/null").env("X", text)).digest);
     assert_ne!(one, other);
 }
 
 #[test]
+fn a_limit_on_processes_holds() {
+    needs_tracing!();
+    let lines = output(sh(
+        "for n in 9 0; do prlimit --nproc=$n sh -c 'sleep 1 & echo forked' 2>/dev/null; done; true",
+    ));
+    assert_eq!(lines, ["forked"]);
+}
+
+#[test]
 fn processes_signal_each_other() {
+    needs_tracing!();
     let script = "trap 'echo caught' USR1; kill -USR1 $$
         (sleep 2; echo late) & kill -STOP $!; sleep 5; echo first; kill -CONT $!; wait
         sleep 9 & kill $!; wait $! 2>/dev/null; echo $?";
@@ -44,6 +52,7 @@ fn processes_signal_each_other() {
 
 #[test]
 fn changes_stay_on_the_node() {
+    needs_tracing!();
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("old"), "machine\n").unwrap();
     let script = "echo node >>old; cat old given >new; cp /bin/cat cat; ./cat new";
@@ -56,6 +65,7 @@ fn changes_stay_on_the_node() {
 
 #[test]
 fn scripts_run_or_say_why_not() {
+    needs_tracing!();
     let script = |text: &str| Program::new("./job").arg("x").file("job", text);
     assert_eq!(output(script("#! /bin/sh -e\necho $0 $1")), ["/job x"]);
     for (text, why) in
@@ -69,6 +79,7 @@ fn scripts_run_or_say_why_not() {
 
 #[test]
 fn the_test_talks_through_the_standard_streams() {
+    needs_tracing!();
     run(|world| async move {
         let lines = Lines::default();
         let script = "read line; sleep 1; echo $line; wc -c; printf end >&2; exit 3";

@@ -41,7 +41,6 @@ fn options_of_sockets() {
     is_refused("SO_BROADCAST", |_| _ = Socket::udp().set(SOL_SOCKET, SO_BROADCAST, 1));
     is_refused("SO_TIMESTAMP", |_| _ = Socket::udp().set(SOL_SOCKET, SO_TIMESTAMP, 1));
     is_refused("IP_MULTICAST_TTL", |_| _ = Socket::udp().set(IPPROTO_IP, IP_MULTICAST_TTL, 2));
-    is_refused("TCP_QUICKACK", |_| _ = Socket::tcp().set(IPPROTO_TCP, TCP_QUICKACK, 0));
     is_refused("0x20000000", |_| _ = Socket::tcp().send("x", MSG_FASTOPEN));
     is_refused("TCP_MAXSEG", |_| _ = Socket::tcp().set(IPPROTO_TCP, TCP_MAXSEG, 500));
 }

@@ -21,6 +21,9 @@ pub(super) struct Status {
     pub(super) length: u64,
     /// The dynamic loader tells libraries apart by this. It is a hash of the real path.
     pub(super) number: u64,
+    /// The second of its last change, if it is a source of a library of Python, which otherwise compiles it at each start.
+    /// The times of other files differ between machines, and are hidden.
+    pub(super) modified: Option<u32>,
 }
 
 /// An open file or directory of this machine. It is never written.
@@ -58,10 +61,13 @@ fn describe(path: &Path) -> Option<Status> {
     let found =
         fs::symlink_metadata(path).ok().filter(|it| it.is_file() || it.is_dir() || it.is_symlink())?;
     let length = if found.is_dir() { 4096 } else { found.len() };
+    let name = path.to_string_lossy();
+    let is_python = name.ends_with(".py") && name.contains("/lib/python");
     Some(Status {
+        modified: u32::try_from(found.mtime()).ok().filter(|_| is_python),
         mode: found.mode(),
         length,
-        number: crate::random::name_hash(&path.to_string_lossy()) >> 16,
+        number: crate::random::name_hash(&name) >> 16,
     })
 }
 

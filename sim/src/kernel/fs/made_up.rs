@@ -40,8 +40,11 @@ const MOUNTS: &str = "/dev/root / ext4 rw,noatime 0 0\n";
 const KILOBYTES: u64 = MEMORY >> 10;
 
 const OF_MACHINE: [(&str, Content); 20] = [
-    ("/proc/cpuinfo", |_| {
-        "processor\t: 0\nmodel name\t: simulated\nphysical id\t: 0\ncore id\t\t: 0\ncpu cores\t: 1\n\n".into()
+    ("/proc/cpuinfo", |caller| {
+        let count = caller.processors();
+        let name = "model name\t: simulated\nphysical id\t: 0";
+        let one = |n| format!("processor\t: {n}\n{name}\ncore id\t\t: {n}\ncpu cores\t: {count}\n\n");
+        (0..count).map(one).collect::<String>().into()
     }),
     ("/proc/loadavg", |caller| format!("0.00 0.00 0.00 1/1 {}\n", caller.process.pid).into()),
     ("/proc/meminfo", |_| {
@@ -50,10 +53,13 @@ const OF_MACHINE: [(&str, Content); 20] = [
         format!("MemTotal: {KILOBYTES} kB\nMemFree: {free} kB\nMemAvailable: {free} kB\n{rest}").into()
     }),
     ("/proc/mounts", |_| MOUNTS.into()),
-    ("/proc/stat", |_| {
+    ("/proc/stat", |caller| {
         let times = format!("{} 0 0 0 0 0 0 0 0 0", ticks());
         let boot = Clock::Wall.now().saturating_sub(Clock::Monotonic.now()).as_secs();
-        format!("cpu  {times}\ncpu0 {times}\nctxt 0\nbtime {boot}\nprocesses 1\nprocs_running 1\nprocs_blocked 0\n").into()
+        let others: String = (1..caller.processors())
+            .flat_map(|n| [format!("cpu{n}"), " 0".repeat(10), "\n".into()])
+            .collect();
+        format!("cpu  {times}\ncpu0 {times}\n{others}ctxt 0\nbtime {boot}\nprocesses 1\nprocs_running 1\nprocs_blocked 0\n").into()
     }),
     ("/proc/uptime", |_| format!("{}.{:02} 0.00\n", ticks() / 100, ticks() % 100).into()),
     ("/proc/version", |_| format!("Linux version {RELEASE} #1 SMP\n").into()),
@@ -70,9 +76,9 @@ const OF_MACHINE: [(&str, Content); 20] = [
     ("/proc/sys/net/core/somaxconn", |_| "4096\n".into()),
     ("/proc/sys/vm/max_map_count", |_| "65530\n".into()),
     ("/proc/sys/vm/overcommit_memory", |_| "0\n".into()),
-    ("/sys/devices/system/cpu/online", |_| "0\n".into()),
-    ("/sys/devices/system/cpu/possible", |_| "0\n".into()),
-    ("/sys/devices/system/cpu/present", |_| "0\n".into()),
+    ("/sys/devices/system/cpu/online", |caller| (processors(caller) + "\n").into()),
+    ("/sys/devices/system/cpu/possible", |caller| (processors(caller) + "\n").into()),
+    ("/sys/devices/system/cpu/present", |caller| (processors(caller) + "\n").into()),
     ("/sys/kernel/mm/transparent_hugepage/enabled", |_| "always madvise [never]\n".into()),
 ];
 
@@ -117,10 +123,12 @@ const OF_PROCESS: [(&str, Content); 13] = [
         let ids = format!(
             "Tgid:\t{pid}\nPid:\t{pid}\nPPid:\t{parent}\nTracerPid:\t0\nUid:\t{users}\nGid:\t{groups}"
         );
+        let ignored = caller.process.signals.ignored();
         let memory = "VmPeak:\t65536 kB\nVmSize:\t65536 kB\nVmHWM:\t16384 kB\nVmRSS:\t16384 kB";
         format!(
-            "Name:\t{}\nState:\tR (running)\n{ids}\n{memory}\nThreads:\t{threads}\nCpus_allowed_list:\t0\n",
-            name(caller)
+            "Name:\t{}\nState:\tR (running)\n{ids}\n{memory}\nThreads:\t{threads}\nSigIgn:\t{ignored:016x}\nCpus_allowed_list:\t{}\n",
+            name(caller),
+            processors(caller)
         )
         .into()
     }),
@@ -153,6 +161,14 @@ fn family(caller: &Caller<'_>) -> [libc::pid_t; 3] {
         [1, pid, pid]
     } else {
         [&family.parent, &family.group, &family.session].map(Cell::get)
+    }
+}
+
+/// Returns the list of the processors: `0`, or `0-3`.
+fn processors(caller: &Caller<'_>) -> String {
+    match caller.processors() {
+        1 => "0".to_owned(),
+        count => format!("0-{}", count - 1),
     }
 }
 

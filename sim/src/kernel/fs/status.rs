@@ -62,8 +62,10 @@ impl Status {
         Ok(match &place.entry {
             Entry::Missing => return errno(libc::ENOENT),
             Entry::Disk(inode) => Status::of_inode(*inode),
-            Entry::Host(host::Status { mode, length, number }) => {
-                Status { device: HOST, length: *length, ..Status::in_memory(*mode, *number) }
+            Entry::Host(host::Status { mode, length, number, modified }) => {
+                let modified = modified.map(|seconds| Duration::from_secs(seconds.into()));
+                let attributes = Attributes { modified, ..Attributes::default() };
+                Status { device: HOST, length: *length, attributes, ..Status::in_memory(*mode, *number) }
             }
             Entry::MadeUp(MadeUp::Folder(_)) => made_up(libc::S_IFDIR | 0o555),
             Entry::MadeUp(MadeUp::Text(_)) => made_up(libc::S_IFREG | 0o444),

@@ -34,6 +34,8 @@ pub(super) struct Programs {
     last_pid: Cell<pid_t>,
     /// The user of the first process.
     pub(super) user: Cell<u32>,
+    /// The number of processors; 0 in the kernel of linked processes, which see one.
+    pub(super) processors: Cell<u32>,
     segments: segments::Segments,
 }
 
@@ -42,6 +44,7 @@ pub(crate) struct Boot<'a> {
     pub(crate) node: NodeId,
     pub(crate) last_pid: pid_t,
     pub(crate) user: u32,
+    pub(crate) processors: u32,
     pub(crate) folder: &'a Path,
     /// The files and folders of this machine that it sees besides the system's.
     pub(crate) readable: &'a [PathBuf],
@@ -77,12 +80,27 @@ impl Programs {
     }
 }
 
+impl Process {
+    pub(crate) fn has_several_threads(&self) -> bool {
+        self.threads.borrow().len() > 1
+    }
+}
+
 impl Kernel {
+    /// Fails if the limit of a process allows its user no further thread on the node.
+    pub(crate) fn check_thread_limit(&self, process: &Process) -> Result<()> {
+        let (user, all) = (process.identity.get().user, self.programs.processes.borrow());
+        let own = all.values().filter(|other| other.identity.get().user == user);
+        let count: usize = own.map(|other| other.threads.borrow().len().max(1)).sum();
+        ensure(user == 0 || (count as u64) < process.limits.threads(), libc::EAGAIN)
+    }
+
     /// Prepares the disk of the running node, and creates its first process, which has no program yet.
     pub(crate) fn boot(&self, boot: &Boot<'_>) -> Result<Rc<Process>> {
         raise_file_limit();
         self.programs.last_pid.set(boot.last_pid);
         self.programs.user.set(boot.user);
+        self.programs.processors.set(boot.processors);
         let pid = self.programs.next_pid();
         let process = Process { family: Family::first(pid), ..Process::new(boot.node, pid, Vec::new()) };
         process.identity.set(Identity::of(boot.user));
@@ -170,6 +188,8 @@ impl Caller<'_> {
             libc::SYS_getgroups => self.getgroups(a as c_int, b),
             libc::SYS_setgroups => self.setgroups(a as u32, b),
             libc::SYS_capget => self.capget(a, b),
+            libc::SYS_capset if identity.user != 0 => self.capset(b),
+            libc::SYS_splice => self.splice(arguments).await,
             libc::SYS_shmget => self.shmget(arguments),
             libc::SYS_shmat => self.shmat(arguments),
             libc::SYS_shmdt => self.shmdt(a),

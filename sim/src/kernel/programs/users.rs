@@ -85,4 +85,9 @@ impl Caller<'_> {
         let [low, high] = if self.process.identity.get().user == 0 { [u32::MAX, 0x1ff] } else { [0; 2] };
         self.memory.put_optional(out, &[low, low, 0, high, high, 0]).map(|()| 0)
     }
+
+    /// A user other than root has no capabilities, and can get none.
+    pub(super) fn capset(&self, sets: u64) -> Result {
+        ensure(self.memory.get::<[u32; 6]>(sets)? == [0; 6], libc::EPERM).map(|()| 0)
+    }
 }

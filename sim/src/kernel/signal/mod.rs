@@ -130,6 +130,12 @@ impl Signals {
         self.actions.borrow().get(&signal).copied().unwrap_or_default()
     }
 
+    /// Returns the set of the signals whose action is `SIG_IGN`.
+    pub(super) fn ignored(&self) -> u64 {
+        let is_ignored = |signal: &c_int| self.action(*signal).handler == libc::SIG_IGN as u64;
+        (1..=64).filter(is_ignored).map(bit).sum()
+    }
+
     /// Returns the signals of a child.
     pub(super) fn inherited(&self) -> Signals {
         Signals { actions: self.actions.clone(), ..Signals::default() }

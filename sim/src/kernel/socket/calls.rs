@@ -11,6 +11,7 @@ use libc::{
 use super::address::{self, RawAddress};
 use super::local::Local;
 use super::options::Options;
+use super::route::{self, Route};
 use super::tcp::Tcp;
 use super::udp::Udp;
 use super::{Protocol, Shutdown, Socket, socket_of};
@@ -34,6 +35,11 @@ fn create(caller: &Caller<'_>, family: c_int, kind: c_int, number: c_int) -> Res
         (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET, _) => {
             ensure(number == 0 || number == AF_UNIX, libc::EPROTONOSUPPORT)?;
             Protocol::Local(Local::new(caller, kind))
+        }
+        (libc::AF_NETLINK, SOCK_DGRAM | libc::SOCK_RAW, libc::NETLINK_ROUTE)
+            if !caller.process.is_linked() =>
+        {
+            Protocol::Route(Route::new(caller))
         }
         // libc tries it to learn the interfaces, and does without.
         (libc::AF_NETLINK, ..) => return errno(libc::EAFNOSUPPORT),
@@ -94,6 +100,7 @@ pub(super) async fn bind(caller: &Caller<'_>, number: u64, address: u64, length:
         Protocol::Tcp(tcp) => tcp.bind(&raw, &socket.options.borrow())?,
         Protocol::Udp(udp) => udp.bind(&file, &raw, &socket.options.borrow())?,
         Protocol::Local(local) => local.bind(caller, raw.local()?).await?,
+        Protocol::Route(route) => route.bind(&raw)?,
     }
     Ok(0)
 }
@@ -103,7 +110,7 @@ pub(super) fn listen(caller: &Caller<'_>, number: u64, backlog: u32) -> Result {
     let (socket, backlog) = (socket_of(&file)?, backlog.min(MAX_BACKLOG));
     match &socket.protocol {
         Protocol::Tcp(tcp) => tcp.listen(&file, backlog, &socket.options.borrow())?,
-        Protocol::Udp(_) => return errno(libc::EOPNOTSUPP),
+        Protocol::Udp(_) | Protocol::Route(_) => return errno(libc::EOPNOTSUPP),
         Protocol::Local(local) => local.listen(backlog as usize)?,
     }
     Ok(0)
@@ -122,7 +129,7 @@ pub(super) async fn accept(
     let timeout = listener.options.borrow().receive_timeout;
     let accepted = caller.block_on(&file, false, timeout, || match &listener.protocol {
         Protocol::Tcp(tcp) => tcp.accept().map_ok(Protocol::Tcp),
-        Protocol::Udp(_) => Poll::Ready(errno(libc::EOPNOTSUPP)),
+        Protocol::Udp(_) | Protocol::Route(_) => Poll::Ready(errno(libc::EOPNOTSUPP)),
         Protocol::Local(local) => local.accept(file.is_nonblocking()).map_ok(Protocol::Local),
     });
     let protocol = accepted.await?;
@@ -131,7 +138,7 @@ pub(super) async fn accept(
             (listener.options.borrow().inherited(), address::encode(tcp.remote(), listener.family))
         }
         Protocol::Local(local) => (Options::default(), local.peer_name()?.encode()),
-        Protocol::Udp(_) => return errno(libc::EOPNOTSUPP),
+        Protocol::Udp(_) | Protocol::Route(_) => return errno(libc::EOPNOTSUPP),
     };
     let socket =
         Socket { family: listener.family, kind: listener.kind, options: RefCell::new(options), protocol };
@@ -164,6 +171,7 @@ pub(super) async fn connect(caller: &Caller<'_>, number: u64, address: u64, leng
         }
         Protocol::Udp(udp) if dissolves => udp.disconnect(&socket.options.borrow()),
         Protocol::Udp(udp) => udp.connect(&file, &raw, &socket.options.borrow())?,
+        Protocol::Route(_) => ensure(dissolves || raw.0 == route::name(0), libc::EPERM)?,
         Protocol::Local(local) if socket.kind == SOCK_DGRAM => {
             local.set_peer(if dissolves { None } else { Some(local.find(caller, &raw.local()?)?) })?;
         }
@@ -182,6 +190,7 @@ pub(super) fn own_name(caller: &Caller<'_>, number: u64, address: u64, length: u
         Protocol::Tcp(tcp) => address::encode(tcp.local(), socket.family),
         Protocol::Udp(udp) => address::encode(udp.local(), socket.family),
         Protocol::Local(local) => local.name().encode(),
+        Protocol::Route(route) => route.name(),
     };
     address::write(caller, &name, address, length).map(|()| 0)
 }
@@ -193,6 +202,7 @@ pub(super) fn peer_name(caller: &Caller<'_>, number: u64, address: u64, length: 
         Protocol::Tcp(tcp) => address::encode(tcp.peer()?, socket.family),
         Protocol::Udp(udp) => address::encode(udp.peer()?, socket.family),
         Protocol::Local(local) => local.peer_name()?.encode(),
+        Protocol::Route(_) => route::name(0),
     };
     address::write(caller, &name, address, length).map(|()| 0)
 }
@@ -205,6 +215,7 @@ pub(super) fn shut_down(caller: &Caller<'_>, number: u64, how: c_int) -> Result 
     let result = match &socket.protocol {
         Protocol::Tcp(tcp) => tcp.shut_down(how),
         Protocol::Udp(udp) => udp.shut_down(how),
+        Protocol::Route(_) => errno(libc::EOPNOTSUPP),
         Protocol::Local(local) => {
             local.shut_down(how);
             Ok(())

@@ -8,7 +8,7 @@ use super::address::RawAddress;
 use super::options::{Name, Options};
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState};
-use crate::kernel::failure::{Result, ensure, errno};
+use crate::kernel::failure::{Result, ensure, errno, refuse};
 use crate::kernel::file::{ANY, File, IN, OUT};
 use crate::network::{Binding, Role, Route, Scope, Watch};
 
@@ -72,7 +72,12 @@ impl Origin {
     ) -> Result<SocketAddr> {
         let address = raw.inet(self.family)?;
         ensure(address.is_ipv6() || !options.is_on(Name::V6Only), libc::EINVAL)?;
-        world.check_bind(self.node, address.ip())?;
+        match world.check_bind(self.node, address.ip()) {
+            Err(_) if options.is_on(Name::FreeBind) => {
+                refuse("bind with IP_FREEBIND to an address of another node: it is not simulated")
+            }
+            checked => Ok(checked?),
+        }?;
         Ok(address)
     }
 

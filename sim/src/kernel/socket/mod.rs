@@ -7,9 +7,11 @@ pub(crate) mod address;
 mod calls;
 mod control;
 mod inet;
+mod interfaces;
 mod local;
 mod messages;
 mod options;
+mod route;
 mod tcp;
 mod transfer;
 mod udp;
@@ -23,6 +25,7 @@ use super::failure::{Result, errno, refuse};
 use super::file::{File, Kind};
 use local::Local;
 use options::Options;
+use route::Route;
 use tcp::Tcp;
 use transfer::{Outgoing, Request};
 use udp::Udp;
@@ -47,6 +50,7 @@ enum Protocol {
     Tcp(Tcp),
     Udp(Udp),
     Local(Rc<Local>),
+    Route(Route),
 }
 
 /// The directions of a socket that have ended.
@@ -89,7 +93,7 @@ impl Socket {
         match socket_of(&file).map(|socket| &socket.protocol) {
             Ok(Protocol::Tcp(tcp)) => tcp.attach(&file),
             Ok(Protocol::Local(local)) => local.attach(&file),
-            Ok(Protocol::Udp(_)) | Err(_) => {}
+            Ok(Protocol::Udp(_) | Protocol::Route(_)) | Err(_) => {}
         }
         file
     }
@@ -100,7 +104,13 @@ impl Socket {
             Protocol::Tcp(tcp) => tcp.events(&self.options.borrow()),
             Protocol::Udp(udp) => udp.events(),
             Protocol::Local(local) => local.events(),
+            Protocol::Route(route) => route.events(),
         }
+    }
+
+    /// Returns whether it can send `SIGIO`.
+    pub(crate) fn can_signal(&self) -> bool {
+        self.family == libc::AF_UNIX && self.kind == libc::SOCK_STREAM
     }
 
     /// Answers `read` and `readv`: returns at most `limit` bytes.
@@ -123,6 +133,9 @@ impl Socket {
         const UNACKNOWLEDGED: c_int = libc::TIOCOUTQ as c_int;
         const UNSENT: c_int = 0x894b;
         const AT_MARK: c_int = 0x8905;
+        if let Some(result) = interfaces::control(caller, request, argument) {
+            return result;
+        }
         let count = match (request, &self.protocol) {
             (UNREAD, Protocol::Tcp(tcp)) => tcp.queues()?.unread,
             (UNREAD, Protocol::Udp(udp)) => udp.next_length(),
@@ -156,6 +169,7 @@ impl Socket {
             Protocol::Tcp(tcp) => tcp.close(self.options.borrow().linger().is_some_and(|it| it.is_zero())),
             Protocol::Udp(udp) => udp.close(),
             Protocol::Local(local) => local.close(false),
+            Protocol::Route(_) => {}
         }
     }
 }

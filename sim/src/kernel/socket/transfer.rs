@@ -90,6 +90,7 @@ impl Socket {
                     Protocol::Tcp(tcp) => tcp.send(&message, sent > 0, &self.options.borrow()),
                     Protocol::Udp(udp) => Poll::Ready(udp.send(file, &message, &self.options.borrow())),
                     Protocol::Local(local) => local.send(caller, &mut message),
+                    Protocol::Route(route) => Poll::Ready(route.send(caller, file, message.bytes)),
                 })?;
                 sent += count;
                 message.bytes = &message.bytes[count..];
@@ -121,7 +122,7 @@ impl Socket {
         match &self.protocol {
             Protocol::Tcp(tcp) => tcp.is_within_node(),
             Protocol::Udp(udp) => udp.has_sent_within_node(),
-            Protocol::Local(_) => true,
+            Protocol::Local(_) | Protocol::Route(_) => true,
         }
     }
 
@@ -182,6 +183,7 @@ impl Socket {
             Protocol::Tcp(tcp) => tcp.receive(request),
             Protocol::Udp(udp) => udp.receive(request, &self.options.borrow()),
             Protocol::Local(local) => local.receive(request),
+            Protocol::Route(route) => route.receive(request),
         }
     }
 }

@@ -39,6 +39,7 @@ pub struct Program {
     folder: Option<PathBuf>,
     pub(super) readable: Vec<PathBuf>,
     pub(super) user: u32,
+    pub(super) processors: u32,
     pub(super) has_input: bool,
     pub(super) on_output: Vec<Reader>,
     pub(super) on_line: Vec<Reader>,
@@ -61,6 +62,7 @@ impl Program {
             folder: None,
             readable: Vec::new(),
             user: USER,
+            processors: 1,
             has_input: false,
             on_output: Vec::new(),
             on_line: Vec::new(),
@@ -123,6 +125,18 @@ impl Program {
     pub fn readable(mut self, path: impl AsRef<Path>) -> Program {
         self.readable.push(on_machine(path.as_ref()));
         self
+    }
+
+    /// Sets the number of processors that the program sees, which is 1 by default. Its threads still take turns. With more
+    /// than one they are also preempted before atomic instructions that the seed chooses, which finds races between
+    /// critical sections. Runs are then slower.
+    ///
+    /// # Panics
+    /// Unless it is from 1 to 64.
+    #[track_caller]
+    pub fn processors(self, processors: u32) -> Program {
+        assert!((1..=64).contains(&processors), "a node has from 1 to 64 processors, not {processors}");
+        Program { processors, ..self }
     }
 
     /// Sets the number of the user and of the group, which is 1000 by default. Permissions of files are not checked.

@@ -74,6 +74,8 @@ pub(super) struct Local {
     /// The memory of what this socket has sent and its peer has not read, and its limit.
     charged: Cell<usize>,
     send_buffer: Cell<usize>,
+    /// Whether a send has found no room since the last `SIGIO` that reported some.
+    was_full: Cell<bool>,
     shutdown: Cell<Shutdown>,
     error: Cell<Option<c_int>>,
     is_closed: Cell<bool>,
@@ -101,6 +103,7 @@ impl Local {
             blocked: RefCell::default(),
             charged: Cell::default(),
             send_buffer: Cell::new(212_992),
+            was_full: Cell::default(),
             shutdown: Cell::default(),
             error: Cell::default(),
             is_closed: Cell::default(),
@@ -117,8 +120,11 @@ impl Local {
     }
 
     fn notify(&self, events: u32) {
-        let file = self.file.borrow().upgrade();
-        file.inspect(|file| file.notify(events));
+        let Some(file) = self.file.borrow().upgrade() else { return };
+        file.notify(events);
+        if events != OUT || self.was_full.take() {
+            file.signal_owner();
+        }
     }
 
     /// Makes `sender` wait for room in this socket.

@@ -112,6 +112,7 @@ impl Local {
             return Poll::Ready(Ok(0));
         }
         if self.charged.get() >= self.send_buffer.get() {
+            self.was_full.set(true);
             return Poll::Pending;
         }
         // A message that is turned away has left the send buffer, too.

@@ -52,7 +52,7 @@ impl Socket {
     fn has_level(&self, level: c_int) -> bool {
         match level {
             SOL_SOCKET => true,
-            IPPROTO_IP => self.family != libc::AF_UNIX,
+            IPPROTO_IP => matches!(self.family, libc::AF_INET | libc::AF_INET6),
             IPPROTO_IPV6 => self.family == libc::AF_INET6,
             IPPROTO_TCP => matches!(self.protocol, Protocol::Tcp(_)),
             IPPROTO_UDP => matches!(self.protocol, Protocol::Udp(_)),
@@ -172,11 +172,6 @@ impl Socket {
             (Name::V6Only, Protocol::Tcp(tcp)) => ensure(!tcp.is_bound(), libc::EINVAL)?,
             (Name::V6Only, Protocol::Udp(udp)) => ensure(!udp.is_bound(), libc::EINVAL)?,
             (Name::ReusePort, Protocol::Local(_)) => ensure(value == 0, libc::EOPNOTSUPP)?,
-            (Name::QuickAck, _) if value == 0 => {
-                return refuse(
-                    "setsockopt with TCP_QUICKACK off: acknowledgements are never delayed; leave it on",
-                );
-            }
             (Name::FastOpen, Protocol::Tcp(tcp)) => ensure(tcp.peer().is_err(), libc::EINVAL)?,
             (Name::Cork, Protocol::Tcp(tcp)) if value == 0 => tcp.uncork(),
             (Name::NoDelay, Protocol::Tcp(tcp)) if value == 1 => tcp.uncork(),

@@ -99,6 +99,7 @@ impl Socket {
             Protocol::Tcp(tcp) => tcp.configure(&options),
             Protocol::Udp(udp) => udp.configure(&options),
             Protocol::Local(local) => local.set_send_buffer(options.get(Name::SendBuffer) as usize),
+            Protocol::Route(_) => {}
         }
     }
 }

@@ -25,10 +25,11 @@ pub(in crate::kernel::socket) enum Name {
     SynRetries,
     DeferAccept,
     UnsentLowMark,
-    /// Always on, since the model has no delayed acknowledgements.
+    /// Turning it off allows Linux to delay acknowledgements, which the model never does.
     QuickAck,
     /// Has no effect on Linux either with the default of `net.ipv4.tcp_fastopen`, and no client can ask for it.
     FastOpen,
+    FreeBind,
     TimeToLive,
     Service,
     Discovery,
@@ -82,6 +83,7 @@ impl Name {
             (IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT) => Name::UnsentLowMark,
             (IPPROTO_TCP, libc::TCP_QUICKACK) => Name::QuickAck,
             (IPPROTO_TCP, libc::TCP_FASTOPEN) => Name::FastOpen,
+            (IPPROTO_IP, libc::IP_FREEBIND) => Name::FreeBind,
             (IPPROTO_IP, libc::IP_TTL) => Name::TimeToLive,
             (IPPROTO_IP, libc::IP_TOS) => Name::Service,
             (IPPROTO_IP, libc::IP_MTU_DISCOVER) => Name::Discovery,
@@ -154,7 +156,7 @@ pub(super) fn is_always_off(level: c_int, number: c_int) -> bool {
         SOL_SOCKET => {
             matches!(number, SO_BROADCAST | SO_DEBUG | SO_DONTROUTE | SO_MARK | SO_PASSCRED | SO_TIMESTAMP)
         }
-        IPPROTO_IP => matches!(number, IP_FREEBIND | IP_TRANSPARENT | IP_RECVERR),
+        IPPROTO_IP => matches!(number, IP_TRANSPARENT | IP_RECVERR),
         _ => (level, number) == (IPPROTO_IPV6, IPV6_RECVERR),
     }
 }
@@ -201,7 +203,7 @@ pub(super) fn describe(level: c_int, number: c_int) -> String {
             SO_TIMESTAMPING,
             SO_TIMESTAMPNS
         ),
-        IPPROTO_IP => name_among!(IP_FREEBIND, IP_HDRINCL, IP_OPTIONS, IP_RECVERR, IP_TRANSPARENT),
+        IPPROTO_IP => name_among!(IP_HDRINCL, IP_OPTIONS, IP_RECVERR, IP_TRANSPARENT),
         IPPROTO_IPV6 => name_among!(IPV6_RECVERR),
         IPPROTO_TCP => name_among!(TCP_INFO, TCP_LINGER2, TCP_MAXSEG, TCP_MD5SIG, TCP_ULP, TCP_WINDOW_CLAMP),
         _ => None,

@@ -60,6 +60,7 @@ impl Thread {
         let own = if has(SHARED) { SHARED } else { libc::CLONE_VM | libc::CLONE_VFORK };
         known_flags("clone", flags, own | OPTIONAL | libc::CSIGNAL)?;
         ensure(!has(libc::CLONE_SETTLS) || tls < super::layout::TOP, libc::EPERM)?;
+        kernel.check_thread_limit(&self.process)?;
         self.space.unload(&self.vectors)?;
         let space = match has(libc::CLONE_VM) {
             true => self.space.clone(),

@@ -36,6 +36,8 @@ pub(super) struct Machine {
     pub(super) cores: Cores,
     /// The vector registers with which programs and handlers start.
     pub(super) initial_vectors: RefCell<Vec<u8>>,
+    /// A call that was answered as missing, which may be why the program fails.
+    pub(super) missing: Cell<Option<&'static str>>,
     /// The process with which the node goes down.
     first: Rc<Process>,
     streams: Streams,
@@ -123,6 +125,7 @@ impl Machine {
             node,
             last_pid: handle.last_pid.get().max(node.index() as i32 * 1000 - 1),
             user: program.user,
+            processors: program.processors,
             folder: program.folder(),
             readable: &handle.readable(),
         })?;
@@ -135,6 +138,7 @@ impl Machine {
             cores: Cores::new(),
             initial_vectors: RefCell::default(),
             streams: Streams::new(&first, handle.clone()),
+            missing: Cell::default(),
             first: first.clone(),
             tasks: RefCell::default(),
             last_space: Cell::new(0),
@@ -157,6 +161,11 @@ impl Machine {
     /// Returns whether the node goes down with this process.
     pub(super) fn is_first(&self, process: &Rc<Process>) -> bool {
         Rc::ptr_eq(process, &self.first)
+    }
+
+    /// Returns whether threads are preempted before atomic instructions.
+    pub(super) fn preempts(&self) -> bool {
+        self.handle.program.processors > 1
     }
 
     pub(super) fn next_space(&self) -> u64 {
@@ -238,6 +247,10 @@ impl Machine {
         self.shut_down();
         self.streams.finish();
         if !exit.is_success() {
+            if let Some(call) = self.missing.get() {
+                self.streams
+                    .add_note(&format!("the system call {call} has failed with ENOSYS: it is not simulated"));
+            }
             lifecycle::record_error(self.node, format!("{exit}{}", self.streams.last_lines()));
         }
         let starts = with_world(|world| world.nodes[self.node.index()].starts);

@@ -4,9 +4,10 @@
 //! | --- | --- |
 //! | [`launcher`], [`tracee`], [`image`], [`processor`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
-//! | [`thread`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which take turns in them |
+//! | [`thread`], [`life`], [`frame`], [`spin`], [`breakpoints`], [`clock`], [`record`] | simulated threads, which take turns in them |
 //! | [`machine`], [`streams`], [`cores`] | one start of a node |
 
+mod breakpoints;
 mod clock;
 mod cores;
 mod frame;

@@ -5,6 +5,7 @@ use std::ffi::{c_int, c_long};
 use std::ops::Range;
 use std::rc::Rc;
 
+use super::breakpoints::Breakpoints;
 use super::layout::{self, Layout};
 use super::tracee::Tracee;
 use super::{PAGE, image};
@@ -20,6 +21,7 @@ pub(super) struct Space {
     pub(super) layout: RefCell<Layout>,
     /// The auxiliary vector of the program.
     pub(super) auxiliary: RefCell<Vec<u8>>,
+    pub(super) breakpoints: RefCell<Breakpoints>,
     /// The registers of the thread that has run last.
     loaded: RefCell<Option<Vectors>>,
     /// The number of shared mappings without a file that were made here.
@@ -42,13 +44,18 @@ fn pages(address: u64, length: u64) -> Result<Range<u64>> {
 
 impl Space {
     pub(super) fn new(number: u64, tracee: Tracee) -> Space {
-        let (auxiliary, loaded, anonymous) = Default::default();
-        Space { number, tracee, layout: Layout::new().into(), auxiliary, loaded, anonymous }
+        let (auxiliary, breakpoints, loaded, anonymous) = Default::default();
+        Space { number, tracee, layout: Layout::new().into(), auxiliary, breakpoints, loaded, anonymous }
     }
 
     pub(super) fn fork(&self, number: u64) -> Result<Space> {
         let copy = Space::new(number, self.tracee.fork()?);
-        Ok(Space { layout: self.layout.clone(), auxiliary: self.auxiliary.clone(), ..copy })
+        Ok(Space {
+            layout: self.layout.clone(),
+            auxiliary: self.auxiliary.clone(),
+            breakpoints: self.breakpoints.clone(),
+            ..copy
+        })
     }
 
     /// Gives the real process the vector registers of a thread.
@@ -97,6 +104,9 @@ impl Space {
             has(libc::MAP_SHARED).then_some(Key { space: 1 << 62 | self.number << 32 | count, address: 0 })
         } else {
             self.tracee.map_file(arguments)?;
+            if access as c_int & libc::PROT_EXEC != 0 {
+                self.breakpoints.borrow_mut().add_code(range.clone());
+            }
             has(libc::MAP_SHARED)
                 .then(|| Key { space: 1 << 63 | memory_file_number(file as c_int), address: offset })
         };

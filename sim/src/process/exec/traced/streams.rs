@@ -87,6 +87,13 @@ impl Streams {
             .for_each(|output| self.end_line(output));
     }
 
+    /// Adds a line of the simulator to the standard error of a program that has ended.
+    pub(super) fn add_note(&self, note: &str) {
+        let [_, errors] = &self.outputs;
+        errors.line.replace(format!("stormglass: {note}").into());
+        self.end_line(errors);
+    }
+
     fn end_line(&self, output: &Output) {
         let mut line = output.line.take();
         let stream = if output.stream == Stream::Stdout { Standard::Output } else { Standard::Errors };

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use futures::channel::oneshot;
 
+use super::breakpoints::NOWHERE;
 use super::clock::{self, pass};
 use super::cores::Stopped;
 use super::machine::Machine;
 use super::record::Recorder;
 use super::space::{Space, Vectors};
 use super::spin::{self, Halt};
-use super::tracee::{Registers, Stop};
+use super::tracee::{BREAKPOINTS, Registers, Stop};
 use super::{describe, image};
 use crate::kernel::{self, Call, Caller, Delivery, Failure, Memory, Process, Result, errno, refuse};
 use crate::process::Exit;
@@ -26,6 +27,8 @@ const MAX_TURN: u64 = 64;
 const MAX_LEAD: Duration = Duration::from_micros(20);
 /// The number of calls without any wait after which they take twice as long, since the thread is probably polling.
 const POLLING: u32 = 10_000;
+/// A thread that is preempted waits for this time, doubled up to six times. Waking another thread may take 50 µs.
+const PREEMPTION: Duration = Duration::from_micros(16);
 
 pub(super) struct Thread {
     pub(super) machine: Rc<Machine>,
@@ -105,6 +108,11 @@ impl Thread {
     async fn run_once(&mut self) -> Next {
         let (space, machine) = (&self.space, &self.machine);
         space.load(&self.vectors)?;
+        if machine.preempts() && self.process.has_several_threads() {
+            space.breakpoints.borrow_mut().shuffle(&space.tracee)?;
+        } else if space.tracee.has_breakpoints() {
+            space.tracee.set_breakpoints([NOWHERE; BREAKPOINTS])?;
+        }
         space.tracee.set_registers(&self.registers)?;
         let (parked, tick) = (self.pace.parked.take(), self.tick());
         let halt =
@@ -119,6 +127,10 @@ impl Thread {
         let mut interrupted = None;
         match halt {
             Halt::Stopped(Stop::Fault(signal)) => self.fault(signal)?,
+            Halt::Stopped(Stop::Breakpoint) => {
+                space.breakpoints.borrow_mut().note_reached(self.registers.rip);
+                pass(PREEMPTION * (1 << rand::below(7))).await;
+            }
             Halt::Stopped(_) => interrupted = self.system_call().await?,
             Halt::Spins(length) => {
                 self.pace.parked = Some(length);
@@ -140,12 +152,11 @@ impl Thread {
 
     fn computes(&self) -> String {
         format!(
-            "thread {} of {} has run for {:?} of processor time without a system call, last at {:#x}. If it waits for \
+            "thread {} of {} has run for {:?} of processor time without a system call. If it waits for \
              another thread in a loop that counts, let the loop yield or sleep",
             self.kernel.tid,
             self.process.name(),
-            spin::LIMIT,
-            self.registers.rip
+            spin::LIMIT
         )
     }
 
@@ -270,6 +281,11 @@ impl Thread {
             libc::SYS_mincore => memory.change(call.number, call.arguments),
             // Programs then use `clone`.
             libc::SYS_clone3 => errno(libc::ENOSYS),
+            // Many hosts forbid these, so programs ask for them before they use them.
+            libc::SYS_io_uring_setup | libc::SYS_io_setup => {
+                self.machine.missing.set(Call::name(call.number));
+                errno(libc::ENOSYS)
+            }
             _ => match self.caller(memory).call(call).await {
                 Err(Failure::Native) => memory.change(call.number, call.arguments),
                 result => result,

@@ -22,6 +22,11 @@ const XSTATE: u64 = 0x202;
 /// The flags that single steps and faults leave behind.
 const TRAP_FLAG: u64 = 0x100;
 const RESUME_FLAG: u64 = 0x1_0000;
+/// The number of the processor's breakpoints.
+pub(super) const BREAKPOINTS: usize = 4;
+/// The debug register that enables them, and its value if all stop before an instruction.
+const CONTROL: usize = 7;
+const ALL_ENABLED: u64 = 0x55;
 
 pub(super) struct Tracee {
     pub(super) pid: pid_t,
@@ -30,6 +35,8 @@ pub(super) struct Tracee {
     pub(super) initial: Registers,
     /// Whether its status was collected, after which the pid may be that of another process.
     has_ended: Cell<bool>,
+    /// The addresses of its breakpoints; zeros until they are set.
+    breakpoints: Cell<[u64; BREAKPOINTS]>,
 }
 
 /// Why a real process has stopped.
@@ -38,6 +45,7 @@ pub(super) enum Stop {
     Call,
     /// An instruction has caused this signal.
     Fault(c_int),
+    Breakpoint,
     /// Its timer has expired, or a signal has come from outside of the world. This must leave no trace.
     Tick,
 }
@@ -75,7 +83,8 @@ impl Tracee {
     pub(super) fn adopt(launcher: Rc<Launcher>, pid: pid_t) -> Result<Tracee> {
         // SAFETY: the struct has only words.
         let initial = unsafe { std::mem::zeroed() };
-        let mut tracee = Tracee { pid, launcher, initial, has_ended: false.into() };
+        let mut tracee =
+            Tracee { pid, launcher, initial, has_ended: false.into(), breakpoints: Cell::default() };
         tracee.next_stop()?;
         tracee.initial = tracee.registers()?;
         Ok(tracee)
@@ -113,7 +122,11 @@ impl Tracee {
 
     pub(super) fn set_registers(&self, registers: &Registers) -> Result<()> {
         // Linux must not take this for a call that it could start again.
-        let registers = Registers { orig_rax: u64::MAX, ..*registers };
+        let mut registers = Registers { orig_rax: u64::MAX, ..*registers };
+        // A thread does not stop at the instruction with which it continues.
+        if self.has_breakpoints() && self.breakpoints().contains(&registers.rip) {
+            registers.eflags |= RESUME_FLAG;
+        }
         // SAFETY: valid registers.
         unsafe { self.request(libc::PTRACE_SETREGS as u64, 0, &raw const registers as u64) }
     }
@@ -136,6 +149,34 @@ impl Tracee {
         unsafe { self.request(libc::PTRACE_SETREGSET as u64, XSTATE, content.as_mut_ptr() as u64) }
     }
 
+    pub(super) fn breakpoints(&self) -> [u64; BREAKPOINTS] {
+        self.breakpoints.get()
+    }
+
+    pub(super) fn has_breakpoints(&self) -> bool {
+        self.breakpoints()[0] != 0
+    }
+
+    /// Makes the process stop before the instructions at these addresses, none of which is 0.
+    pub(super) fn set_breakpoints(&self, addresses: [u64; BREAKPOINTS]) -> Result<()> {
+        let (is_enabled, before) = (self.has_breakpoints(), self.breakpoints.replace(addresses));
+        for index in (0..BREAKPOINTS).filter(|index| before[*index] != addresses[*index]) {
+            self.set_debug_register(index, addresses[index])?;
+        }
+        if is_enabled { Ok(()) } else { self.set_debug_register(CONTROL, ALL_ENABLED) }
+    }
+
+    fn set_debug_register(&self, index: usize, value: u64) -> Result<()> {
+        let offset = std::mem::offset_of!(libc::user, u_debugreg) + 8 * index;
+        // SAFETY: only has numbers.
+        match unsafe { self.request(libc::PTRACE_POKEUSER as u64, offset as u64, value) } {
+            Err(Failure::Errno(_)) => refuse(
+                "several processors: this host has no hardware breakpoints; give the node one processor",
+            ),
+            result => result,
+        }
+    }
+
     /// Returns the `siginfo_t` of the signal at which the process has stopped.
     pub(super) fn signal_info(&self) -> Result<[u64; 16]> {
         let mut info = [0; 16];
@@ -150,6 +191,11 @@ impl Tracee {
         };
         Ok(match libc::WSTOPSIG(status) {
             signal if signal == libc::SIGTRAP | 0x80 => Stop::Call,
+            libc::SIGTRAP
+                if self.has_breakpoints() && self.signal_info()?[1] as c_int == libc::TRAP_HWBKPT =>
+            {
+                Stop::Breakpoint
+            }
             signal @ (libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE | libc::SIGTRAP) => {
                 Stop::Fault(signal)
             }
@@ -183,6 +229,10 @@ impl Tracee {
         let stop = self.resume_past_ticks(SYSEMU_SINGLESTEP)?;
         let is_step =
             stop == Stop::Fault(libc::SIGTRAP) && self.signal_info()?[1] as c_int == libc::TRAP_TRACE;
+        // Processors differ in whether they report a breakpoint at which a step has ended.
+        if is_step && self.has_breakpoints() && self.breakpoints().contains(&self.registers()?.rip) {
+            return Ok(Some(Stop::Breakpoint));
+        }
         Ok((!is_step).then_some(stop))
     }
 
