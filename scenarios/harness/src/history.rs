@@ -18,6 +18,9 @@ use stormglass_sim::{World, guard};
 use crate::outcome::{Verdict, Violation};
 use crate::units::span;
 
+/// The time of a call that is left out of the check.
+const WITHDRAWN: u64 = u64::MAX;
+
 /// A history that is being recorded. Clones record into the same one, also in processes. Created by
 /// [`Stage::history`](crate::Stage::history).
 pub struct History<M: Model>(Arc<Mutex<Shared<M>>>);
@@ -119,6 +122,21 @@ impl<M: Model> History<M> {
         self.with(|shared| shared.records[call.0].input = input);
     }
 
+    /// Returns the present time of the history, for [`backdate`](History::backdate).
+    pub(crate) fn timestamp(&self) -> u64 {
+        self.with(Shared::timestamp)
+    }
+
+    /// Moves a call that was recorded late to an earlier time.
+    pub(crate) fn backdate(&self, call: &Call, to: u64) {
+        self.with(|shared| shared.records[call.0].call = to);
+    }
+
+    /// Records that a call has certainly had no effect.
+    pub(crate) fn withdraw(&self, call: Call) {
+        self.backdate(&call, WITHDRAWN);
+    }
+
     /// Runs an operation and records call and answer. `None` means that the outcome is unknown.
     pub async fn record(
         &self,
@@ -141,6 +159,7 @@ impl<M: Model> History<M> {
 
     /// Checks whether the history is linearizable. `look` sees the checker's verdict.
     pub(crate) fn check(&self, look: impl FnOnce(&HistoryVerdict)) -> Option<(Verdict, Violation)> {
+        self.with(|shared| shared.records.retain(|operation| operation.call != WITHDRAWN));
         let verdict = self.with(|shared| checker::check(&shared.model, &shared.records, Budget::default()));
         look(&verdict);
         let mut result = violation(verdict);
@@ -155,7 +174,7 @@ impl<M: Model> History<M> {
         self.with(|shared| {
             let number = shared.names.iter().find(|(name, _)| name == client)?.1;
             let waiting = shared.records.iter().rfind(|operation| operation.client == number)?;
-            if waiting.returned.is_some() {
+            if waiting.returned.is_some() || waiting.call == WITHDRAWN {
                 return None;
             }
             let waited = nanos(World::of_this_thread().now()).saturating_sub(waiting.call);

@@ -85,6 +85,7 @@ pub(crate) struct Command {
     pub(crate) arguments: Vec<String>,
     pub(crate) environment: Vec<Variable>,
     pub(crate) readable: Vec<PathBuf>,
+    pub(crate) processors: u32,
     /// The virtual time in which it must end.
     pub(crate) deadline: Duration,
 }

@@ -11,7 +11,7 @@ use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
 
 use super::progress::Progress;
-use super::trace_diff::{Recording, trace_diff};
+use super::second_run::repeats;
 use super::{CommandResult, args};
 use crate::campaign::{Unit, Workers};
 use crate::error::CommandError;
@@ -23,6 +23,7 @@ use crate::terminal::{print_json, print_line, print_note, printable};
 use crate::units::{duration, span};
 
 const DEADLINE: Duration = Duration::from_secs(3600);
+const PROCESSORS: u32 = 4;
 
 #[derive(Args)]
 // A whole test suite takes longer than a story.
@@ -43,6 +44,9 @@ pub(crate) struct Exec {
     /// Let the program read a file or folder besides the current folder and those of the system
     #[arg(long, value_name = "PATH")]
     readable: Vec<String>,
+    /// Number of processors that the program sees. With 1 it runs faster, but its threads only switch at system calls
+    #[arg(long, value_name = "N", default_value_t = PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64))]
+    processors: u32,
     /// Virtual time in which the program must end [default: 1h]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     deadline: Option<Duration>,
@@ -93,6 +97,7 @@ impl Exec {
             arguments: self.command[1..].to_vec(),
             environment: self.env.clone(),
             readable: self.readable.iter().map(find).collect::<Result<_, _>>()?,
+            processors: self.processors,
             deadline: self.deadline.unwrap_or(DEADLINE),
         })
     }
@@ -144,7 +149,7 @@ impl Exec {
         // A run whose process was ended has nothing to compare.
         let sample = failures.values().chain(&first).find(|outcome| outcome.digest.is_some());
         if let Some(outcome) = sample
-            && !self.repeats(unit(outcome.seed), outcome)?
+            && !repeats(self.workers, &unit(outcome.seed), outcome)?
         {
             verdict = Verdict::Broken;
         }
@@ -187,31 +192,10 @@ impl Exec {
         words.extend(self.env.iter().map(|it| format!("--env={}", assignment(it))));
         words.extend(self.readable.iter().map(|path| format!("--readable={}", shell_word(path))));
         words.extend(self.deadline.map(|time| format!("--deadline={}s", time.as_secs_f64())));
+        words.extend((self.processors != PROCESSORS).then(|| format!("--processors={}", self.processors)));
         words.push("--".to_owned());
         words.extend(self.command.iter().map(|word| shell_word(word)));
         report::command(&words.join(" "))
-    }
-
-    /// Runs a seed a second time, in another process. If it differs, prints the first event that does.
-    fn repeats(&self, unit: Unit, outcome: &Outcome) -> Result<bool, CommandError> {
-        if self.workers.one().run_all(vec![unit.clone()])?[0].digest == outcome.digest {
-            return Ok(true);
-        }
-        let folder = tempfile::tempdir()?;
-        let record = |name: &str| -> Result<Recording, CommandError> {
-            let path = folder.path().join(name);
-            let (_, decisions) =
-                self.workers.one().record(Unit { trace: Some(path.clone()), ..unit.clone() })?;
-            Ok(Recording { trace: std::fs::read_to_string(path).unwrap_or_default(), decisions })
-        };
-        let difference = trace_diff(&record("first")?, &record("second")?).map(|found| found.describe());
-        print_note(format!(
-            "seed {} gave two different runs: the program uses something that a world does not control, such as \
-             `rdrand`, or a file that it reads has changed\n{}",
-            outcome.seed,
-            difference.unwrap_or_default().trim_end()
-        ));
-        Ok(false)
     }
 }
 

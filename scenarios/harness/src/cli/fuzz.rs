@@ -9,12 +9,14 @@ use stormglass_sim::Seed;
 use super::args;
 use super::progress::Progress;
 use super::publish::Publish;
+use super::second_run::story_files_repeat;
 use super::{CommandResult, select};
 use crate::campaign::{
     Campaign, CampaignResult, Event, FILES_PER_FAILURE, Plan, Pool, Schedules, Shard, Workers, build,
     shard_of_environment,
 };
 use crate::error::CommandError;
+use crate::outcome::Verdict;
 use crate::report;
 use crate::story::Story;
 use crate::terminal::{print_line, print_note};
@@ -88,7 +90,7 @@ impl Fuzz {
         self.publish.write_pages(&result, stories, self.workers, Some(campaign.elapsed()))?;
         // Last: a campaign that is killed before this prints its result when it is resumed.
         campaign.remove_state()?;
-        Ok(code)
+        Ok(if story_files_repeat(self.workers, &result.plan)? { code } else { Verdict::Broken.exit_code() })
     }
 
     /// Starts or resumes the campaign. It is resumed by --resume, and by the same command line with --from: a

@@ -20,6 +20,7 @@ mod publish;
 mod replay;
 mod run;
 pub(crate) mod search;
+mod second_run;
 mod select;
 mod shrink;
 mod trace_diff;

@@ -25,7 +25,8 @@ impl Command {
     }
 
     async fn run(self, stage: Stage, shows_output: bool) {
-        let mut program = Program::new(&self.program).args(&self.arguments).current_dir(".");
+        let mut program =
+            Program::new(&self.program).args(&self.arguments).current_dir(".").processors(self.processors);
         program = self.environment.iter().fold(program, |program, it| program.env(&it.name, &it.value));
         program = self.readable.iter().fold(program, Program::readable);
         if shows_output {

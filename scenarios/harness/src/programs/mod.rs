@@ -6,6 +6,7 @@
 
 mod command;
 mod hashes;
+mod line;
 mod operations;
 mod output;
 mod schema;

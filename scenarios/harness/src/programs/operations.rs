@@ -8,13 +8,14 @@
 //! ```
 //!
 //! The fields are those of `stormglass check`. The times are those at which the lines are written. A call without an
-//! answer has an unknown outcome.
+//! answer has an unknown outcome. A client may also print only the answers, each with its operation, which then counts as
+//! called at the client's previous line.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 use stormglass_checker::format::fields::Lines;
 use stormglass_checker::format::jsonl::{OperationOf, Reader};
 use stormglass_checker::models::{
@@ -24,6 +25,7 @@ use stormglass_checker::models::{
 };
 use stormglass_sim::process::{Program, Stream};
 
+use super::line::{Fields, Line, Role};
 use super::output::shown;
 use super::schema::ModelName;
 use crate::history::{Call, History};
@@ -33,8 +35,6 @@ use crate::terminal::printable;
 
 /// Makes the program of a client, by its name, record its operations.
 pub(super) type Recorder = Box<dyn Fn(&'static str, Program) -> Program>;
-
-type Fields = Map<String, Value>;
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
@@ -65,7 +65,7 @@ fn of_model<M: Lines + 'static>(stage: &Stage, model: M) -> Recorder {
         let violation = Violation::new("linearizable", "an operation returns", witness);
         (counted.answered() == 0).then_some((Verdict::Undecided, violation))
     });
-    let log = Rc::new(Log { history, open: RefCell::default(), first_key: RefCell::default() });
+    let log = Rc::new(Log { history, clients: RefCell::default(), first_key: RefCell::default() });
     let stage = stage.clone();
     Box::new(move |node, program| {
         let (log, stage) = (log.clone(), stage.clone());
@@ -90,64 +90,79 @@ fn of_model<M: Lines + 'static>(stage: &Stage, model: M) -> Recorder {
 
 struct Log<M: Lines> {
     history: History<M>,
-    /// The latest call of each client, until it is answered.
-    open: RefCell<BTreeMap<String, Open>>,
+    clients: RefCell<BTreeMap<String, Client>>,
     /// The key of the first operation; `null` if it has none.
     first_key: RefCell<Option<Value>>,
+}
+
+#[derive(Default)]
+struct Client {
+    /// Its latest call, until that has ended.
+    open: Option<Open>,
+    /// Whether it prints its calls, or only answers; `None` before its first line.
+    prints_calls: Option<bool>,
+    /// The time of its latest line, and the number of the write that completed it.
+    latest: u64,
+    write: Option<u64>,
 }
 
 struct Open {
     call: Call,
     fields: Fields,
-    /// The number of the write that completed its line.
-    write: u64,
 }
 
 impl<M: Lines> Log<M> {
     /// Records a line, which the program on `node` has completed with its `write`th write.
     fn record(&self, node: &str, line: &[u8], write: u64) -> Result<(), String> {
-        let mut fields: Fields =
-            serde_json::from_slice(line).map_err(|error| format!("expected JSON: {error}"))?;
-        let client = match fields.remove("client") {
-            None | Some(Value::Null) => node.to_owned(),
-            Some(Value::String(name)) if name == node => name,
-            Some(Value::String(name)) => format!("{node}/{}", printable(&name)),
-            Some(other) => format!("{node}/{other}"),
-        };
-        fields.remove("call");
-        let has = |name: &&str| fields.get(*name).is_some_and(|value| !value.is_null());
-        // A null `output` is the answer of a read that found nothing, unless the line says that it has no `return`.
-        let is_answer = match fields.get("return") {
-            Some(returned) => !matches!(returned, Value::Null | Value::Bool(false)),
-            None => fields.contains_key("output") || ["ok", "result"].iter().any(has),
-        };
-        fields.remove("return");
-        if is_answer {
-            return self.answer(&client, fields, write);
+        let Line { client: name, role, fields } = Line::parse(node, line)?;
+        let mut clients = self.clients.borrow_mut();
+        let client = clients.entry(name.clone()).or_default();
+        let prints_calls = *client.prints_calls.get_or_insert(role == Role::Call);
+        if client.write.replace(write) == Some(write) && role != Role::Call {
+            return Err("an answer came in one write with the line before, so their times are not known: flush stdout \
+                        after each line"
+                .to_owned());
         }
-        if !fields.contains_key("op") {
-            return Err("expected a call, with \"op\", or an answer, such as {\"return\":true}".to_owned());
+        match (role, prints_calls) {
+            (Role::Call, true) => client.open = Some(self.call(&name, fields)?),
+            (Role::Call, false) => {
+                return Err("a call of a client that has printed only answers so far: print each call before its request, \
+                            or end each line with \"type\": \"ok\", \"fail\" or \"info\""
+                    .to_owned());
+            }
+            (_, false) if fields.contains_key("op") => {
+                let open = self.call(&name, fields)?;
+                self.history.backdate(&open.call, client.latest);
+                self.end(&name, open, role, Fields::new())?;
+            }
+            _ => {
+                let open = client.open.take();
+                let open = open
+                    .ok_or("an answer without a call: print the operation before its request is sent, too")?;
+                self.end(&name, open, role, fields)?;
+            }
         }
-        self.check_key(&fields)?;
-        let call =
-            self.history.call(&client, decode::<M>(&fields, self.history.number(&client), false)?.input);
-        self.open.borrow_mut().insert(client, Open { call, fields, write });
+        client.latest = self.history.timestamp();
         Ok(())
     }
 
-    fn answer(&self, client: &str, answer: Fields, write: u64) -> Result<(), String> {
-        let Some(Open { call, mut fields, write: called }) = self.open.borrow_mut().remove(client) else {
-            return Err(
-                "an answer without a call: print the operation before its request is sent, too".to_owned()
-            );
-        };
-        if called == write {
-            return Err(
-                "a call and its answer came in one write, so their times are not known: flush stdout after \
-                        each line"
-                    .to_owned(),
-            );
-        }
+    fn call(&self, client: &str, fields: Fields) -> Result<Open, String> {
+        self.check_key(&fields)?;
+        let mut asked = fields.clone();
+        asked.retain(|name, _| !["output", "ok", "result"].contains(&name.as_str()));
+        let number = self.history.number(client);
+        let operation = decode::<M>(&asked, number, false)
+            .or_else(|why| decode::<M>(&fields, number, true).or(Err(why)))?;
+        Ok(Open { call: self.history.call(client, operation.input), fields })
+    }
+
+    fn end(
+        &self,
+        client: &str,
+        Open { call, mut fields }: Open,
+        role: Role,
+        answer: Fields,
+    ) -> Result<(), String> {
         for (name, value) in answer {
             if let Some(other) = fields.get(&name).filter(|other| !other.is_null() && **other != value) {
                 return Err(format!(
@@ -157,10 +172,14 @@ impl<M: Lines> Log<M> {
             }
             fields.insert(name, value);
         }
-        let operation = decode::<M>(&fields, self.history.number(client), true)?;
-        if let Some(returned) = operation.returned {
-            self.history.revise(&call, operation.input);
-            self.history.returned(call, returned.output);
+        if role == Role::Failure {
+            self.history.withdraw(call);
+        } else if role == Role::Answer {
+            let operation = decode::<M>(&fields, self.history.number(client), true)?;
+            if let Some(returned) = operation.returned {
+                self.history.revise(&call, operation.input);
+                self.history.returned(call, returned.output);
+            }
         }
         Ok(())
     }
@@ -184,6 +203,14 @@ impl<M: Lines> Log<M> {
 /// Reads an operation as `stormglass check` does. Its times mean nothing.
 fn decode<M: Lines>(fields: &Fields, client: u64, has_returned: bool) -> Result<OperationOf<M>, String> {
     let mut fields = fields.clone();
+    // In Jepsen's events, the `value` of a read is its output.
+    let reads = fields
+        .get("op")
+        .and_then(Value::as_str)
+        .is_some_and(|op| ["get", "read", "dequeue", "pop"].contains(&op));
+    if let Some(value) = (reads && !fields.contains_key("output")).then(|| fields.remove("value")).flatten() {
+        fields.extend(has_returned.then(|| ("output".to_owned(), value)));
+    }
     fields.extend([("client".to_owned(), client.into()), ("call".to_owned(), 0.into())]);
     fields.extend(has_returned.then(|| ("return".to_owned(), 1.into())));
     let line = Value::Object(fields).to_string();

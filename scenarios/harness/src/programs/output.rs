@@ -14,30 +14,48 @@ use crate::terminal::printable;
 const LINES: usize = 20;
 const LINE_LENGTH: usize = 300;
 
+/// How the line begins that names a failure. A backtrace, or the output of further tests, may follow it.
+const HEADINGS: [&str; 7] =
+    ["panic:", "fatal", "--- fail", "fail:", "exception in thread", "thread '", "assertion"];
+
 /// The last lines of both outputs of a program.
 #[derive(Default)]
-struct Tail(RefCell<VecDeque<Vec<u8>>>);
+struct Tail {
+    lines: VecDeque<Vec<u8>>,
+    /// Of the lines before these, the last heading and the line after it.
+    heading: Vec<Vec<u8>>,
+}
 
 impl Tail {
-    fn push(&self, line: &[u8]) {
-        let mut lines = self.0.borrow_mut();
-        if lines.len() == LINES {
-            lines.pop_front();
+    fn push(&mut self, line: &[u8]) {
+        self.lines.push_back(line[..line.len().min(LINE_LENGTH)].to_vec());
+        if self.lines.len() > LINES
+            && let Some(oldest) = self.lines.pop_front()
+        {
+            let text = oldest.to_ascii_lowercase();
+            if HEADINGS.iter().any(|heading| text.starts_with(heading.as_bytes())) {
+                self.heading = vec![oldest];
+            } else if self.heading.len() == 1 {
+                self.heading.push(oldest);
+            }
         }
-        lines.push_back(line[..line.len().min(LINE_LENGTH)].to_vec());
     }
 
-    /// Returns the lines, each after a line break, and forgets them.
-    fn take(&self) -> String {
-        self.0.take().iter().flat_map(|line| ["\n| ".to_owned(), shown(line)]).collect()
+    /// Returns the lines, each after a line break.
+    fn into_text(self) -> String {
+        let gap = (self.heading.len() > 1).then(|| "…".as_bytes().to_vec());
+        let all = self.heading.into_iter().chain(gap).chain(self.lines);
+        all.flat_map(|line| ["\n| ".to_owned(), shown(&line)]).collect()
     }
 }
 
 /// Calls `observer` with each end of a program and its last lines.
 pub(super) fn on_end(program: Program, observer: impl Fn(Exit, String) + 'static) -> Program {
-    let tail = Rc::new(Tail::default());
+    let tail = Rc::new(RefCell::new(Tail::default()));
     let filled = tail.clone();
-    program.on_line(move |_, line| filled.push(line)).on_exit(move |exit| observer(exit, tail.take()))
+    program
+        .on_line(move |_, line| filled.borrow_mut().push(line))
+        .on_exit(move |exit| observer(exit, tail.take().into_text()))
 }
 
 /// Shows each line on stderr, with its virtual time and its node.
@@ -67,4 +85,19 @@ fn print(stream: Stream, line: &str) {
 /// Returns a line as text that cannot control a terminal.
 pub(super) fn shown(line: &[u8]) -> String {
     printable(&String::from_utf8_lossy(line.trim_ascii_end()).replace('\t', "    "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_backtrace_does_not_hide_its_panic() {
+        let mut tail = Tail::default();
+        ["started", "panic: lost", "why"]
+            .into_iter()
+            .chain(["frame"; 50])
+            .for_each(|line| tail.push(line.as_bytes()));
+        assert_eq!(tail.into_text(), format!("\n| panic: lost\n| why\n| …{}", "\n| frame".repeat(LINES)));
+    }
 }

@@ -39,6 +39,7 @@ pub(super) struct Group {
     pub(super) env: BTreeMap<String, String>,
     #[serde(default)]
     pub(super) readable: Vec<String>,
+    pub(super) processors: Option<u32>,
     pub(super) restart: Option<Time>,
 }
 

@@ -59,6 +59,7 @@ pub(super) struct Member {
     /// By their paths on the node.
     pub(super) files: BTreeMap<PathBuf, Copied>,
     readable: Vec<PathBuf>,
+    processors: u32,
     /// The time after which it is started again when it has ended by itself.
     pub(super) restart: Option<Duration>,
 }
@@ -161,6 +162,9 @@ fn members(group: &Group, folder: &Path) -> Result<Vec<Member>, String> {
     if let Some(variable) = group.env.keys().find(|variable| variable.is_empty() || variable.contains('=')) {
         return Err(format!("`{variable}` cannot be the name of a variable"));
     }
+    if group.processors.is_some_and(|count| !(1..=64).contains(&count)) {
+        return Err("`processors` must be from 1 to 64".to_owned());
+    }
     match group.count {
         None => Ok(vec![Member::new(group, name.clone(), 1, folder)?]),
         Some(count @ 1..=MAX_COUNT) => {
@@ -198,6 +202,7 @@ impl Member {
             executable: (!is_copied).then(|| find_program(&command, folder)).transpose()?,
             environment: group.env.iter().map(|(variable, value)| (variable.clone(), fill(value))).collect(),
             restart: group.restart.map(|time| time.0),
+            processors: group.processors.unwrap_or(1),
             group: group.name.clone(),
             name,
             index,
@@ -210,7 +215,10 @@ impl Member {
 
     pub(super) fn program(&self) -> Program {
         let path = self.executable.as_deref().unwrap_or(Path::new(&self.command));
-        let mut program = Program::new(path).args(&self.arguments).current_dir(WORKING_DIRECTORY);
+        let mut program = Program::new(path)
+            .args(&self.arguments)
+            .current_dir(WORKING_DIRECTORY)
+            .processors(self.processors);
         program = self.environment.iter().fold(program, |program, (name, value)| program.env(name, value));
         program = self.files.iter().fold(program, |program, (path, file)| program.file(path, &file.content));
         self.readable.iter().fold(program, Program::readable)

@@ -1,7 +1,13 @@
 //! Stories in TOML files, and `exec`. The programs are shell scripts, and Redis if it is installed.
+#![expect(clippy::disallowed_methods, reason = "tests wait for real processes")]
 
-use std::fs;
+use std::io::Read;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::process::Stdio;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{fs, thread};
 
 use stormglass::sim::process::{Program, check_tracing};
 use tempfile::TempDir;
@@ -18,6 +24,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("executables::a_finding_knows_its_programs", a_finding_knows_its_programs),
     ("executables::parts_must_have_the_same_programs", parts_must_have_the_same_programs),
     ("executables::exec_finds_and_repeats_a_seed", exec_finds_and_repeats_a_seed),
+    ("executables::a_second_run_names_what_differs", a_second_run_names_what_differs),
+    ("executables::no_program_outlives_a_killed_command", no_program_outlives_a_killed_command),
     ("executables::redis_keeps_writes_only_if_it_syncs", redis_keeps_writes_only_if_it_syncs),
 ];
 
@@ -99,13 +107,26 @@ fn printed_operations_are_checked() {
     let (put, get) = (r#"{"op":"put","key":"x","value":1}"#, r#"{"op":"get","key":"x"}"#);
     let (done, found, missing) = (r#"{"return":true}"#, r#"{"output":1}"#, r#"{"output":null}"#);
     let whole = r#"{"client":"c","op":"put","key":"x","value":1,"call":7,"return":9}"#;
-    let cases: [(&[&str], i32, &str); 10] = [
+    let (failed, unknown) = (r#"{"type":"fail"}"#, r#"{"error":"timeout"}"#);
+    let [invoked, read] = [r#""invoke","value":null"#, r#""ok","value":1"#]
+        .map(|rest| format!(r#"{{"f":"get","key":"x","type":{rest}}}"#));
+    let timed_out = r#"{"op":"put","key":"x","value":1,"type":"info"}"#;
+    let other = r#"{"process":2,"op":"get","key":"x","output":1}"#;
+    let cases: [(&[&str], i32, &str); 18] = [
+        (&[put, unknown, &invoked, &read], 0, "holds"),
+        (&[put, failed, &invoked, &read], 1, "NOT LINEARIZABLE"),
+        (&[whole, &read], 0, "holds"),
+        (&[&read, whole], 1, "NOT LINEARIZABLE"),
+        (&[other, timed_out], 0, "holds"),
+        (&[whole, put], 70, "has printed only answers"),
+        (&[&format!("{whole}\n{read}")], 70, "flush stdout"),
+        (&[r#"{"type":"done"}"#], 70, "expected \"invoke\""),
         (&[put, "a remark", done, get, found], 0, "holds"),
         (&[put, whole, get, found], 0, "holds"),
         (&[put, get, missing, get, found], 0, "holds"),
         (&[put, done, get, missing], 1, "NOT LINEARIZABLE"),
         (&[put], 3, "no operation returned"),
-        (&[whole], 70, "an answer without a call"),
+        (&[done], 70, "an answer without a call"),
         (&[get, whole], 70, "not of the client's latest call"),
         (&[put, r#"{"retrun":true}"#], 70, "expected a call"),
         (&[get, done], 70, "\n  expected \"output\""),
@@ -164,6 +185,44 @@ fn exec_finds_and_repeats_a_seed() {
     let late = finish(command(folder, "exec --seeds 1 --from 5 --deadline 1s -- sh -c").arg("sleep 2"));
     late.code(2).stdout("exec --seed 5 --deadline=1s -- sh -c 'sleep 2'");
     call(folder, "exec -- ./gone").code(64).stderr("cannot run");
+}
+
+/// A file of this machine that changes stands for `rdrand`, which no shell has.
+fn a_second_run_names_what_differs() {
+    let toml = format!("{CLIENT}readable = ['now']");
+    let Some(folder) = story(&toml, "") else { return };
+    let folder = &folder.path().canonicalize().unwrap();
+    let (now, is_over) = (folder.join("now"), AtomicBool::new(false));
+    fs::write(folder.join("c.sh"), format!("cat {}", now.display())).unwrap();
+    let file = fs::File::create(&now).unwrap();
+    let ran = thread::scope(|scope| {
+        scope.spawn(|| {
+            for count in (0_u64..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
+                file.write_all_at(count.to_string().as_bytes(), 0).unwrap();
+                thread::sleep(Duration::from_micros(100));
+            }
+        });
+        let ran =
+            ["fuzz s.toml --from 1 --seeds 1", "exec --seeds 1 -- cat now"].map(|line| call(folder, line));
+        is_over.store(true, Ordering::Relaxed);
+        ran
+    });
+    _ = ran.map(|ran| ran.code(70).stderr("gave two different runs").stderr("called write("));
+}
+
+fn no_program_outlives_a_killed_command() {
+    let Some(folder) = story("", "") else { return };
+    let folder = folder.path().canonicalize().unwrap();
+    let mut started = command(&folder, "exec --seed 1 --deadline 8000h -- sh -c");
+    started.arg("sleep 9000h & echo ready; while :; do sleep 1; done");
+    let mut child = started.stdout(Stdio::piped()).spawn().unwrap();
+    child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    let is_ours = |entry: &fs::DirEntry| fs::read_link(entry.path().join("cwd")).is_ok_and(|it| it == folder);
+    let running = || fs::read_dir("/proc").unwrap().flatten().filter(is_ours).count();
+    assert!(running() >= 4, "the command, its worker and two programs");
+    child.kill().and_then(|()| child.wait()).unwrap();
+    let has_ended = (0..6000).inspect(|_| thread::sleep(Duration::from_millis(10))).any(|_| running() == 0);
+    assert!(has_ended);
 }
 
 /// The example of the guide. `cargo xtask ci` says when it is skipped.
