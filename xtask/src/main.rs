@@ -8,6 +8,7 @@ mod builds;
 mod ci;
 mod conformance;
 mod costs;
+mod cpython;
 mod crosscheck;
 mod endurance;
 mod figure;
@@ -40,6 +41,7 @@ enum Command {
     Ci(ci::Ci),
     Conformance(conformance::Conformance),
     Costs(costs::Costs),
+    Cpython(cpython::Cpython),
     Crosscheck(crosscheck::Crosscheck),
     Endurance(endurance::Endurance),
     Figure(figure::Figure),
@@ -66,6 +68,7 @@ fn main() -> ExitCode {
         Command::Ci(ci) => ci.run(),
         Command::Conformance(conformance) => conformance.run(),
         Command::Costs(costs) => costs.run(),
+        Command::Cpython(cpython) => cpython.run(),
         Command::Crosscheck(crosscheck) => crosscheck.run(),
         Command::Endurance(endurance) => endurance.run(),
         Command::Figure(figure) => figure.run(),

@@ -19,6 +19,15 @@ pub(crate) fn build_debug() -> Result<PathBuf, String> {
     build_with(&[]).map(|()| target_directory().join("debug/stormglass"))
 }
 
+/// Returns the given program, or builds the command without built-in systems with the profile `release`.
+pub(crate) fn small(given: Option<&Path>) -> Result<PathBuf, String> {
+    match given {
+        Some(path) => fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display())),
+        None => build_with(&["--release", "--no-default-features"])
+            .map(|()| target_directory().join("release/stormglass")),
+    }
+}
+
 fn build_with(options: &[&str]) -> Result<(), String> {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["build", "--package", "stormglass", "--bin", "stormglass"]).args(options).current_dir(root());

@@ -9,6 +9,7 @@ mod growth;
 mod instructions;
 mod log;
 mod raft;
+mod servers;
 mod sim;
 
 use std::path::{Path, PathBuf};
@@ -32,6 +33,7 @@ enum What {
     Growth(growth::Growth),
     Log(log::Log),
     Raft(raft::Raft),
+    Servers(servers::Servers),
 }
 
 impl Bench {
@@ -43,6 +45,7 @@ impl Bench {
             What::Growth(growth) => growth.run(),
             What::Log(log) => log.run(),
             What::Raft(raft) => raft.run(),
+            What::Servers(servers) => servers.run(),
         }
     }
 }
