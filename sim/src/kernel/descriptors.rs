@@ -76,11 +76,17 @@ impl Numbers {
 }
 
 impl Process {
+    /// Returns its descriptors in ascending order.
+    pub(super) fn open_numbers(&self) -> Vec<c_int> {
+        let mut numbers: Vec<c_int> = self.descriptors.borrow().keys().copied().collect();
+        numbers.sort_unstable();
+        numbers
+    }
+
     /// Returns the lowest number from `least` on that this process does not use, or fails if it may open no more.
     pub(super) fn free_descriptor(&self, least: c_int) -> Result<c_int> {
         let descriptors = self.descriptors.borrow();
-        let taken = descriptors.range(least..).zip(least..).take_while(|((used, _), next)| *used == next);
-        let number = least + taken.count() as c_int;
+        let number = least + (least..).take_while(|number| descriptors.contains_key(number)).count() as c_int;
         // The numbers of a linked process have gaps that it cannot use.
         let used = if self.is_linked() { descriptors.len() as u64 } else { number as u64 };
         ensure(used < self.limits.open_files(), libc::EMFILE).map(|()| number)
@@ -94,6 +100,7 @@ impl Kernel {
     }
 
     /// Returns a descriptor. A real one that the test has open is left to Linux.
+    #[inline]
     pub(super) fn descriptor(&self, process: &Process, number: c_int) -> Result<Descriptor> {
         let of = |process: &Process| process.descriptors.borrow().get(&number).cloned();
         match of(process).or_else(|| of(&*self.owner(number)?)) {
@@ -141,7 +148,9 @@ impl Kernel {
     /// Closes the files of a process that has ended. Its numbers stay taken, since values that have left it may contain them.
     pub(super) fn close_all(&self, process: &Process) {
         let mut closed = Vec::new();
-        for descriptor in process.descriptors.borrow_mut().values_mut() {
+        for number in process.open_numbers() {
+            let mut descriptors = process.descriptors.borrow_mut();
+            let Some(descriptor) = descriptors.get_mut(&number) else { continue };
             // Others may still wake a runtime that is gone, and deregister from it.
             let device = match descriptor.file.kind {
                 Kind::Counter(_) | Kind::Epoll(_) => continue,
@@ -212,8 +221,9 @@ impl Caller<'_> {
         let range = first as u32..=last as u32;
         ensure(!range.is_empty(), libc::EINVAL)?;
         known_flags("close_range", flags as c_int, CLOSE_ON_EXEC)?;
-        let own: Vec<c_int> = self.process.descriptors.borrow().keys().copied().collect();
-        for number in own.into_iter().filter(|number| range.contains(&(*number as u32))) {
+        for number in
+            self.process.open_numbers().into_iter().filter(|number| range.contains(&(*number as u32)))
+        {
             match flags as c_int {
                 CLOSE_ON_EXEC => self.set_close_on_exec(number as u64, true)?,
                 _ => self.kernel.close(self.process, number)?,

@@ -100,8 +100,8 @@ impl Epoll {
 
     /// Returns the events of at most `room` ready files, as an array of `epoll_event`.
     fn collect(&self, room: usize) -> Vec<u8> {
-        let mut found = Vec::new();
         let candidates = self.ready.borrow().len();
+        let mut found = Vec::with_capacity(candidates.min(room) * size_of::<epoll_event>());
         for _ in 0..candidates {
             if found.len() == room * size_of::<epoll_event>() {
                 break;

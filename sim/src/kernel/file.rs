@@ -110,7 +110,10 @@ impl File {
     pub(crate) fn notify(&self, events: u32) {
         let mut others = Vec::new();
         let first = self.waiters.borrow_mut().take(&mut others);
-        first.into_iter().chain(others).for_each(Waker::wake);
+        match first {
+            Some(only) => only.wake(),
+            None => others.into_iter().for_each(Waker::wake),
+        }
         for interest in &*self.watchers.borrow() {
             interest.notify(events);
         }

@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 use std::time::Duration;
 
 use super::caller::Arguments;
-use super::failure::{Result, ensure, errno};
+use super::failure::{Result, ensure};
 
 /// The most bytes that one call transfers. Linux allows 2 GB; a caller must expect a short count anyway.
 pub(crate) const MAX_TRANSFER: usize = 1 << 30;
@@ -14,6 +14,12 @@ pub(crate) const MAX_TRANSFER: usize = 1 << 30;
 pub(crate) trait Memory {
     /// Appends `length` bytes from `address` to `bytes`.
     fn read(&self, address: u64, length: usize, bytes: &mut Vec<u8>) -> Result<()>;
+
+    /// Fills `bytes` from `address`.
+    fn read_into(&self, address: u64, bytes: &mut [u8]) -> Result<()> {
+        let mut read = Vec::new();
+        self.read(address, bytes.len(), &mut read).map(|()| bytes.copy_from_slice(&read))
+    }
 
     fn write(&self, address: u64, bytes: &[u8]) -> Result<()>;
 
@@ -88,12 +94,20 @@ pub(crate) fn total(buffers: &[Buffer]) -> usize {
 
 impl dyn Memory + '_ {
     pub(crate) fn bytes(&self, address: u64, length: usize) -> Result<Vec<u8>> {
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(length.min(1 << 16));
         self.read(address, length, &mut bytes).map(|()| bytes)
     }
 
     pub(crate) fn get<T: Plain>(&self, address: u64) -> Result<T> {
-        from_bytes(&self.bytes(address, size_of::<T>())?).map_or(errno(libc::EFAULT), Ok)
+        let mut value = MaybeUninit::<T>::zeroed();
+        // SAFETY: all its bytes are initialised, and any are valid.
+        unsafe {
+            self.read_into(
+                address,
+                std::slice::from_raw_parts_mut(value.as_mut_ptr().cast(), size_of::<T>()),
+            )?;
+            Ok(value.assume_init())
+        }
     }
 
     /// Returns the value at an address that may be null.

@@ -1,11 +1,11 @@
 //! Processes and their threads, as the kernel knows them.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::ffi::c_int;
 use std::rc::Rc;
 
 use libc::pid_t;
+use rustc_hash::FxHashMap;
 
 use super::descriptors::Descriptor;
 use super::file::{File, Kind};
@@ -27,7 +27,7 @@ pub(crate) struct Process {
     /// The arguments, each followed by a zero byte.
     pub(super) command_line: RefCell<Vec<u8>>,
     pub(super) family: Family,
-    pub(super) descriptors: RefCell<BTreeMap<c_int, Descriptor>>,
+    pub(super) descriptors: RefCell<FxHashMap<c_int, Descriptor>>,
     /// The working directory.
     pub(super) folder: RefCell<Place>,
     pub(super) umask: Cell<u32>,
@@ -135,7 +135,8 @@ impl Kernel {
             self.close_all(process);
         } else {
             self.leave_space(process);
-            for descriptor in process.descriptors.take().into_values() {
+            let (numbers, descriptors) = (process.open_numbers(), &mut process.descriptors.take());
+            for descriptor in numbers.iter().filter_map(|number| descriptors.remove(number)) {
                 self.files.closed(process, &descriptor.file);
             }
         }

@@ -160,6 +160,21 @@ impl WorldState {
         if self.net.addresses.is_empty() { standard_ip(node) } else { self.nodes[node.index()].ip }
     }
 
+    /// Returns one of the addresses of a node.
+    #[inline(always)]
+    pub(crate) fn ip_at(&self, node: NodeId, host: Host) -> IpAddr {
+        #[cold]
+        #[inline(never)]
+        fn unusual(world: &WorldState, node: NodeId, host: Host) -> IpAddr {
+            host.ip(world.ip_of(node))
+        }
+        if self.net.addresses.is_empty() && host == Host::PUBLIC {
+            standard_ip(node)
+        } else {
+            unusual(self, node, host)
+        }
+    }
+
     /// Returns the error for a name that no node has.
     ///
     /// # Panics

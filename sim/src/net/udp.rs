@@ -217,33 +217,36 @@ impl Future for Receiving<'_> {
 }
 
 /// Sends a datagram from a port of the running node.
-#[inline]
+#[inline(never)]
 fn send(bytes: &[u8], bound: &Bound, target: &SocketAddr) -> io::Result<usize> {
     if bytes.len() > LARGEST {
         return Err(errno(TOO_LARGE));
     }
-    CONTEXT.with(|context| {
-        if context.fenced.get() {
-            return Err(fenced_error());
-        }
-        let world = &mut *context.world.borrow_mut();
-        let from = context.node.get();
-        // A datagram to an unknown address is lost without an error, as on a real network.
-        let to = world.node_at(target.ip(), from);
-        if to.is_none() && is_for_all(target.ip()) {
-            return Err(for_all(*target));
-        }
-        if let Some(to) = to {
-            if to == from || bound.is_loopback {
-                return send_within_node(world, from, bytes, bound, target);
+    CONTEXT.with(
+        #[inline(always)]
+        |context| {
+            if context.fenced.get() {
+                return Err(fenced_error());
             }
-            let label = world.net.datagram_label();
-            let content = Content::Datagram { source: bound.number, target: target.port() };
-            let size = bytes.len() as u64;
-            world.transmit_with(from, to, label, content, size, |buffer| buffer.extend_from_slice(bytes));
-        }
-        Ok(bytes.len())
-    })
+            let world = &mut *context.world.borrow_mut();
+            let from = context.node.get();
+            // A datagram to an unknown address is lost without an error, as on a real network.
+            let to = world.node_at(target.ip(), from);
+            if to.is_none() && is_for_all(target.ip()) {
+                return Err(for_all(*target));
+            }
+            if let Some(to) = to {
+                if to == from || bound.is_loopback {
+                    return send_within_node(world, from, bytes, bound, target);
+                }
+                let label = world.net.datagram_label();
+                let content = Content::Datagram { source: bound.number, target: target.port() };
+                let size = bytes.len() as u64;
+                world.transmit_with(from, to, label, content, size, |buffer| buffer.extend_from_slice(bytes));
+            }
+            Ok(bytes.len())
+        },
+    )
 }
 
 /// Sends a datagram that cannot leave its node.
@@ -299,10 +302,12 @@ fn poll_receive<T>(
         |context| {
             let world = &mut *context.world.borrow_mut();
             let Some(port) = world.net.ports.get(bound.port) else { return Poll::Ready(Err(fenced_error())) };
-            let read = |message: &Message| (message.header.from, message.packet(), f(&message.payload));
-            if let Some((from, packet, result)) = world.net.messages.consume(&mut port.inbox, read) {
-                let ip = packet.route.from.ip(world.ip_of(from));
-                return Poll::Ready(Ok((result, SocketAddr::new(ip, packet.source))));
+            let read = |message: &Message| (message.header.from, message.source(), f(&message.payload));
+            if let Some((from, source, result)) = world.net.messages.consume(&mut port.inbox, read) {
+                return Poll::Ready(Ok((
+                    result,
+                    SocketAddr::new(world.ip_at(from, source.host), source.port),
+                )));
             }
             port.waiters.add(cx.waker());
             if port.is_refused {

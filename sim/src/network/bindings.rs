@@ -185,6 +185,10 @@ impl Bindings {
     ) -> Option<Role> {
         let score =
             |it: &Binding| Some(rank(it.role).filter(|_| it.scope.covers(ip))? * 4 + it.scope.precedence());
+        let holders = self.ports.get(&name)?;
+        if holders.others.is_empty() {
+            return score(&holders.first.binding).map(|_| holders.first.binding.role);
+        }
         let newest = self.of(name).filter(|it| score(it).is_some()).max_by_key(|it| score(it))?;
         if !newest.reuse.port {
             return Some(newest.role);

@@ -117,7 +117,27 @@ pub(crate) struct Message {
     pub(crate) payload: Buffer,
 }
 
+/// Where on its node a datagram comes from.
+#[derive(Clone, Copy)]
+pub(crate) struct Source {
+    pub(crate) host: Host,
+    pub(crate) port: u16,
+}
+
 impl Message {
+    #[inline(always)]
+    pub(crate) fn source(&self) -> Source {
+        #[cold]
+        #[inline(never)]
+        fn of_packet(message: &Message) -> Source {
+            Source { host: message.packet().route.from, port: message.packet().source }
+        }
+        match self.header.content {
+            Content::Datagram { source, .. } => Source { host: Host::PUBLIC, port: source },
+            _ => of_packet(self),
+        }
+    }
+
     /// Returns the headers of a datagram.
     #[inline]
     pub(crate) fn packet(&self) -> Packet {

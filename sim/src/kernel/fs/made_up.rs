@@ -250,7 +250,7 @@ impl Caller<'_> {
             ["exe"] if self.process.is_linked() => host::own_program().map(MadeUp::Link),
             ["exe"] => Some(MadeUp::Link(super::path::encode(&self.process.family.program.borrow()))),
             ["root"] => Some(MadeUp::Link("/".to_owned())),
-            ["fd"] => folder(self.process.descriptors.borrow().keys()),
+            ["fd"] => folder(self.process.open_numbers()),
             ["fd", number] => {
                 let number = number.parse().ok()?;
                 let path = match &self.process.descriptors.borrow().get(&number)?.file.kind {

@@ -132,8 +132,9 @@ impl Kernel {
         process.family.environment.replace(joined(program.environment));
         process.family.program.replace(program.file.path.clone());
         process.family.has_executed.set(true);
-        let descriptors = process.descriptors.borrow().clone();
-        for (number, _) in descriptors.into_iter().filter(|(_, descriptor)| descriptor.close_on_exec) {
+        let closes =
+            |number: &i32| process.descriptors.borrow().get(number).is_some_and(|it| it.close_on_exec);
+        for number in process.open_numbers().into_iter().filter(closes) {
             _ = self.close(process, number);
         }
         process.signals.reset_handlers(thread.tid, process.pid);

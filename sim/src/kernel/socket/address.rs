@@ -35,7 +35,8 @@ pub(crate) fn encode(address: SocketAddr, family: c_int) -> Vec<u8> {
     let port = address.port().to_be_bytes();
     let v6 = match address.ip() {
         IpAddr::V4(ip) if family != libc::AF_INET6 => {
-            return [&(libc::AF_INET as u16).to_ne_bytes()[..], &port, &ip.octets(), &[0; 8]].concat();
+            let ([a, b], [c, d]) = ((libc::AF_INET as u16).to_ne_bytes(), port);
+            return [[a, b, c, d], ip.octets(), [0; 4], [0; 4]].as_flattened().to_vec();
         }
         IpAddr::V4(ip) => ip.to_ipv6_mapped(),
         IpAddr::V6(ip) => ip,

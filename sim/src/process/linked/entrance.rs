@@ -55,7 +55,7 @@ pub(super) unsafe fn as_caller(call: impl AsyncFn(&Caller<'_>) -> Result) -> Res
     loop {
         let result = wait(call(&caller));
         // An allocator may hold its lock.
-        if result == Err(Failure::Native) {
+        if matches!(result, Err(Failure::Native)) {
             return result;
         }
         let was_interrupted = matches!(result, Err(Failure::Restart | Failure::Errno(libc::EINTR)));

@@ -37,6 +37,13 @@ impl Memory for OwnMemory<'_> {
         Ok(())
     }
 
+    fn read_into(&self, address: u64, bytes: &mut [u8]) -> Result<()> {
+        check(address)?;
+        // SAFETY: by the contract of `new`.
+        unsafe { bytes.as_mut_ptr().copy_from(address as *const u8, bytes.len()) };
+        Ok(())
+    }
+
     fn write(&self, address: u64, bytes: &[u8]) -> Result<()> {
         if !bytes.is_empty() {
             check(address)?;

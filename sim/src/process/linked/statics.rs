@@ -5,6 +5,7 @@
 
 use std::cell::RefCell;
 use std::ffi::{c_int, c_void};
+use std::mem::MaybeUninit;
 use std::ops::Range;
 
 use libc::{dl_phdr_info, size_t};
@@ -18,11 +19,15 @@ use crate::process::AnyMain;
 type Parts = Vec<(usize, usize)>;
 
 /// Static variables that are next to each other, and another content for them.
-#[derive(Clone)]
 struct Part {
     start: usize,
     content: Vec<u8>,
+    /// The lines that have ever differed between the two contents, in order. No two ranges touch.
+    changed: Vec<Range<usize>>,
 }
+
+/// The unit in which differences are noted, in bytes.
+const LINE: usize = 64;
 
 /// The static variables with which processes start.
 pub(super) struct Initial {
@@ -40,11 +45,67 @@ impl Part {
     fn in_place(memory: Range<usize>) -> Part {
         // SAFETY: callers name static variables, and no other thread runs.
         let content = unsafe { std::slice::from_raw_parts(memory.start as *const u8, memory.len()) };
-        Part { start: memory.start, content: content.to_vec() }
+        Part::new(memory.start, content.to_vec())
+    }
+
+    fn new(start: usize, content: Vec<u8>) -> Part {
+        // Enough for any ranges, since an exchange must not allocate.
+        Part { start, changed: Vec::with_capacity(content.len() / LINE / 2 + 2), content }
+    }
+
+    /// Swaps the content with another one. Few lines differ, and comparing the others is cheaper than swapping them.
+    fn exchange(&mut self, other: &mut [u8]) {
+        let (mut from, mut index, end) = (0, 0, other.len());
+        while from < end {
+            let next = self.changed.get(index).cloned().unwrap_or(end..end);
+            if self.content[from..next.start] == other[from..next.start] {
+                swap(&mut self.content[next.clone()], &mut other[next.clone()]);
+                (from, index) = (next.end, index + 1);
+            } else {
+                (from, index) = self.swap_new_line(other, from, index);
+            }
+        }
+    }
+
+    /// Swaps and notes the first line that differs from `from` on, which precedes the range at `index`. Returns where to continue.
+    #[cold]
+    fn swap_new_line(&mut self, other: &mut [u8], from: usize, mut index: usize) -> (usize, usize) {
+        let pairs = self.content[from..].chunks(LINE).zip(other[from..].chunks(LINE));
+        let start = from + LINE * pairs.take_while(|(one, other)| one == other).count();
+        let mut new = start..other.len().min(start + LINE);
+        if self.changed.get(index).is_some_and(|next| next.start == new.end) {
+            new.end = self.changed.remove(index).end;
+        }
+        swap(&mut self.content[new.clone()], &mut other[new.clone()]);
+        match self.changed[..index].last_mut().filter(|before| before.end == new.start) {
+            Some(before) => before.end = new.end,
+            None => {
+                self.changed.insert(index, new.clone());
+                index += 1;
+            }
+        }
+        (new.end, index)
     }
 
     fn memory(&self) -> Range<usize> {
         self.start..self.start + self.content.len()
+    }
+}
+
+/// Does what `swap_with_slice` does, which is many times slower in the unoptimised build that users' tests have.
+fn swap(one: &mut [u8], other: &mut [u8]) {
+    let mut room = [const { MaybeUninit::<u8>::uninit() }; 2048];
+    let mut done = 0;
+    while done < one.len() {
+        let length = (one.len() - done).min(room.len());
+        let (one, other) = (one[done..][..length].as_mut_ptr(), other[done..][..length].as_mut_ptr());
+        // SAFETY: three distinct ranges of at least this length.
+        unsafe {
+            one.copy_to_nonoverlapping(room.as_mut_ptr().cast(), length);
+            other.copy_to_nonoverlapping(one, length);
+            other.copy_from_nonoverlapping(room.as_ptr().cast(), length);
+        }
+        done += length;
     }
 }
 
@@ -53,7 +114,7 @@ fn leave_out(parts: &mut Vec<Part>, memory: &Range<usize>) {
     let Some(part) = parts.iter_mut().find(|part| part.memory().contains(&memory.start)) else { return };
     let content = part.content.split_off((memory.end - part.start).min(part.content.len()));
     part.content.truncate(memory.start - part.start);
-    parts.push(Part { start: memory.end, content });
+    parts.push(Part::new(memory.end, content));
 }
 
 impl Initial {
@@ -87,7 +148,7 @@ impl Initial {
 
     /// Returns the variables for a process that starts.
     pub(super) fn start(&self, main: &AnyMain) -> Statics {
-        let mut parts = self.parts.clone();
+        let mut parts = self.parts.iter().map(|part| Part::new(part.start, part.content.clone())).collect();
         self.inheritance
             .borrowed_by(main)
             .iter()
@@ -102,19 +163,14 @@ impl Statics {
         self.parts.borrow().iter().any(|part| part.memory().contains(&address))
     }
 
-    /// Swaps these variables with the active ones. Most blocks are equal, and comparing is cheaper than
-    /// swapping.
+    /// Swaps these variables with the active ones.
     pub(super) fn exchange(&self) {
-        const BLOCK: usize = 1024;
-        for Part { start, content } in &mut *self.parts.borrow_mut() {
+        for part in &mut *self.parts.borrow_mut() {
             // SAFETY: the part is writable memory of this program. No other thread runs, and this function uses no static
             // variable.
-            let in_place = unsafe { std::slice::from_raw_parts_mut(*start as *mut u8, content.len()) };
-            for (one, other) in in_place.chunks_mut(BLOCK).zip(content.chunks_mut(BLOCK)) {
-                if one != other {
-                    one.swap_with_slice(other);
-                }
-            }
+            part.exchange(unsafe {
+                std::slice::from_raw_parts_mut(part.start as *mut u8, part.content.len())
+            });
         }
     }
 }
@@ -162,4 +218,27 @@ unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, search: *mut 
         }
     }
     (*objects == Objects::Program).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::random::mix;
+
+    #[test]
+    fn an_exchange_swaps_everything_and_does_not_allocate() {
+        for length in [1, 64, 65, 1000, 4096] {
+            let (mut part, mut other) = (Part::new(0, vec![0; length]), vec![0; length]);
+            let room = part.changed.capacity();
+            for round in 0..400_u64 {
+                for change in 0..mix(round) % 4 {
+                    other[mix(round << 8 | change) as usize % length] = round as u8;
+                }
+                let expected = (other.clone(), part.content.clone());
+                part.exchange(&mut other);
+                assert_eq!((part.content.clone(), other.clone()), expected, "{length} bytes, round {round}");
+            }
+            assert_eq!(part.changed.capacity(), room);
+        }
+    }
 }
