@@ -177,6 +177,7 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
     };
     let (seed, bug, shared) = (unit.seed, unit.bug.clone(), record.clone());
     let mut sim = new_sim(config);
+    sim.without_backtraces();
     sim.output(Output::Labelled);
     if let Some(folder) = &unit.cores {
         process::write_cores_to(folder);

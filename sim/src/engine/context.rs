@@ -43,6 +43,8 @@ pub(crate) struct ThreadContext {
     pub(crate) watchers_due: Cell<bool>,
     /// Whether there is a function that crashes nodes at crash points.
     pub(crate) has_crash_points: Cell<bool>,
+    /// Whether a panic has a backtrace.
+    pub(crate) has_backtraces: Cell<bool>,
     /// Whether a scheduling strategy is in control.
     pub(crate) has_strategy: Cell<bool>,
     /// Whether the running step has read or changed state that nodes share, and so can depend on the order of
@@ -108,6 +110,7 @@ thread_local! {
             stop: Cell::new(false),
             watchers_due: Cell::new(false),
             has_crash_points: Cell::new(false),
+            has_backtraces: Cell::new(true),
             has_strategy: Cell::new(false),
             shared_access: Cell::new(false),
             buffer: Cell::new(None),

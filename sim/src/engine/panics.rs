@@ -5,7 +5,7 @@ use std::backtrace::Backtrace;
 use std::cell::RefCell;
 use std::sync::OnceLock;
 
-use crate::engine::is_simulated;
+use crate::engine::{CONTEXT, is_simulated};
 use crate::guard;
 
 /// The location and backtrace of a panic, recorded by the panic hook.
@@ -28,7 +28,9 @@ pub(crate) fn install() {
             return PREVIOUS.wait()(info);
         }
         let location = info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string);
-        let backtrace = guard::without_forks(|| Backtrace::force_capture().to_string());
+        let capture = || guard::without_forks(|| Backtrace::force_capture().to_string());
+        let backtrace =
+            CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();
         NOTE.with(|note| note.replace(Some(Note { location, backtrace })));
     });
 }

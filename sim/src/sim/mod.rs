@@ -87,6 +87,7 @@ impl Sim {
             context.stop.set(false);
             context.watchers_due.set(false);
             context.has_crash_points.set(false);
+            context.has_backtraces.set(true);
             context.fenced.set(false);
             context.host.set(None);
             context.woken.borrow_mut().clear();
@@ -109,6 +110,11 @@ impl Sim {
             steps_at_once: config.max_steps_at_once,
         };
         Sim { seed, limits, here: PhantomData }
+    }
+
+    /// Leaves the backtraces of panics empty. The first one of a process takes longer than most runs.
+    pub fn without_backtraces(&mut self) {
+        CONTEXT.with(|context| context.has_backtraces.set(false));
     }
 
     /// Runs the world until the future that `f` returns completes, or until a finding. The nodes then stop
