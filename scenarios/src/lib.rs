@@ -70,6 +70,8 @@ pub use stormglass_labs as labs;
 /// | `timeout = "2m"` | 30 s | the processor time after which a run hangs |
 /// | `shrink = "5s"` | 30 s | the real time for reducing a failure |
 /// | `corpus = "seeds"` | `stormglass-corpus` | the folder of the package in which failures are kept |
+/// | `sometimes = ["a restart"]` | | events of [`Stage::sometimes`]: the test fails if none of its seeds has one |
+/// | `catches = ["no-sync"]`, `tolerates = […]` | | planted bugs and harmless variants, for the command `bugs` |
 /// | `native = true` | `false` | all code uses only [`sim`]: no processes, tokio or blocking. Faster, and needed by `explore` |
 ///
 /// Each seed runs in another process, so the function cannot change the memory of the test. With `#[should_panic]` a failure is

@@ -9,7 +9,8 @@ use super::run;
 #[test]
 fn a_story_runs_in_a_campaign() {
     let folder = tempfile::tempdir().unwrap();
-    let listed = run(folder.path(), &["stormglass", "list"]).has(0, &["story/failing/a_put_is_durable"]);
+    let listed =
+        run(folder.path(), &["stormglass", "list", "--quiet"]).has(0, &["story/failing/a_put_is_durable"]);
     assert!(!listed.text.contains("clients_must_finish"), "it is expected to fail");
     let words = ["stormglass", "fuzz", "story/passing/nodes", "--from", "0", "--seeds", "4", "--json", "-"];
     let result: Value = serde_json::from_str(&run(folder.path(), &words).has(0, &[]).stdout).unwrap();

@@ -89,6 +89,12 @@ async fn inconclusive_runs_are_no_pass(stage: Stage) {
     stage.inconclusive("too many faults").await;
 }
 
+#[story(seeds = 3, sometimes = ["a restart", "an election"])]
+#[should_panic(expected = "UNDECIDED: never seen in 3 runs: an election")]
+async fn declared_events_must_occur(stage: Stage) {
+    stage.sometimes("a restart");
+}
+
 #[story(seeds = 1, native = true)]
 #[should_panic(expected = "remove `native = true`")]
 async fn a_native_story_has_no_processes(stage: Stage) {

@@ -257,7 +257,9 @@ fn calls_of_the_test(run: &Run<'_, '_>) -> Vec<Step> {
         let [index, cause] = [pair[0], pair[1]].map(|index| &trace.events[index]);
         let is_call =
             (index.kind, cause.kind) == (Kind::Run, Kind::Run) && index.node != 0 && cause.node == 0;
-        if !is_call || cause.at == 0 {
+        let starts_it =
+            || trace.events[pair[1]..pair[0]].iter().any(|it| it.kind == Kind::Node && it.node == index.node);
+        if !is_call || cause.at == 0 || starts_it() {
             return None;
         }
         let waited = index.at - cause.at;

@@ -34,6 +34,8 @@ impl StoryTest {
             // Otherwise the word is a filter for tests.
             && command.first().is_some_and(|word| !word.as_bytes().starts_with(b"-"))
         {
+            // `cargo test -q` adds this for the test runner.
+            let command = command.strip_suffix(&["--quiet".into()]).unwrap_or(command);
             let mut again = Command::new(std::env::current_exe().unwrap_or_else(|_| name.into()));
             self.program.pass(&mut again, command);
             let error = CommandError::Internal(format!("cannot start this program again: {}", again.exec()));

@@ -21,6 +21,9 @@ pub struct Settings {
     limit: Option<Duration>,
     epoch: Option<Duration>,
     native: bool,
+    catches: Vec<&'static str>,
+    tolerates: Vec<&'static str>,
+    sometimes: Vec<&'static str>,
     /// What is wrong with the first invalid argument.
     error: Option<String>,
 }
@@ -37,6 +40,9 @@ impl Default for Settings {
             limit: None,
             epoch: None,
             native: false,
+            catches: Vec::new(),
+            tolerates: Vec::new(),
+            sometimes: Vec::new(),
             error: None,
         }
     }
@@ -89,6 +95,21 @@ impl Settings {
         Settings { native, ..self }
     }
 
+    /// See [`Story::catches`].
+    pub fn catches(self, bugs: impl IntoIterator<Item = &'static str>) -> Settings {
+        Settings { catches: Vec::from_iter(bugs), ..self }
+    }
+
+    /// See [`Story::tolerates`].
+    pub fn tolerates(self, variants: impl IntoIterator<Item = &'static str>) -> Settings {
+        Settings { tolerates: Vec::from_iter(variants), ..self }
+    }
+
+    /// See [`Story::sometimes`].
+    pub fn sometimes(self, events: impl IntoIterator<Item = &'static str>) -> Settings {
+        Settings { sometimes: Vec::from_iter(events), ..self }
+    }
+
     fn set<T>(mut self, name: &str, value: Result<T, String>, set: fn(&mut Settings, T)) -> Settings {
         match value {
             Ok(value) => set(&mut self, value),
@@ -105,7 +126,12 @@ impl Settings {
         !self.native
     }
 
-    pub(super) fn apply(&self, mut story: Story) -> Story {
+    pub(super) fn apply(&self, story: Story) -> Story {
+        let story = story
+            .catches(self.catches.clone())
+            .tolerates(self.tolerates.clone())
+            .min_seeds(self.seeds.max(2));
+        let mut story = self.sometimes.iter().copied().fold(story, Story::sometimes);
         if let Some(limit) = self.limit {
             story = story.limit(limit);
         }
