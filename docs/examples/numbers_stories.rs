@@ -1,12 +1,11 @@
-// The guide's `examples/stories.rs`. It is included by examples that define the module `numbers`.
+// The guide's `tests/numbers.rs`, which has no `#[ignore]`. It is included by modules that define `numbers`.
 
-use std::process::ExitCode;
 use std::time::Duration;
 
 use stormglass::checker::{Model, Next, Phrase};
 use stormglass::sim::net::Latency;
 use stormglass::sim::{NodeId, rand, time};
-use stormglass::{Stage, Story, Weather};
+use stormglass::{Stage, Weather};
 
 /// Each draw returns the next number. The state is the last number that was given.
 struct Dispenser;
@@ -41,18 +40,12 @@ impl Model for Dispenser {
 /// Three clients with twenty tickets each.
 fn clients(stage: &Stage) -> Vec<NodeId> {
     let history = stage.history(Dispenser);
-    let client = |client: u64| {
-        let name = format!("c{client}");
-        let (history, tickets) = (history.clone(), stage.each(&name, 100 * client..100 * client + 20));
-        stage.client(&name.clone(), async move {
-            for ticket in tickets {
-                let drawn = async { Some(numbers::draw("dispenser:7000", ticket).await) };
-                history.record(&name, Draw, drawn).await;
-                time::sleep(Duration::from_millis(rand::below(100))).await;
-            }
-        })
-    };
-    (0..3).map(client).collect()
+    stage.clients(3, 20, async move |mut me| {
+        while me.next_step().await.is_some() {
+            let drawn = async { Some(numbers::draw("dispenser:7000", rand::random_u64()).await) };
+            history.record(me.name(), Draw, drawn).await;
+        }
+    })
 }
 
 /// A slow disk: a long sync can be interrupted.
@@ -61,13 +54,14 @@ fn slow_disk(stage: &Stage, node: NodeId) {
     stage.world().disk(node, |disk| disk.configure(|config| config.sync = sync));
 }
 
+#[stormglass::story(native = true)]
+#[ignore = "the commands of the guide run it"]
 async fn no_number_twice(stage: Stage) {
     let dispenser = stage.world().node("dispenser", numbers::dispenser);
     slow_disk(&stage, dispenser);
     let clients = clients(&stage);
     let weather = Weather::lasting(Duration::from_secs(1), Duration::from_secs(5));
     stage.storm(weather.every_kind().links().power_losses(), &[dispenser], &clients).await;
-    stage.clients_finish(Duration::from_secs(60)).await;
 }
 
 /// Restarts a server whose disk failed, as a new process that reads what is on the disk.
@@ -77,19 +71,12 @@ async fn keep_running() {
     }
 }
 
+#[stormglass::story(native = true)]
+#[ignore = "the commands of the guide run it"]
 async fn bad_disks(stage: Stage) {
     let dispenser = stage.world().node("dispenser", keep_running);
     slow_disk(&stage, dispenser);
     let clients = clients(&stage);
     let weather = Weather::lasting(Duration::from_secs(1), Duration::from_secs(5));
     stage.storm(weather.every_kind().links().power_losses().disks(), &[dispenser], &clients).await;
-    stage.clients_finish(Duration::from_secs(60)).await;
-}
-
-fn main() -> ExitCode {
-    let claim = "Draws have the numbers 1, 2, 3, each once";
-    stormglass::cli(vec![
-        Story::new("numbers/once", claim, no_number_twice),
-        Story::new("numbers/bad_disks", claim, bad_disks),
-    ])
 }

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use stormglass::sim::{World, time};
+use stormglass::{Stage, Weather};
 
 /// Visits the server in a loop. Each number must be higher than the last one.
 async fn visitor() {
@@ -19,13 +19,11 @@ async fn visitor() {
     }
 }
 
-async fn power_losses(world: World) {
-    let server = world.process("server", visits::serve);
-    world.process("visitor", visitor);
-    for _ in 0..5 {
-        time::sleep(Duration::from_secs(1)).await;
-        world.power_off(server);
-        time::sleep(Duration::from_secs(1)).await;
-        world.restart(server);
-    }
+#[stormglass::story]
+#[ignore = "another test runs it"]
+async fn no_number_is_given_twice(stage: Stage) {
+    let server = stage.world().process("server", visits::serve);
+    let client = stage.world().process("visitor", visitor);
+    let weather = Weather::lasting(Duration::from_secs(1), Duration::from_secs(10));
+    stage.storm(weather.links().power_losses(), &[server], &[client]).await;
 }

@@ -2,65 +2,6 @@
 
 use super::{as_written, fixed};
 
-mod readme {
-    use std::time::Duration;
-    use stormglass::sim::Ratio;
-    use stormglass::sim::net::{LinkConfig, UdpSocket};
-    use stormglass::sim::time::timeout;
-    use stormglass::{Seeds, check};
-
-    #[test]
-    #[should_panic(expected = "no reply within a second")]
-    fn an_echo_arrives_within_a_second() {
-        check(Seeds::fresh(200), |world| async move {
-            world.links(LinkConfig::default().loss(Ratio::percent(5)));
-            world.node("echo", || async {
-                let socket = UdpSocket::bind("0.0.0.0:7").await?;
-                let mut buffer = [0; 64];
-                loop {
-                    let (length, from) = socket.recv_from(&mut buffer).await?;
-                    socket.send_to(&buffer[..length], from).await?;
-                }
-                #[expect(unreachable_code, reason = "names the type of error")]
-                Ok::<(), std::io::Error>(())
-            });
-            let socket = UdpSocket::bind("0.0.0.0:0").await.unwrap();
-            socket.send_to(b"hello", "echo:7").await.unwrap();
-            let reply = timeout(Duration::from_secs(1), socket.recv(&mut [0; 64])).await;
-            assert!(reply.is_ok(), "no reply within a second");
-        });
-    }
-}
-
-mod first_test {
-    use super::fixed as turnstile;
-    use stormglass::sim::net::LinkConfig;
-    use stormglass::sim::{Ratio, World};
-    use stormglass::{Seeds, check};
-
-    async fn twenty_visitors(world: World) {
-        world.links(LinkConfig::default().loss(Ratio::percent(2)));
-        world.node("counter", turnstile::counter);
-        let gate = world.node("gate", std::future::pending::<()>);
-        let visitors = async {
-            for visitor in 1..=20 {
-                assert_eq!(turnstile::enter("counter:7000").await, visitor);
-            }
-        };
-        world.spawn_on(gate, visitors).await.unwrap();
-    }
-
-    #[test]
-    fn every_visitor_is_counted_once() {
-        check(Seeds::fresh(200), twenty_visitors);
-    }
-
-    #[test]
-    fn a_lost_reply_is_no_second_visitor() {
-        check(Seeds::one(0xd6e55910), twenty_visitors);
-    }
-}
-
 mod a_seed_fails {
     use super::as_written as turnstile;
     use stormglass::sim::net::LinkConfig;

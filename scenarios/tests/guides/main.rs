@@ -13,6 +13,29 @@ pub mod as_written;
 #[path = "../../../docs/examples/turnstile_fixed.rs"]
 pub mod fixed;
 
+#[path = "../../../docs/examples/numbers.rs"]
+pub mod dispenser;
+#[path = "../../../docs/examples/numbers_fixed.rs"]
+pub mod fixed_dispenser;
+
+// The test programs of the guides, before and after their fixes.
+mod counted_once {
+    use super::as_written as turnstile;
+    include!("../../../docs/examples/turnstile_test.rs");
+}
+mod counted_once_fixed {
+    use super::fixed as turnstile;
+    include!("../../../docs/examples/turnstile_test.rs");
+}
+mod numbers {
+    use super::dispenser as numbers;
+    include!("../../../docs/examples/numbers_stories.rs");
+}
+mod numbers_fixed {
+    use super::fixed_dispenser as numbers;
+    include!("../../../docs/examples/numbers_stories.rs");
+}
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("a folder of the workspace").to_owned()
 }
@@ -42,15 +65,17 @@ fn blocks<'a>(guide: &'a str, language: &str) -> Vec<&'a str> {
     after.map(|rest| &rest[..rest.find("```").expect("a block is closed")]).collect()
 }
 
-/// The code without indentation, empty lines, and the attribute of tests that fail on purpose.
+/// The code without indentation, empty lines, and the attributes of tests that fail on purpose.
 fn bare(code: &str) -> String {
-    code.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("#[should_panic")).fold(
-        String::from("\n"),
-        |mut text, line| {
+    code.lines()
+        .map(str::trim)
+        .filter(|line| {
+            !line.is_empty() && !line.starts_with("#[should_panic") && !line.starts_with("#[ignore")
+        })
+        .fold(String::from("\n"), |mut text, line| {
             writeln!(text, "{line}").expect("memory");
             text
-        },
-    )
+        })
 }
 
 #[test]
@@ -58,7 +83,7 @@ fn every_snippet_of_a_guide_is_compiled() {
     let compiled = [
         "scenarios/tests/guides/code.rs",
         "docs/examples/turnstile.rs",
-        "scenarios/examples/turnstile.rs",
+        "docs/examples/turnstile_test.rs",
         "docs/examples/turnstile_fixed.rs",
         "docs/examples/numbers.rs",
         "docs/examples/numbers_fixed.rs",
@@ -66,9 +91,7 @@ fn every_snippet_of_a_guide_is_compiled() {
         "scenarios/examples/own_raft/main.rs",
         "docs/examples/visits.rs",
         "docs/examples/visits_fixed.rs",
-        "docs/examples/visits_stories.rs",
         "docs/examples/visits_test.rs",
-        "services/tests/worlds/guide.rs",
         "systems/counter/src/protocol.rs",
         "systems/counter/src/spec.rs",
         "systems/counter/src/bugs.rs",
