@@ -82,11 +82,11 @@ fn redis() -> Workload {
         name: "Redis with a replica, one restart, 1000 writes",
         seconds: 60,
         servers: vec![
-            server("db1", primary, &[Outage { from: 15, until: 18 }]),
+            server("db1", primary, &[Outage { from: 22, until: 25 }]),
             server("db2", "redis-server --protected-mode no --replicaof db1 6379", &[]),
         ],
         client: "set -e; sleep 3; redis-cli -h db1 -r 1000 -i 0.002 incr n | tail -n 1; redis-cli -h db1 bgrewriteaof; \
-                 sleep 25; redis-cli -h db2 get n | grep 1000",
+                 sleep 30; redis-cli -h db2 get n | grep 1000",
     }
 }
 
