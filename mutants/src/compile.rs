@@ -23,6 +23,13 @@ pub(crate) struct Built {
     pub(crate) sources: BTreeSet<String>,
 }
 
+/// What cargo has built.
+struct Compiled {
+    program: PathBuf,
+    /// The dep-info files that list its sources.
+    lists: Vec<PathBuf>,
+}
+
 /// Builds the program.
 ///
 /// Compiler errors point at the mutants to drop: a first build finds the type errors, a second the borrow
@@ -46,10 +53,11 @@ pub(crate) fn program(request: &Request, workspace: &Workspace, crates: &[Crate]
         eprintln!("stormglass: compiles {} mutants", mutants.len() - dropped.len());
         let (copies, parts) = copy(workspace, crates, &dropped)?;
         let errors = match build(request, crates, &copies)? {
-            Ok(program) => {
+            Ok(Compiled { program, lists }) => {
                 let text = serde_json::to_vec(&identities).map_err(|error| error.to_string())?;
                 fs::write(&known, text).map_err(|error| cannot_write(&known, &error))?;
-                let sources = sources(&program, &output.join("copy"))?;
+                let sources = lists.iter().map(|list| sources(list, &output.join("copy")));
+                let sources = sources.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect();
                 return Ok(Built { program: keep(&output, &program)?, dropped, sources });
             }
             Err(errors) => errors,
@@ -99,7 +107,7 @@ fn build(
     request: &Request,
     crates: &[Crate],
     copies: &[Copied],
-) -> Result<Result<PathBuf, Vec<Diagnostic>>, String> {
+) -> Result<Result<Compiled, Vec<Diagnostic>>, String> {
     let mut command = cargo();
     command.args(if request.is_test { &["test", "--no-run"][..] } else { &["build"] });
     let target = if request.kind == "lib" {
@@ -116,17 +124,25 @@ fn build(
     command.args(&request.arguments).current_dir(&request.folder).stdout(Stdio::piped());
     command.env("RUSTC_WRAPPER", wrapper).env(wrapper::VARIABLE, copies);
     let mut child = command.spawn().map_err(|error| format!("cargo does not start: {error}"))?;
-    let (mut program, mut errors) = (None, Vec::new());
+    let (mut program, mut errors, mut lists) = (None, Vec::new(), Vec::new());
     for line in child.stdout.take().map(BufReader::new).into_iter().flat_map(BufRead::lines) {
         let line = line.map_err(|error| format!("cargo: {error}"))?;
         // Build scripts may print other lines.
         let Ok(message) = serde_json::from_str::<Message>(&line) else { continue };
-        program = message.executable.clone().or(program);
+        // For a test, cargo also builds the programs of its package.
+        program = message.executable.clone().filter(|_| message.profile.test == request.is_test).or(program);
+        // The list of a test does not have the sources of its libraries.
+        lists.extend(
+            message.filenames.iter().filter(|_| request.is_test).filter_map(|file| list_of_library(file)),
+        );
         errors.extend(message.error());
     }
     let status = child.wait().map_err(|error| format!("cargo: {error}"))?;
     match program.filter(|_| status.success()) {
-        Some(program) => Ok(Ok(program)),
+        Some(program) => {
+            lists.push(program.with_extension("d"));
+            Ok(Ok(Compiled { program, lists }))
+        }
         None if errors.is_empty() => Err(format!("cargo could not build the program ({status})")),
         None => Ok(Err(errors)),
     }
@@ -145,10 +161,15 @@ fn settings(arguments: &[String], package: &str) -> Vec<String> {
     settings
 }
 
-/// Returns the copied files that the program was built from, as workspace paths, from cargo's dep-info file.
-fn sources(program: &Path, copy: &Path) -> Result<BTreeSet<String>, String> {
-    let list = program.with_extension("d");
-    let text = fs::read_to_string(&list).map_err(|error| format!("{}: {error}", list.display()))?;
+/// Returns the dep-info file of a library.
+fn list_of_library(file: &Path) -> Option<PathBuf> {
+    let name = file.file_name()?.to_str()?.strip_prefix("lib")?.strip_suffix(".rlib")?;
+    Some(file.with_file_name(format!("{name}.d")))
+}
+
+/// Returns the copied files in a dep-info file, as workspace paths.
+fn sources(list: &Path, copy: &Path) -> Result<BTreeSet<String>, String> {
+    let text = fs::read_to_string(list).map_err(|error| format!("{}: {error}", list.display()))?;
     let files = text.replace("\\ ", "\0");
     let files = files.split_whitespace().map(|file| PathBuf::from(file.replace('\0', " ")));
     Ok(files.filter_map(|file| Some(file.strip_prefix(copy).ok()?.to_string_lossy().into_owned())).collect())
@@ -180,7 +201,8 @@ mod tests {
         fs::create_dir_all(&folder).unwrap();
         let list = "/t/debug/kv: /t/copy/src/lib.rs /t/copy/src/two\\ words.rs /ws/src/main.rs\n";
         fs::write(folder.join("kv.d"), list).unwrap();
-        let found = sources(&folder.join("kv"), Path::new("/t/copy")).unwrap();
+        let found =
+            sources(&list_of_library(&folder.join("libkv.rlib")).unwrap(), Path::new("/t/copy")).unwrap();
         fs::remove_dir_all(folder).unwrap();
         assert_eq!(found.iter().map(String::as_str).collect::<Vec<_>>(), ["src/lib.rs", "src/two words.rs"]);
     }

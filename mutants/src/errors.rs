@@ -17,6 +17,16 @@ pub(crate) struct Message {
     message: Option<Diagnostic>,
     #[serde(default)]
     pub(crate) executable: Option<PathBuf>,
+    /// What the compiler has written.
+    #[serde(default)]
+    pub(crate) filenames: Vec<PathBuf>,
+    #[serde(default)]
+    pub(crate) profile: Profile,
+}
+
+#[derive(Default, Deserialize)]
+pub(crate) struct Profile {
+    pub(crate) test: bool,
 }
 
 #[derive(Deserialize)]
