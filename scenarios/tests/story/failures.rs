@@ -26,7 +26,11 @@ fn a_failure_is_reduced_explained_and_kept() {
 
     let again = test(&[]).has(FAILED, &[&format!("-- stormglass replay {file}")]);
     assert_eq!(again.after("NOT LINEARIZABLE"), first.after("NOT LINEARIZABLE"));
-    run(folder.path(), &["stormglass", "replay", file]).has(1, &[first.after("NOT LINEARIZABLE")]);
+    let link = folder.path().join("link");
+    std::os::unix::fs::symlink("trace", &link).unwrap();
+    run(folder.path(), &["stormglass", "replay", file, "--trace", "link"])
+        .has(1, &[first.after("NOT LINEARIZABLE")]);
+    assert!(link.is_symlink() && fs::read_to_string(link).unwrap().contains("power off"));
     let by_seed = [variable];
     test(&by_seed).has(FAILED, &[first.after("NOT LINEARIZABLE")]);
     test(&["SYNCS_FOLDER=1"]).has(0, &["1 passed"]);

@@ -78,20 +78,25 @@ fn with_trace(
     run: &dyn Fn(Unit) -> Result<Outcome, CommandError>,
 ) -> Result<(Outcome, Option<String>), CommandError> {
     let folder = tempfile::tempdir()?;
-    let file = match path {
-        Some(path) if !is_stdout(path) => std::path::absolute(path)?,
-        _ => folder.path().join("trace.jsonl"),
-    };
-    // Remove an older trace, which would be mistaken for this run's if the process dies.
-    _ = fs::remove_file(&file);
+    let file = folder.path().join("trace.jsonl");
     let outcome = run(Unit { trace: Some(file.clone()), ..unit })?;
     let trace = match fs::read_to_string(&file) {
         Ok(trace) => Some(trace),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
         Err(error) => return Err(CommandError::Internal(format!("{}: {error}", file.display()))),
     };
-    if let (Some(path), Some(trace)) = (path.filter(|path| is_stdout(path)), &trace) {
-        write_output(path, trace.as_bytes())?;
+    match (path, &trace) {
+        (Some(path), Some(trace)) => {
+            write_output(path, trace.as_bytes()).map_err(|error| match is_stdout(path) {
+                true => error.into(),
+                false => CommandError::Internal(format!("{}: {error}", path.display())),
+            })?
+        }
+        // An older trace would be mistaken for this run's. A link or a device is not one.
+        (Some(path), None) if !is_stdout(path) && fs::symlink_metadata(path).is_ok_and(|it| it.is_file()) => {
+            _ = fs::remove_file(path);
+        }
+        _ => {}
     }
     Ok((outcome, trace))
 }
