@@ -38,7 +38,7 @@ struct Node {
     first_echo: Option<Value>,
     /// Elements or deltas, by their identity.
     set: BTreeMap<String, Value>,
-    /// The clients' requests, by the number of the message to the service.
+    /// Client requests that wait for a service's reply, by the `msg_id` of this node's request to that service.
     waiting: BTreeMap<u64, (Value, Waiting)>,
 }
 

@@ -115,7 +115,8 @@ impl State {
         Status { term: self.durable.term, leads: self.leads(), log_bytes }
     }
 
-    /// Returns numbers that change whenever the durable state does: its last entry determines a log.
+    /// Returns a fingerprint of the durable state, to detect changes. Two Raft logs with the same last index and term are
+    /// equal, so the other entries are left out.
     pub(crate) fn summary(&self) -> [u64; 5] {
         let voted_for = self.durable.voted_for.map_or(0, |voted| voted as u64 + 1);
         [self.durable.term, voted_for, self.durable.snapshot.index, self.last_index(), self.last_term()]

@@ -21,7 +21,7 @@ pub(crate) fn collect_with(sink: Sink) {
     SINK.get_or_init(|| sink);
 }
 
-/// Hands what the running node writes to its world, or else prints it.
+/// Passes the running node's stdout or stderr to its world. Prints it directly if no world takes it.
 pub(crate) fn write(stream: Standard, bytes: &[u8]) {
     super::suspend(|| {
         if !SINK.get().is_some_and(|sink| sink(stream, bytes)) {

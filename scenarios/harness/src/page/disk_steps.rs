@@ -13,7 +13,8 @@ const PAUSE: u64 = 50_000_000;
 /// The most losses that are told of one power loss.
 const LOSSES: usize = 4;
 
-/// Returns a step for each loss, and for each series of operations during which its node did nothing else.
+/// Returns the page's rows about disks: one for each piece of data that a power loss took, and one for each uninterrupted
+/// series of a node's disk operations.
 pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
     let trace = run.trace;
     let mut steps: Vec<Step> = Vec::new();

@@ -181,7 +181,7 @@ enum Form {
     Debug,
     /// That of calls in a trace, `key "x", owner {number 7}`. A long list of small numbers is one of bytes.
     Payload,
-    /// The same without the names of inner fields that hold strings, ids or further fields.
+    /// A shorter [`Payload`](Self::Payload): nested strings, ids and structs are shown without their field names.
     BarePayload,
 }
 

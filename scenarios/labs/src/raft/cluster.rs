@@ -47,7 +47,7 @@ impl Deref for Cluster {
 }
 
 impl Implementation {
-    /// Starts servers, which make a snapshot after this many entries.
+    /// Starts a cluster of this implementation, with the given number of log entries between two snapshots.
     pub(super) fn cluster(
         self,
         stage: &Stage,

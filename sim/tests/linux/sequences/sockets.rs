@@ -5,7 +5,7 @@ use libc::*;
 use super::table::{Kind, Slot, Table, brief, said};
 use crate::sockets::socket::{Address, Socket};
 
-/// Binds a socket to a free port by its number, so that it keeps the port when it disconnects.
+/// Binds a socket to a free port, which it names explicitly: after binding port 0, Linux releases the port on disconnect.
 fn bound(create: fn() -> Socket) -> Socket {
     let attempts = std::iter::repeat_with(|| (create().at("127.0.0.1").name(), create())).take(100);
     attempts.filter_map(|(free, socket)| socket.bind(&free).ok().map(|_| socket)).next().expect("a free port")

@@ -96,7 +96,7 @@ impl Table {
         self.slots[index].clone()
     }
 
-    /// Returns this many slots that are free, if there are any.
+    /// Returns the indices of `N` free slots; `None` if fewer are free.
     pub(super) fn free<const N: usize>(&self) -> Option<[usize; N]> {
         (0..SLOTS).filter(|&index| self.slots[index].is_none()).take(N).collect::<Vec<_>>().try_into().ok()
     }
