@@ -194,7 +194,7 @@ pub mod chance {
     pub type Witness = DecisionListener;
 }
 
-/// Coverage of a run: the states and messages that followed each other, for campaigns that look for new sequences.
+/// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.
 pub mod coverage {
     pub use crate::engine::coverage::passed;
 }

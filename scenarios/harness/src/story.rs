@@ -191,6 +191,9 @@ impl Story {
     }
 
     pub(crate) fn run(&self, stage: Stage) -> LocalBoxFuture<'static, ()> {
+        if self.requires_fair_schedule {
+            stage.use_fair_schedule();
+        }
         (self.run)(stage)
     }
 }

@@ -85,6 +85,8 @@ pub(crate) enum RandomStream<'a> {
     Weather(&'a str),
     /// `lies/FROM>TO`: what a Byzantine node tells another, message by message.
     Lie { from: &'a str, to: &'a str },
+    /// `switches/NODE/NUMBER`: whether a thread is preempted, each time, and for how long.
+    Switches(&'a str),
     /// A stream of the simulator, or one that a story opened for its workload.
     Other(StreamName<'a>),
 }
@@ -99,6 +101,9 @@ impl<'a> From<&'a str> for RandomStream<'a> {
                 "servers" => RandomStream::Servers,
                 _ => step.strip_prefix("faults/").map_or(RandomStream::Step(step), RandomStream::StoryFault),
             };
+        }
+        if let Some(thread) = name.strip_prefix("switches/") {
+            return RandomStream::Switches(thread);
         }
         if let Some((from, to)) = name.strip_prefix("lies/").and_then(|nodes| nodes.split_once('>')) {
             return RandomStream::Lie { from, to };
@@ -124,6 +129,7 @@ impl fmt::Display for RandomStream<'_> {
             RandomStream::Timing(fault) => write!(f, "weather/{}/when", fault.name()),
             RandomStream::Weather(name) => write!(f, "weather/{name}"),
             RandomStream::Lie { from, to } => write!(f, "lies/{from}>{to}"),
+            RandomStream::Switches(thread) => write!(f, "switches/{thread}"),
             RandomStream::Other(name) => name.fmt(f),
         }
     }
@@ -147,6 +153,7 @@ mod tests {
             ("weather/disks/sync", RandomStream::Weather("disks/sync")),
             ("weather/floods/happens", RandomStream::Weather("floods/happens")),
             ("lies/a>b", RandomStream::Lie { from: "a", to: "b" }),
+            ("switches/a/2", RandomStream::Switches("a/2")),
             ("a/disk", RandomStream::Other(StreamName::Disk("a"))),
             ("workload", RandomStream::Other(StreamName::Named("workload"))),
         ];

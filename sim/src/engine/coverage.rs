@@ -2,8 +2,7 @@
 //!
 //! These are the counters of greybox fuzzers, applied to distributed systems (Meng et al., "Greybox Fuzzing
 //! of Distributed Systems", CCS 2023). They count transitions instead of branches: between the messages that
-//! a node receives, and between the states that code reports with [`passed`]. A campaign keeps the runs with
-//! new transitions and varies them.
+//! a node receives, and between the states that code reports with [`passed`]. Campaigns do not use them.
 
 use std::collections::BTreeMap;
 

@@ -47,6 +47,9 @@ pub(crate) struct Node {
     pub(crate) next_port: u16,
     /// The number of starts.
     pub(crate) starts: u64,
+    /// The number of its threads that have passed a preemption point, over all starts.
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "other platforms have no processes"))]
+    pub(crate) preempted_threads: u32,
     /// The error with which the main function ended since the last start, and its time.
     pub(crate) error: Option<(u64, String)>,
     /// The tasks that wait for the signal to terminate.
@@ -80,6 +83,7 @@ impl Node {
             rand: StreamId::NONE,
             next_port: 0,
             starts: 0,
+            preempted_threads: 0,
             error: None,
             signal: Waiters::default(),
             terminations: 0,

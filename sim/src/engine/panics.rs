@@ -8,11 +8,15 @@ use std::sync::OnceLock;
 use crate::engine::{CONTEXT, is_simulated};
 use crate::guard;
 
-/// The location and backtrace of a panic, recorded by the panic hook.
+/// The message, location and backtrace of a panic, recorded by the panic hook.
 pub(crate) struct Note {
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only processes abort"))]
+    pub(crate) message: String,
     pub(crate) location: String,
     pub(crate) backtrace: String,
 }
+
+const ABORTS: [&str; 2] = ["panic in a destructor during cleanup", "panic in a function that cannot unwind"];
 
 thread_local! {
     static NOTE: RefCell<Option<Note>> = const { RefCell::new(None) };
@@ -27,11 +31,16 @@ pub(crate) fn install() {
         if !is_simulated() {
             return PREVIOUS.wait()(info);
         }
+        let message = message(info.payload());
+        // std panics again before it aborts. The first panic is the reason.
+        if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {
+            return;
+        }
         let location = info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string);
         let capture = || guard::without_forks(|| Backtrace::force_capture().to_string());
         let backtrace =
             CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();
-        NOTE.with(|note| note.replace(Some(Note { location, backtrace })));
+        NOTE.with(|note| note.replace(Some(Note { message, location, backtrace })));
     });
 }
 

@@ -37,6 +37,23 @@ pub(crate) struct Watcher {
     pub(crate) every_step: bool,
 }
 
+/// The delays of preempted threads.
+pub(crate) struct Stalls {
+    /// Their sum, in nanoseconds.
+    pub(crate) total: u64,
+    /// Whether the run needs a fair schedule, in which preempted threads only yield.
+    pub(crate) have_ended: bool,
+}
+
+impl Stalls {
+    const NONE: Stalls = Stalls { total: 0, have_ended: false };
+
+    /// Allows no more stalls. Returns whether this ends them, and there were any.
+    pub(crate) fn end(&mut self) -> bool {
+        !std::mem::replace(&mut self.have_ended, true) && self.total > 0
+    }
+}
+
 /// The state of a world.
 pub(crate) struct WorldState {
     /// The virtual time, in nanoseconds since the start.
@@ -78,7 +95,8 @@ pub(crate) struct WorldState {
     time_limits: (u64, u64),
     /// The time at which one of these limits is exceeded.
     pub(crate) latest: u64,
-    schedule: Schedule,
+    pub(crate) schedule: Schedule,
+    pub(crate) stalls: Stalls,
     schedule_stream: StreamId,
     /// The streams that a test opened by name.
     named: FxHashMap<String, StreamId>,
@@ -132,6 +150,7 @@ impl WorldState {
             time_limits: (u64::MAX, u64::MAX),
             latest: u64::MAX,
             schedule: Schedule::Random,
+            stalls: Stalls::NONE,
             schedule_stream: StreamId::NONE,
             named: FxHashMap::with_hasher(rustc_hash::FxBuildHasher),
             wakers: Vec::new(),
@@ -182,6 +201,7 @@ impl WorldState {
         self.rpc_over_streams = config.rpc_over_streams;
         self.short_io = config.short_io;
         self.schedule = config.schedule;
+        self.stalls = Stalls::NONE;
         self.schedule_stream = StreamId::NONE;
         self.named.clear();
         self.real_files = RealFiles::new();

@@ -2,17 +2,19 @@
 
 use std::cell::Cell;
 use std::ffi::c_int;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use super::Kernel;
 use super::caller::{Arguments, Caller};
 use super::failure::{Failure, Result, errno, known_flags};
 use super::memory::{duration_of, plain, timespec_of, timeval_of, zeroed};
+use super::{Kernel, on_node};
 use crate::engine::CONTEXT;
 use crate::random::Ratio;
 use crate::time::{self, Instant};
-use crate::{rand, task};
+use crate::{NodeId, rand, task};
 
 plain!(libc::rusage);
 
@@ -75,6 +77,12 @@ pub(super) fn usage(time: Duration) -> libc::rusage {
     let mut used: libc::rusage = zeroed();
     used.ru_utime = timeval_of(time);
     used
+}
+
+/// Lets virtual time pass, whatever the clock of the running node does.
+pub(crate) async fn pass(duration: Duration) {
+    let mut sleep = pin!(on_node(NodeId::WORLD, || time::sleep(duration)));
+    poll_fn(|cx| on_node(NodeId::WORLD, || sleep.as_mut().poll(cx))).await;
 }
 
 impl Kernel {

@@ -7,6 +7,7 @@ use super::failure::{Failure, Result, ensure, errno, refuse};
 use super::io::Transfer;
 use super::memory::Buffer;
 use super::poll::milliseconds;
+use super::preemption::POINTS_PASSED;
 use super::{Call, socket};
 use crate::syscall::{SYS_FADVISE, SYS_RENAMEAT, SYS_SENDFILE, SYS_SYNC_FILE_RANGE};
 
@@ -69,6 +70,7 @@ impl Caller<'_> {
             libc::SYS_ppoll => self.ppoll(arguments).await,
             libc::SYS_pselect6 => self.pselect6(arguments).await,
             libc::SYS_sched_yield => self.sched_yield().await,
+            libc::SYS_prctl if a as c_int == POINTS_PASSED => self.points_passed().await,
             libc::SYS_nanosleep => self.clock_nanosleep([libc::CLOCK_MONOTONIC as u64, 0, a, b, 0, 0]).await,
             libc::SYS_clock_nanosleep => self.clock_nanosleep(arguments).await,
             libc::SYS_clock_gettime => self.clock_gettime(arguments).await,

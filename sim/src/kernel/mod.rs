@@ -23,6 +23,7 @@ mod legacy;
 mod memory;
 mod pipe;
 mod poll;
+mod preemption;
 mod process;
 mod programs;
 mod shared;
@@ -39,12 +40,14 @@ pub(crate) use failure::{Failure, Result, errno};
 pub(crate) use fs::{create_folders, is_system, raise_file_limit};
 pub(crate) use futex::Key;
 pub(crate) use memory::Memory;
+pub(crate) use preemption::Switch;
 pub(crate) use process::{Process, Thread};
 pub(crate) use shared::Shared;
 pub(crate) use signal::{Action, Delivery, Signal};
 pub(crate) use socket::address::encode as encode_address;
 #[cfg(target_arch = "x86_64")]
 pub(crate) use {
+    clock::pass,
     failure::{ensure, known_flags, refuse},
     fs::{Executable, memory_file_number},
     identity::random_bytes,

@@ -11,6 +11,7 @@ use super::descriptors::Descriptor;
 use super::file::{File, Kind};
 use super::fs::{Device, Place};
 use super::identity::{Identity, Limits};
+use super::preemption::Pace;
 use super::programs::Family;
 use super::signal::{Signals, ThreadSignals};
 use super::timer::Timers;
@@ -54,6 +55,7 @@ pub(crate) struct Thread {
     pub(super) niceness: Cell<c_int>,
     pub(super) polls: super::poll::Series,
     pub(crate) signals: ThreadSignals,
+    pub(crate) pace: Pace,
 }
 
 impl Process {
@@ -146,6 +148,11 @@ impl Kernel {
 }
 
 impl Thread {
+    /// Returns the number of a thread among those that linked processes have started, from 1; `None` for a main thread.
+    pub(crate) fn number(&self) -> Option<pid_t> {
+        (self.tid > FIRST_THREAD).then(|| self.tid - FIRST_THREAD)
+    }
+
     /// Sets as much of a name as fits.
     pub(crate) fn set_name(&self, name: &[u8]) {
         let mut padded = [0; 16];

@@ -133,6 +133,10 @@ pub fn needs_threads(message: &str) -> bool {
 }
 
 /// A main function of any kind.
+/// A preemption point, as `stormglass cargo` inserts them.
+#[doc(hidden)]
+pub use linked::point;
+
 type AnyMain = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 
 impl World {

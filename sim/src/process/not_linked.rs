@@ -9,6 +9,9 @@ pub(super) fn add_process(name: &str, _: AnyMain) -> NodeId {
     unreachable!("process '{name}' on a platform where `guard::COVERED` is false")
 }
 
+/// Does nothing.
+pub extern "C" fn point() {}
+
 pub(super) mod space {
     pub(in crate::process) fn begin(_: &str, _: Vec<u8>, _: &crate::process::Options) {}
 }

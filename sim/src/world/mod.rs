@@ -51,10 +51,10 @@ impl World {
     }
 
     /// Hands over from the scheduling strategy to the default schedule: from now on events happen at their
-    /// times, and ready tasks run in random order. Returns whether a strategy was in control. The harness
-    /// calls this after the storm, because progress can only be required under a fair schedule.
+    /// times, ready tasks run in random order, and preempted threads are not delayed. Returns whether a strategy was in
+    /// control or a thread was delayed. The harness calls this after the storm, because progress can only be required under a fair schedule.
     pub fn default_schedule(self) -> bool {
-        CONTEXT.with(candidates::end_strategy)
+        CONTEXT.with(candidates::end_strategy) | with_world(|world| world.stalls.end())
     }
 
     /// Spawns a task on a node, as the node's own code would. Does nothing if the node is down.

@@ -91,9 +91,9 @@ fn the_test_keeps_the_counter_of_the_machine_and_may_start_programs() {
 fn other_faults_still_end_the_run() {
     // The second address is not canonical, which has the same cause as `rdtsc`.
     for address in [8_usize, 1 << 60] {
-        // SAFETY: the read faults, and the fork ends.
+        // SAFETY: the read faults, and the process ends.
         let result = process(move || unsafe { asm!("mov {0}, [{0}]", inout(reg) address => _) });
-        assert!(result.as_ref().is_err_and(|it| it.contains("signal 11")), "{result:?}");
+        assert!(result.as_ref().is_err_and(|it| it.contains("got SIGSEGV")), "{result:?}");
     }
     fn descend(depth: u64) -> u64 {
         if black_box(depth) == u64::MAX { 0 } else { black_box([descend(depth + 1); 64])[0] }

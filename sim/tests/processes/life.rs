@@ -63,23 +63,6 @@ fn a_process_that_never_waits_is_named() {
     assert!(message.contains("process 'spins' (started at sim/tests/processes/life.rs:"), "{message}");
 }
 
-/// Calls itself until the stack is full.
-fn recurse(depth: u64) -> u64 {
-    let frame = std::hint::black_box([depth; 512]);
-    if depth == u64::MAX { 0 } else { recurse(depth + 1) + frame[0] }
-}
-
-#[test]
-fn a_stack_overflow_of_a_process_is_reported() {
-    let result = run(1, |world| async move {
-        world.process("node", || {
-            recurse(0);
-        });
-        time::sleep(SECOND).await;
-    });
-    assert!(result.as_ref().is_err_and(|message| message.contains("signal 11")), "{result:?}");
-}
-
 #[test]
 fn a_panic_in_a_fork_does_not_wait_for_a_backtrace_of_another_thread() {
     let panics = || Sim::new(Seed(1)).run(|_| async { panic!("expected") }).findings.len() as u8;

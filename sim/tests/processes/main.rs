@@ -9,6 +9,7 @@
 mod calls;
 #[cfg(target_arch = "x86_64")]
 mod counter;
+mod faults;
 mod files;
 mod life;
 mod machine;
@@ -16,6 +17,7 @@ mod memory;
 mod network;
 mod options;
 mod output;
+mod preemption;
 mod same_code;
 mod statics;
 mod threads;

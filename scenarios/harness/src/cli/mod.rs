@@ -3,6 +3,7 @@
 mod args;
 mod bugs;
 mod campaign_pages;
+mod cargo;
 mod check;
 mod debug;
 mod determinism;
@@ -88,6 +89,11 @@ enum Command {
     Check(check::Check),
     /// Test nodes that are written for Maelstrom, in virtual time
     Maelstrom(maelstrom::Maelstrom),
+    /// Run cargo so that threads can be preempted at each atomic operation: `stormglass cargo test`
+    Cargo(cargo::Cargo),
+    /// Run rustc for `cargo`
+    #[command(hide = true)]
+    Rustc(cargo::Rustc),
     /// Run seeds for a parent process
     #[command(hide = true)]
     Worker(Limits),
@@ -115,6 +121,8 @@ impl Harness {
             Command::Determinism(determinism) => determinism.execute(stories),
             Command::Check(check) => check.execute(),
             Command::Maelstrom(maelstrom) => maelstrom.execute(),
+            Command::Cargo(cargo) => cargo.execute(),
+            Command::Rustc(rustc) => rustc.execute(),
             Command::Worker(limits) => serve(stories, limits),
         }
     }

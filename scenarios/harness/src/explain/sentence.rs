@@ -62,6 +62,8 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
         }
         RandomStream::Lie { from, to } if value == calm => format!("{from} told {to} the truth"),
         RandomStream::Lie { from, to } => format!("{from} lied to {to}"),
+        RandomStream::Switches(thread) if value == calm => format!("the thread {thread} was not preempted"),
+        RandomStream::Switches(thread) => format!("the thread {thread} was preempted"),
         RandomStream::Other(StreamName::Link { from, to }) => {
             format!(
                 "{} from {from} to {to} {}",

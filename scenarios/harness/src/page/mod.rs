@@ -22,6 +22,7 @@ mod segments;
 mod silence;
 mod spans;
 mod steps;
+mod switch_steps;
 #[cfg(test)]
 mod tests;
 mod trace;

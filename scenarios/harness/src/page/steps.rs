@@ -8,6 +8,7 @@ use super::messages::Messages;
 use super::past::Past;
 use super::relevance::weigh;
 use super::spans::{Span, What};
+use super::switch_steps::switch_steps;
 use super::trace::{Kind, Trace};
 use super::words::{cut, time};
 use crate::outcome::Violation;
@@ -95,6 +96,7 @@ pub(super) fn steps(run: &Run<'_, '_>) -> Vec<Step> {
     steps.extend(span_steps(run));
     steps.extend(notes(run));
     steps.extend(disk_steps(run));
+    steps.extend(switch_steps(run));
     steps.extend(calls_of_the_test(run));
     if let Some(violation) = run.violation {
         let text = cut(run.witness.first().unwrap_or(&violation.claim), 240);

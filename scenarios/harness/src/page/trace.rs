@@ -30,6 +30,7 @@ pub(super) enum Kind {
     Note,
     Error,
     Wait,
+    Thread,
     #[serde(other)]
     Other,
 }

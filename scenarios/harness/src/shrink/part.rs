@@ -14,7 +14,7 @@ pub(super) enum Part {
     Story,
     /// The kinds and rates of random faults, and whether each takes place.
     Weather,
-    /// Faults of single messages, of disks and of `buggify!` places, and lies.
+    /// Faults of single messages, of disks and of `buggify!` places, lies, and preemptions.
     Fault,
     /// What the story draws for its workload.
     Workload,
@@ -40,7 +40,7 @@ impl Part {
             | RandomStream::Happens(_)
             | RandomStream::Timing(_)
             | RandomStream::Weather(_) => Part::Weather,
-            RandomStream::Lie { .. } => Part::Fault,
+            RandomStream::Lie { .. } | RandomStream::Switches(_) => Part::Fault,
             RandomStream::Other(name) => match name {
                 StreamName::Link { .. }
                 | StreamName::Tcp { .. }
@@ -100,6 +100,8 @@ pub(crate) struct Size {
     delayed: usize,
     /// Decisions of the schedule that changed the order of events.
     choices: usize,
+    /// Preemptions of threads.
+    switches: usize,
 }
 
 impl Size {
@@ -119,6 +121,7 @@ impl Size {
             RandomStream::StoryFault(fault) => self.add_fault(fault),
             RandomStream::Happens(fault) => self.add_fault(fault.noun()),
             RandomStream::Lie { .. } => self.add_fault("lie"),
+            RandomStream::Switches(_) => self.switches += 1,
             RandomStream::Kind(_) | RandomStream::Timing(_) => {}
             // A kind of fault that this version does not have.
             RandomStream::Weather(_) if decision.decision_kind() == Some(DecisionKind::Happens) => {
@@ -179,6 +182,7 @@ impl fmt::Display for Size {
             (self.extra_servers, "extra server"),
             (self.clients, "client"),
             (self.operations, "step"),
+            (self.switches, "preemption"),
             (self.choices, "choice of the schedule"),
         ] {
             if number > 0 {

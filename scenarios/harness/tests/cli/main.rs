@@ -25,6 +25,7 @@ mod findings;
 mod fragile;
 mod old_names;
 mod parts;
+mod preemption;
 mod rough;
 mod schedules;
 mod shell;
@@ -53,7 +54,8 @@ fn main() -> ExitCode {
             .into_iter()
             .chain(vote::stories())
             .chain(old_names::stories())
-            .chain(causes::stories());
+            .chain(causes::stories())
+            .chain(preemption::stories());
         let stories =
             rough::stories().into_iter().chain(schedules::stories()).chain(races::stories()).chain(small);
         return stormglass::cli(stories.collect());
@@ -77,6 +79,7 @@ fn main() -> ExitCode {
         findings::TESTS,
         old_names::TESTS,
         parts::TESTS,
+        preemption::TESTS,
         schedules::TESTS,
         shrinking::TESTS,
         explaining::TESTS,

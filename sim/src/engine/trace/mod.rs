@@ -42,6 +42,8 @@ pub(crate) mod code {
         expect(dead_code, reason = "other platforms run no executables")
     )]
     pub(crate) const SYSCALL: Code = Code(16, "syscall");
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "other platforms have no processes"))]
+    pub(crate) const SWITCH: Code = Code(40, "switch");
 }
 
 use code::Code;

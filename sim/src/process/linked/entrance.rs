@@ -9,13 +9,13 @@ use std::task::{Context, Poll, Waker};
 
 use super::memory::OwnMemory;
 use super::statics::Statics;
-use super::waiting::{answer, wait};
-use super::{LINKED, life, names, thread};
+use super::waiting::{answer, answer_at_once, wait};
+use super::{LINKED, faults, life, names, points, thread};
 use crate::NodeId;
 use crate::engine::CONTEXT;
 use crate::guard::interpose::process::{self, ProcessCalls, run_code};
 use crate::guard::interpose::refuse_confined;
-use crate::guard::suspend;
+use crate::guard::{is_inside, suspend};
 use crate::kernel::{self, Action, Call, Caller, Delivery, Failure, Key, Result, Signal};
 
 pub(super) fn install() {
@@ -73,6 +73,9 @@ fn handle_signals(caller: &Caller<'_>, was_interrupted: bool) -> bool {
     let mut may_restart = true;
     while let Some(delivery) = caller.next_delivery(was_interrupted) {
         match delivery {
+            Delivery::End(signal) if signal == libc::SIGABRT || is_fault(signal) => {
+                faults::end_by_signal(signal)
+            }
             Delivery::End(signal) => life::end(Some(format!("signal {signal}"))),
             Delivery::Handle { signal, action, mask } => {
                 may_restart &= action.flags & libc::SA_RESTART as u64 != 0;
@@ -97,8 +100,18 @@ fn run_handler(signal: Signal, action: Action) {
 
 /// Returns whether a signal is a fault, such as a stack overflow. Its handler is a real one.
 pub(super) fn is_fault(signal: c_int) -> bool {
-    matches!(signal, libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE)
+    faults::FAULTS.contains(&signal)
 }
+
+/// The calls that allocators make.
+const FOR_MEMORY: [c_long; 6] = [
+    libc::SYS_brk,
+    libc::SYS_mmap,
+    libc::SYS_munmap,
+    libc::SYS_mremap,
+    libc::SYS_mprotect,
+    libc::SYS_madvise,
+];
 
 /// # Safety
 /// The arguments must be valid for the call.
@@ -114,8 +127,19 @@ unsafe fn system_call(call: Call) -> Option<c_long> {
     if call.number == libc::SYS_openat && second != 0 && path() == OVERCOMMIT {
         return Some(-c_long::from(libc::ENOENT));
     }
+    let counted = async |caller: &Caller<'_>| {
+        let result = caller.call(call).await;
+        if matches!(call.number, libc::SYS_futex | libc::SYS_sched_yield)
+            || result == kernel::errno(libc::EAGAIN)
+        {
+            caller.count_fruitless_call().await;
+        }
+        result
+    };
     // SAFETY: by this function's contract.
-    let answered = as_number(answer(|| unsafe { as_caller(async |caller| caller.call(call).await) }));
+    let make = || unsafe { as_caller(counted) };
+    let answered =
+        as_number(if FOR_MEMORY.contains(&call.number) { answer_at_once(make) } else { answer(make) });
     // SAFETY: as above.
     answered.or_else(|| suspend(|| unsafe { thread::current().running.blocks.change(call) }))
 }
@@ -172,6 +196,10 @@ unsafe fn from_outside(call: Call) -> Option<c_long> {
         let key = Key { space: 0, address: first };
         let woken = suspend(|| LINKED.kernel.futexes.wake(key, count as u32 as usize, u32::MAX));
         return (woken > 0).then_some(woken);
+    }
+    let waits = matches!(operation as c_int & 0x7f, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET);
+    if call.number == libc::SYS_futex && waits && is_inside() && points::run_on(|_| true) {
+        return Some(-c_long::from(libc::EAGAIN));
     }
     if (first as c_int) < kernel::FIRST || !WITH_DESCRIPTOR.contains(&call.number) {
         return None;

@@ -1,7 +1,7 @@
 //! The life of a process: start, the end of its main function, `exit`, `abort`.
 
 use std::any::Any;
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
@@ -15,7 +15,7 @@ use super::blocks::Blocks;
 use super::statics::{Initial, Statics};
 use super::thread::{Thread, Turns};
 use super::waiting::answer;
-use super::{LINKED, thread};
+use super::{LINKED, points, thread};
 use crate::engine::executor::Runnable;
 use crate::engine::lifecycle::{self, NodeAborts, NodeStatus, StopKind};
 use crate::engine::property::found;
@@ -38,6 +38,8 @@ pub(super) struct Running {
     pub(super) runtime: OnceCell<Handle>,
     pub(super) blocks: Blocks,
     pub(super) logs: logs::OfProcess,
+    /// The thread that was preempted last, until the trace says where another one has continued.
+    pub(super) last_switch: Cell<Option<libc::pid_t>>,
     start: u64,
 }
 
@@ -57,6 +59,7 @@ impl Running {
             runtime: OnceCell::new(),
             blocks: Blocks::new(),
             logs: logs::OfProcess::default(),
+            last_switch: Cell::new(None),
             start: starts(node),
         });
         LINKED.processes.borrow_mut().insert(node, running.clone());
@@ -71,6 +74,7 @@ impl Running {
 
     /// Closes the files of a process that has ended or crashed.
     pub(super) fn release(&self) {
+        points::run_on(|thread| std::ptr::eq(&*thread.running, self));
         let _ = CONTEXT.try_with(|context| {
             // The host closes the connections of a process that has crashed. After a power loss nothing does.
             let node = self.process.node;
@@ -97,6 +101,7 @@ fn start(node: NodeId, command_line: Vec<u8>, main: AnyMain) -> Pin<Box<dyn Runn
     let statics = guard::suspend(|| LINKED.initial_statics.get_or_init(Initial::new).start(&main));
     let running = Running::new(node, command_line, statics);
     let thread = Thread::new(running.clone(), None);
+    thread.points.are_on.set(true);
     let started = guard::suspend(|| {
         std::thread::Builder::new().name("main".to_owned()).stack_size(STACK).spawn(move || {
             thread.begin();

@@ -1,7 +1,8 @@
 //! Processes that are linked into the test: their threads, their static variables, and their way into the [kernel](crate::kernel).
 //!
 //! [`thread`] makes threads take turns, [`waiting`] lets one wait for any future of the simulator, and [`life`] starts and ends
-//! processes. [`entrance`] passes system calls to the kernel. `calls/` has the functions of libc that do more than one of those.
+//! processes. [`entrance`] passes system calls to the kernel. [`points`] preempts threads, and
+//! [`faults`] reports those that abort. `calls/` has the functions of libc that do more than one of those.
 #![expect(unsafe_code, reason = "threads share the state of a world, and calls of libc pass pointers")]
 
 mod blocks;
@@ -9,10 +10,13 @@ mod calls;
 mod entrance;
 mod environment;
 mod exit;
+mod faults;
 mod hosted;
 mod life;
 mod memory;
 mod names;
+mod place;
+mod points;
 pub(super) mod space;
 mod statics;
 mod switch;
@@ -22,6 +26,7 @@ mod waiting;
 
 pub(super) use hosted::on_threads;
 pub(super) use life::add_process;
+pub use points::point;
 pub(crate) use thread::stacks;
 
 use std::cell::{OnceCell, RefCell};
@@ -41,6 +46,8 @@ struct Linked {
     /// The latest process of each node.
     processes: RefCell<BTreeMap<NodeId, Rc<Running>>>,
     threads: RefCell<BTreeMap<libc::pthread_t, &'static Thread>>,
+    /// The threads that wait at a preemption point.
+    preempted: RefCell<Vec<&'static Thread>>,
     /// Why the last look-up of a name failed.
     unknown_name: RefCell<Option<String>>,
     /// The static variables with which processes start: those at the creation of the first one.
@@ -57,6 +64,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         kernel: Kernel::default(),
         processes: RefCell::default(),
         threads: RefCell::default(),
+        preempted: RefCell::default(),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
         listings: RefCell::default(),
@@ -72,7 +80,9 @@ fn install() {
         guard::suspend(kernel::raise_file_limit);
         entrance::install();
         guard::suspend(crate::engine::trace::logs::begin_on_world_thread);
+        guard::suspend(points::install);
         guard::refuse_files();
         exit::clean_up();
+        faults::install();
     });
 }

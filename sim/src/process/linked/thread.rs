@@ -17,7 +17,9 @@ use libc::{pthread_attr_t, pthread_key_t, pthread_t};
 
 use super::LINKED;
 use super::entrance::as_caller;
+use super::faults::Fatal;
 use super::life::Running;
+use super::points::Points;
 use super::turn::Turn;
 use crate::NodeId;
 use crate::engine::executor::{self, Runnable, TaskKey};
@@ -34,6 +36,8 @@ use crate::network::Waiters;
 pub(super) struct Thread {
     pub(super) running: Rc<Running>,
     pub(super) in_kernel: Rc<kernel::Thread>,
+    pub(super) points: Points,
+    pub(super) fatal: Cell<Option<Fatal>>,
     turn: Turn,
     /// The real tid.
     id: AtomicI32,
@@ -59,6 +63,8 @@ impl Thread {
         Box::leak(Box::new(Shared::new(Thread {
             in_kernel: LINKED.kernel.start_thread(&running.process, creator.map(|it| &*it.in_kernel)),
             running,
+            points: Points::default(),
+            fatal: Cell::new(None),
             turn: Turn::new(),
             id: AtomicI32::new(0),
             context: ContextOfWorld::here(),
@@ -71,6 +77,9 @@ impl Thread {
 
     /// Runs the thread until it blocks or ends. Returns whether it has ended.
     fn run(&self) -> bool {
+        if self.has_ended() {
+            return true;
+        }
         if !self.turn.give() {
             return false;
         }
@@ -84,6 +93,28 @@ impl Thread {
         }
         self.turn.free();
         true
+    }
+
+    /// Runs the thread until it blocks or ends, within the step of other code.
+    pub(super) fn run_out_of_turn(&self) {
+        let own = try_current().map(|thread| &thread.running.statics);
+        own.inspect(|statics| statics.exchange());
+        self.running.statics.exchange();
+        self.run();
+        self.running.statics.exchange();
+        own.inspect(|statics| statics.exchange());
+    }
+
+    /// Returns how a message calls this thread.
+    pub(super) fn name(&self) -> String {
+        let (name, number) = (self.in_kernel.name.get(), self.in_kernel.number());
+        let name = String::from_utf8_lossy(name.split(|byte| *byte == 0).next().unwrap_or_default());
+        match number {
+            None => "the main thread".to_owned(),
+            // A thread without a name has that of its creator.
+            Some(number) if name == "main" => format!("thread {number}"),
+            Some(number) => format!("thread {number} ({name})"),
+        }
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -115,6 +146,7 @@ impl Shared<Thread> {
         self.in_kernel.alias.set(self.id.load(Ordering::Relaxed));
         // SAFETY: only returns a number.
         LINKED.threads.borrow_mut().insert(unsafe { libc::pthread_self() }, self);
+        self.note_continuation();
         enter();
         self.running.logs.begin_thread();
     }
@@ -126,6 +158,11 @@ impl Shared<Thread> {
 /// If the caller is not a thread of a process.
 pub(super) fn current() -> &'static Thread {
     CURRENT.get().expect("only threads of a process can wait in a call of libc")
+}
+
+#[inline]
+pub(super) fn try_current() -> Option<&'static Thread> {
+    CURRENT.get().map(|thread| &**thread)
 }
 
 pub(super) fn find(number: pthread_t) -> Option<&'static Thread> {
@@ -147,6 +184,7 @@ pub(super) fn pause() {
     }
     thread.paused.set(None);
     guard::suspend(logs::give_way);
+    thread.note_continuation();
 }
 
 /// Returns the stacks of the threads that wait, between runs. Each gets a turn in which it only reads its stack.
@@ -213,6 +251,8 @@ impl Future for Turns {
             let ended = self.thread.run();
             self.thread.running.statics.exchange();
             progress::end();
+            self.thread.trace_sightings();
+            self.thread.report_fatal();
             ended
         });
         if !ended {
@@ -245,6 +285,7 @@ pub(super) unsafe fn create(
     argument: *mut c_void,
 ) -> c_int {
     let thread = Thread::new(current().running.clone(), Some(current()));
+    thread.points.are_on.set(true);
     let start = Box::into_raw(Box::new(Start { thread, main, argument }));
     // SAFETY: the caller's own arguments, and a function that takes over `start`.
     let code = unsafe { create(number, attributes, begin, start.cast()) };

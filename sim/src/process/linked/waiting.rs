@@ -29,6 +29,17 @@ pub(super) fn wait<F: Future>(future: F) -> F::Output {
 /// Nothing may unwind through the frames of the caller. The simulator unwinds when it ends a step, for example because
 /// the node crashes at a crash point; the process ends then.
 pub(super) fn answer<R>(f: impl FnOnce() -> R) -> R {
+    answer_at_once(|| {
+        if let Some(thread) = thread::try_current() {
+            thread.await_turn();
+        }
+        f()
+    })
+}
+
+/// Does the same, also for a thread that [runs on](super::points) out of turn. This is for the calls of allocators, which may
+/// hold a lock.
+pub(super) fn answer_at_once<R>(f: impl FnOnce() -> R) -> R {
     let answered: Result<R, Box<dyn Any + Send>> = guard::suspend(|| catch_unwind(AssertUnwindSafe(f)));
     answered.unwrap_or_else(|payload| guard::suspend(|| life::end_by_panic(payload)))
 }

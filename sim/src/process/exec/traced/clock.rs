@@ -5,15 +5,13 @@
 //! depends on time.
 
 use std::cell::Cell;
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use super::image::SharedPage;
+use crate::NodeId;
 use crate::engine::with_world;
-use crate::kernel::on_node;
-use crate::{NodeId, time};
+pub(super) use crate::kernel::pass;
 
 /// The nanoseconds of one reading; and the most, for a thread that does nothing else.
 pub(super) const TICK: u64 = 25;
@@ -63,10 +61,4 @@ impl Clock {
             Duration::from_nanos(at.saturating_sub(world.now))
         })
     }
-}
-
-/// Lets virtual time pass, whatever the clock of the running node does.
-pub(super) async fn pass(duration: Duration) {
-    let mut sleep = pin!(on_node(NodeId::WORLD, || time::sleep(duration)));
-    poll_fn(|cx| on_node(NodeId::WORLD, || sleep.as_mut().poll(cx))).await;
 }

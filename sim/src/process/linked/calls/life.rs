@@ -7,7 +7,7 @@ use crate::guard::interpose::process::process;
 use crate::guard::interpose::{confined, fail, interpose, world};
 use crate::guard::{progress, suspend};
 use crate::process::linked::waiting::answer;
-use crate::process::linked::{exit, life};
+use crate::process::linked::{exit, faults, life};
 
 interpose! {
     // These three never return. A return type makes that a property of the answers, not of the macro.
@@ -32,7 +32,7 @@ interpose! {
     };
 
     fn abort() -> c_int, absent fail(libc::ENOSYS);
-    if let Some(_calls) = process() => end(ABORTED);
+    if let Some(_calls) = process() => answer(|| faults::end_by_signal(libc::SIGABRT));
 }
 
 /// Ends a run in which an ordinary node calls `exit`. The program must not exit as if its tests had passed.
@@ -50,9 +50,6 @@ fn leave() -> ! {
         unsafe { libc::_exit(101) }
     })
 }
-
-/// The exit code that shells show for a process that has called `abort`.
-const ABORTED: c_int = 128 + libc::SIGABRT;
 
 fn end(code: c_int) -> c_int {
     if process().is_none() {

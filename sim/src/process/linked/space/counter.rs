@@ -5,7 +5,7 @@
 
 use std::arch::naked_asm;
 use std::ffi::{c_int, c_void};
-use std::mem::{transmute, zeroed};
+use std::mem::zeroed;
 use std::ptr::{null, null_mut};
 use std::sync::OnceLock;
 
@@ -13,12 +13,12 @@ use libc::{REG_RAX, REG_RCX, REG_RDX, REG_RIP, siginfo_t, ucontext_t};
 
 use crate::guard::interpose::process::process;
 use crate::guard::interpose::spawn::{set_counter_mode, with_counter};
-use crate::guard::suspend;
+use crate::process::linked::faults::pass_on;
 
 /// The bytes below the stack pointer that a function may use.
 const RED_ZONE: usize = 128;
 
-/// The action for other faults, which is that of std unless the program has set one.
+/// The action for other faults.
 static PREVIOUS: OnceLock<libc::sigaction> = OnceLock::new();
 
 /// Makes the instructions fault on this thread and on those that it starts. The error says what the host forbids.
@@ -58,7 +58,7 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
     let address = registers[REG_RIP as usize] as usize;
     // SAFETY: with this cause the processor has fetched the instruction and refused it.
     let Some(length) = (cause == libc::SI_KERNEL).then(|| unsafe { length(address) }).flatten() else {
-        return pass_on(signal, info, context);
+        return pass_on(PREVIOUS.get(), signal, info, context);
     };
     if length == 3 {
         // The number of the processor.
@@ -73,24 +73,6 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
         registers[REG_RAX as usize] = (count & 0xffff_ffff) as i64;
         registers[REG_RDX as usize] = (count >> 32) as i64;
         registers[REG_RIP as usize] += length as i64;
-    }
-}
-
-/// Does what a fault would do without this module.
-fn pass_on(signal: c_int, info: *mut siginfo_t, context: *mut c_void) {
-    type WithCause = extern "C" fn(c_int, *mut siginfo_t, *mut c_void);
-    // SAFETY: a handler has the type that its flags announce. Without one, the signal ends the program.
-    unsafe {
-        match PREVIOUS.get().filter(|it| it.sa_sigaction > libc::SIG_IGN) {
-            Some(it) if it.sa_flags & libc::SA_SIGINFO != 0 => {
-                transmute::<usize, WithCause>(it.sa_sigaction)(signal, info, context);
-            }
-            Some(it) => transmute::<usize, extern "C" fn(c_int)>(it.sa_sigaction)(signal),
-            None => suspend(|| {
-                libc::signal(signal, libc::SIG_DFL);
-                libc::raise(signal);
-            }),
-        }
     }
 }
 

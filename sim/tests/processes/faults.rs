@@ -1,0 +1,65 @@
+//! Processes that abort or get a fault of the processor.
+
+use std::hint::black_box;
+use std::time::Duration;
+
+use stormglass_sim::time;
+
+use crate::run;
+
+/// Returns the finding of a process in which a thread calls `fail`.
+fn finding(fail: fn()) -> String {
+    let result = run(1, |world| async move {
+        world.process("node", move || {
+            _ = std::thread::Builder::new().name("worker".into()).spawn(fail).unwrap().join()
+        });
+        time::sleep(Duration::from_secs(1)).await;
+    });
+    let message = result.unwrap_err();
+    assert!(
+        message.starts_with("panic on node 'node'") && message.contains("thread 1 (worker) "),
+        "{message}"
+    );
+    message
+}
+
+#[track_caller]
+fn expect_with_place(message: &str, what: &str) {
+    // Without debug information the place is the function.
+    let has_place = message.contains("processes/faults.rs:") || message.contains("(processes::faults::");
+    assert!(message.contains(what) && has_place, "{message}");
+}
+
+#[test]
+fn an_abort_is_a_finding() {
+    expect_with_place(&finding(|| std::process::abort()), "has aborted its process");
+    // SAFETY: only a number.
+    expect_with_place(&finding(|| _ = unsafe { libc::raise(libc::SIGABRT) }), "has aborted its process");
+}
+
+#[test]
+fn a_panic_that_cannot_unwind_keeps_its_message() {
+    extern "C" fn callback() {
+        panic!("the reason");
+    }
+    expect_with_place(&finding(|| callback()), "has aborted its process: the reason (");
+}
+
+#[test]
+fn a_wrong_address_is_a_finding() {
+    // SAFETY: the write faults, and its process is never resumed.
+    let message = finding(|| unsafe { black_box(std::ptr::dangling_mut::<u64>()).write_volatile(1) });
+    expect_with_place(&message, "got SIGSEGV by a null pointer");
+}
+
+/// Calls itself until the stack is full.
+fn recurse(depth: u64) -> u64 {
+    let frame = black_box([depth; 512]);
+    if depth == u64::MAX { 0 } else { recurse(depth + 1) + frame[0] }
+}
+
+#[test]
+fn a_stack_overflow_is_a_finding() {
+    let message = finding(|| _ = recurse(0));
+    assert!(message.ends_with("has overflowed its stack"), "{message}");
+}
