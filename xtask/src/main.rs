@@ -16,6 +16,7 @@ mod new_system;
 mod packages;
 mod page;
 mod program;
+mod real_bugs;
 mod services;
 mod shrink_table;
 mod system_tests;
@@ -47,6 +48,7 @@ enum Command {
     Figure(figure::Figure),
     NewSystem(new_system::NewSystem),
     Packages(packages::Packages),
+    RealBugs(real_bugs::RealBugs),
     Services(services::Services),
     ShrinkTable(shrink_table::ShrinkTable),
     Systems(systems::Systems),
@@ -74,6 +76,7 @@ fn main() -> ExitCode {
         Command::Figure(figure) => figure.run(),
         Command::NewSystem(system) => system.run(),
         Command::Packages(packages) => packages.run(),
+        Command::RealBugs(bugs) => bugs.run(),
         Command::Services(services) => services.run(),
         Command::ShrinkTable(table) => table.run(),
         Command::Systems(systems) => systems.run(),

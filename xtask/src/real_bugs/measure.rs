@@ -1,0 +1,114 @@
+//! Measures the processor time until a campaign or a stress loop fails.
+
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+
+/// The unit of the times in `/proc`, on every Linux that is in use.
+const TICK: f64 = 0.01;
+
+/// One version of a case, ready to run.
+pub(super) struct Subject {
+    pub(super) program: PathBuf,
+    /// The working directory, which gets the findings.
+    pub(super) scratch: PathBuf,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Search {
+    seconds: f64,
+    pub(super) failure: Option<String>,
+}
+
+impl Search {
+    /// Returns the time, after the words for a failure or for none.
+    pub(super) fn cell(&self, failed: &str, passed: &str) -> String {
+        match self.failure {
+            Some(_) => format!("{failed}{:.1} s", self.seconds.max(0.1)),
+            None => format!("{passed}{:.0} s", self.seconds),
+        }
+    }
+}
+
+impl Subject {
+    fn command(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        command.current_dir(&self.scratch).stdin(Stdio::null());
+        command
+    }
+
+    /// Starts the program, with its output in a file of the working directory.
+    fn start(&self, command: &mut Command, log: &str) -> io::Result<Child> {
+        let log = fs::File::create(self.scratch.join(log))?;
+        command.stderr(log.try_clone()?).stdout(log).spawn()
+    }
+
+    /// Runs the seeds from 0 on one worker, until the first finding. That must replay.
+    pub(super) fn campaign(&self, budget: f64) -> Result<Search, String> {
+        _ = fs::remove_dir_all(&self.scratch);
+        fs::create_dir_all(&self.scratch).map_err(|error| error.to_string())?;
+        let mut fuzz = self.command();
+        fuzz.arg("fuzz").args(["--from", "0", "--jobs", "1", "--time", "24h"]);
+        let mut child = self.start(&mut fuzz, "fuzz.log").map_err(|error| error.to_string())?;
+        let (seconds, has_ended) = watch(&mut child, budget, || self.finding().is_some());
+        let Some(finding) = self.finding() else {
+            let log = self.scratch.join("fuzz.log");
+            let has_run = (!has_ended).then_some(Search { seconds, failure: None });
+            return has_run.ok_or(format!("the campaign has ended early: see {}", log.display()));
+        };
+        let replay =
+            self.command().arg("replay").arg(&finding).output().map_err(|error| error.to_string())?;
+        let said = String::from_utf8_lossy(&replay.stdout);
+        if !matches!(replay.status.code(), Some(1 | 2)) || said.contains("REFUSED") {
+            return Err(format!("{} does not replay as a violation:\n{said}", finding.display()));
+        }
+        let failure = said.lines().take(4).map(str::trim).collect::<Vec<_>>().join(" ");
+        Ok(Search { seconds, failure: Some(failure) })
+    }
+
+    fn finding(&self) -> Option<PathBuf> {
+        let files = fs::read_dir(self.scratch.join("findings")).ok()?.flatten().map(|entry| entry.path());
+        files.filter(|path| path.extension().is_some_and(|it| it == "json")).min()
+    }
+
+    /// Repeats the workload on this machine. Returns `None` if it needs faults.
+    pub(super) fn stress(&self, budget: f64) -> Result<Option<Search>, String> {
+        let mut stress = self.command();
+        let mut child = self.start(stress.arg("stress"), "stress.log").map_err(|error| error.to_string())?;
+        let (seconds, has_ended) = watch(&mut child, budget, || false);
+        let said = fs::read_to_string(self.scratch.join("stress.log")).unwrap_or_default();
+        Ok((said.trim() != "needs faults").then(|| Search { seconds, failure: has_ended.then_some(said) }))
+    }
+}
+
+/// Ends a process once it is done or has used its budget. Returns its processor seconds, and whether it has ended by itself.
+#[expect(clippy::disallowed_methods, reason = "no world runs here")]
+fn watch(child: &mut Child, budget: f64, is_done: impl Fn() -> bool) -> (f64, bool) {
+    loop {
+        std::thread::sleep(Duration::from_millis(50));
+        let seconds = processor_time(&Path::new("/proc").join(child.id().to_string()));
+        let has_ended = !matches!(child.try_wait(), Ok(None));
+        if has_ended || seconds >= budget || is_done() {
+            _ = child.kill();
+            _ = child.wait();
+            return (seconds, has_ended);
+        }
+    }
+}
+
+/// Returns the processor seconds of a process and all its descendants, given its folder in `/proc`.
+fn processor_time(process: &Path) -> f64 {
+    let status = fs::read_to_string(process.join("stat")).unwrap_or_default();
+    let fields = status.rsplit(')').next().unwrap_or_default().split_whitespace();
+    // Its own time and that of the children that have ended, each in user and kernel mode.
+    let ticks: f64 = fields.skip(11).take(4).filter_map(|field| field.parse::<f64>().ok()).sum();
+    let threads = fs::read_dir(process.join("task")).into_iter().flatten().flatten();
+    let children: String =
+        threads.filter_map(|it| fs::read_to_string(it.path().join("children")).ok()).collect();
+    let of_children: f64 =
+        children.split_whitespace().map(|id| processor_time(&Path::new("/proc").join(id))).sum();
+    ticks * TICK + of_children
+}
