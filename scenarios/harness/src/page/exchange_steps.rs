@@ -228,7 +228,14 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     say(&all_that(&|request| request.is_copy), "it arrives twice", "a copy arrives at");
     let lost = all_that(&|request| request.lost.is_some());
     let is_down = lost.iter().all(|request| request.lost.as_ref().is_some_and(|loss| loss.why == "NodeDown"));
-    let one = if is_down { "it is lost, because the receiver is down" } else { "it is lost" };
+    let one = match () {
+        // TCP has sent it again.
+        () if lost.iter().all(|request| request.role == Role::Data && request.answer.is_some()) => {
+            "it is lost at first"
+        }
+        () if is_down => "it is lost, because the receiver is down",
+        () => "it is lost",
+    };
     say(&lost, one, "lost on the way to");
     let late = all_that(&|request| messages.is_late(trace, request));
     let longest =
