@@ -101,7 +101,8 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         }
         // The operation is more informative than its ordinary request.
         let is_ordinary = self.callers.contains(&all[0].from) && !is_remarkable && rank.is_none();
-        if is_ordinary { score * 0.25 } else { score }
+        // A reset only follows from a timeout or a crash.
+        if is_ordinary || all[0].role == Role::Reset && rank.is_none() { score * 0.25 } else { score }
     }
 }
 

@@ -102,11 +102,13 @@ fn by_node(run: &Run<'_, '_>, steps: &mut [Step]) {
     }
 }
 
-/// Raises the last messages before the failure.
+/// Raises the last messages before the failure, and the last lines that were logged.
 fn by_recency(steps: &mut [Step]) {
-    for (rank, step) in steps.iter_mut().rev().filter(|step| step.look == Look::Message).take(16).enumerate()
-    {
-        step.score += 2.0 / (1.0 + rank as f64 / 6.0);
+    for (look, weight) in [(Look::Message, 2.0), (Look::Note, 3.5)] {
+        let latest = steps.iter_mut().rev().filter(|step| step.look == look && step.score > 0.3);
+        for (rank, step) in latest.take(16).enumerate() {
+            step.score += weight / (1.0 + rank as f64 / 6.0);
+        }
     }
 }
 
@@ -148,11 +150,17 @@ fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
     let mut texts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let mut faults: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let is_involved = |node: usize| run.past.chain.iter().any(|event| run.trace.events[*event].node == node);
-    let mut clocks = BTreeSet::new();
-    for Step { look, text, said, score, short, node, .. } in steps.iter_mut().rev() {
+    let (mut clocks, mut moments) = (BTreeSet::new(), BTreeSet::new());
+    for Step { first, look, text, said, score, short, node, .. } in steps.iter_mut().rev() {
         // Of the errors of a clock, the latest counts.
         if *look == Look::Fault && short.starts_with("clock") && !clocks.insert((*node, &**short)) {
             *score /= 6.0;
+            continue;
+        }
+        // A partition has a step for each of its nodes.
+        let at = run.trace.events[*first].at;
+        if *look == Look::Fault && *short == "cut off" && !moments.insert(at) {
+            *score /= 4.0;
             continue;
         }
         let count = match look {
