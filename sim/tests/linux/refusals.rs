@@ -7,7 +7,7 @@ use libc::*;
 use crate::calls::{Fd, Plain};
 use crate::entrance;
 use crate::probe::{Probe, Transcript};
-use crate::sockets::socket::Socket;
+use crate::sockets::socket::{Address, Socket};
 
 #[track_caller]
 fn is_refused(name: &str, body: fn(&Transcript)) {
@@ -38,7 +38,11 @@ fn flags_and_commands() {
 
 #[test]
 fn options_of_sockets() {
-    is_refused("SO_BROADCAST", |_| _ = Socket::udp().set(SOL_SOCKET, SO_BROADCAST, 1));
+    fn broadcast(ip: &str) {
+        _ = Socket::udp().with(SOL_SOCKET, SO_BROADCAST, 1).send_to("x", &Address::inet(ip, 9));
+    }
+    is_refused("no broadcast", |_| broadcast("255.255.255.255"));
+    is_refused("no broadcast", |_| broadcast("10.255.255.255"));
     is_refused("SO_TIMESTAMP", |_| _ = Socket::udp().set(SOL_SOCKET, SO_TIMESTAMP, 1));
     is_refused("IP_MULTICAST_TTL", |_| _ = Socket::udp().set(IPPROTO_IP, IP_MULTICAST_TTL, 2));
     is_refused("0x20000000", |_| _ = Socket::tcp().send("x", MSG_FASTOPEN));

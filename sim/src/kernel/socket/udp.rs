@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::ffi::c_int;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::task::Poll;
 
 use libc::{IPPROTO_IP, IPPROTO_IPV6};
@@ -130,7 +130,7 @@ impl Udp {
     }
 
     /// Decodes a destination. A socket of IPv6 also takes one of IPv4.
-    fn destination(&self, raw: &RawAddress) -> Result<SocketAddr> {
+    fn destination(&self, raw: &RawAddress, options: &Options) -> Result<SocketAddr> {
         let target =
             raw.inet(if raw.family()? == libc::AF_INET { libc::AF_INET } else { self.origin.get().family })?;
         if target.ip().is_multicast() {
@@ -138,8 +138,13 @@ impl Udp {
                 "a datagram to {target}: worlds have no multicast; send to each node instead"
             ));
         }
-        // `SO_BROADCAST` is never set.
-        ensure(target.ip() != Ipv4Addr::BROADCAST, libc::EACCES)?;
+        // To all hosts, or to those in the network of `eth0` or `lo`.
+        if matches!(target.ip(), IpAddr::V4(ip) if matches!(ip.octets(), [255 | 10 | 127, 255, 255, 255])) {
+            ensure(options.is_on(Name::Broadcast), libc::EACCES)?;
+            return refuse(format!(
+                "a datagram to {target}: worlds have no broadcast; send to each node instead"
+            ));
+        }
         Ok(target)
     }
 
@@ -147,7 +152,7 @@ impl Udp {
         with_network(|world| {
             self.open(world, file, self.origin.get(), options)?;
             let origin = self.origin.get();
-            let path = origin.path(world, self.destination(raw)?, options)?;
+            let path = origin.path(world, self.destination(raw, options)?, options)?;
             self.origin
                 .set(Origin { address: SocketAddr::new(path.source, origin.address.port()), ..origin });
             self.port(world).into_iter().for_each(|port| port.peer = Some(path.target));
@@ -186,7 +191,7 @@ impl Udp {
     /// Finds the way of a new datagram.
     fn path(&self, world: &mut WorldState, message: &Outgoing<'_>, options: &Options) -> Result<Path> {
         let target = match &message.to {
-            Some(raw) => Some(self.destination(raw)?),
+            Some(raw) => Some(self.destination(raw, options)?),
             None => self.port(world).and_then(|port| port.peer),
         };
         let Some(target) = target else { return errno(libc::EDESTADDRREQ) };

@@ -8,7 +8,16 @@ probe!(numbers_have_their_ranges, |t| {
     let options = [
         (
             SOL_SOCKET,
-            vec![SO_REUSEADDR, SO_REUSEPORT, SO_KEEPALIVE, SO_OOBINLINE, SO_TYPE, SO_ERROR, SO_SNDLOWAT],
+            vec![
+                SO_REUSEADDR,
+                SO_REUSEPORT,
+                SO_KEEPALIVE,
+                SO_OOBINLINE,
+                SO_BROADCAST,
+                SO_TYPE,
+                SO_ERROR,
+                SO_SNDLOWAT,
+            ],
         ),
         (
             IPPROTO_TCP,

@@ -16,6 +16,8 @@ pub(in crate::kernel::socket) enum Name {
     Priority,
     /// Concerns urgent data, which nothing can send.
     InlineUrgent,
+    /// Go sets it on every UDP socket, and its old versions on TCP sockets too. A broadcast itself is refused.
+    Broadcast,
     NoDelay,
     Cork,
     KeepaliveIdle,
@@ -72,6 +74,7 @@ impl Name {
             (SOL_SOCKET, libc::SO_RCVLOWAT) => Name::ReceiveLowMark,
             (SOL_SOCKET, libc::SO_PRIORITY) => Name::Priority,
             (SOL_SOCKET, libc::SO_OOBINLINE) => Name::InlineUrgent,
+            (SOL_SOCKET, libc::SO_BROADCAST) => Name::Broadcast,
             (IPPROTO_TCP, libc::TCP_NODELAY) => Name::NoDelay,
             (IPPROTO_TCP, libc::TCP_CORK) => Name::Cork,
             (IPPROTO_TCP, libc::TCP_KEEPIDLE) => Name::KeepaliveIdle,
@@ -154,7 +157,7 @@ pub(super) fn is_always_off(level: c_int, number: c_int) -> bool {
     use libc::*;
     match level {
         SOL_SOCKET => {
-            matches!(number, SO_BROADCAST | SO_DEBUG | SO_DONTROUTE | SO_MARK | SO_PASSCRED | SO_TIMESTAMP)
+            matches!(number, SO_DEBUG | SO_DONTROUTE | SO_MARK | SO_PASSCRED | SO_TIMESTAMP)
         }
         IPPROTO_IP => matches!(number, IP_TRANSPARENT | IP_RECVERR),
         _ => (level, number) == (IPPROTO_IPV6, IPV6_RECVERR),
@@ -167,7 +170,6 @@ pub(super) fn describe(level: c_int, number: c_int) -> String {
         ($($name:ident),+) => { [$((libc::$name, stringify!($name))),+].iter().find(|it| it.0 == number).map(|it| it.1) };
     }
     let group = match level {
-        SOL_SOCKET => name_among!(SO_BROADCAST),
         IPPROTO_IP => name_among!(
             IP_ADD_MEMBERSHIP,
             IP_DROP_MEMBERSHIP,
