@@ -32,6 +32,8 @@ pub(crate) struct Attributes {
     pub(crate) modified: Option<Duration>,
     pub(crate) changed: Option<Duration>,
     pub(crate) created: Option<Duration>,
+    /// Whether no `fsync` has followed its creation, through any descriptor.
+    pub(crate) is_new: bool,
 }
 
 /// The current state of an inode.

@@ -39,8 +39,9 @@ fn synced_directories_and_new_files_keep_their_paths() {
     needs_tracing!();
     for seed in 1..8 {
         let outcome = Sim::new(Seed(seed)).run(|world| async move {
-            let script = "test -d /tmp/a/b && test -f d/f && exit
-                mkdir -p /tmp/a/b d; sync /tmp/a/b; dd if=/dev/null of=d/f conv=fsync; exit 1";
+            let script = "test -d /tmp/a/b && test -f d/f && test -f e/f && exit
+                mkdir -p /tmp/a/b d e; sync /tmp/a/b; dd if=/dev/null of=d/f conv=fsync
+                touch e/f; sync e/f; exit 1";
             let node = world.exec("job", sh(script));
             assert_eq!(world.wait(node).await, Exit::Code(1));
             world.power_off(node);

@@ -25,8 +25,6 @@ pub(crate) struct DiskFile {
     pub(in crate::kernel) position: Cell<u64>,
     /// Whether a thread is using the position. Others wait for it, as on Linux.
     is_moving: Cell<bool>,
-    /// Whether opening it has created the file, and no `fsync` has followed.
-    pub(super) is_new: Cell<bool>,
     pub(super) listing: Listing,
     /// The owner of the locks that belong to this open file.
     pub(super) owner: Owner,
@@ -49,7 +47,6 @@ impl DiskFile {
             id,
             position: Cell::default(),
             is_moving: Cell::default(),
-            is_new: Cell::default(),
             listing: Listing::default(),
             owner: locks.new_owner(),
             locks: locks.clone(),

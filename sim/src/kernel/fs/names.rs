@@ -48,6 +48,7 @@ impl Caller<'_> {
             modified: now,
             changed: now,
             created: now,
+            is_new: true,
         };
         with_disk(|disk| {
             disk.number(path).ok().and_then(|number| disk.attributes_mut(number)).map(|it| *it = attributes)

@@ -117,7 +117,6 @@ impl Caller<'_> {
         let id = FileId { node: self.process.node, inode: inode.transpose()?.unwrap_or_default() };
         let file = DiskFile::new(file, id, &self.kernel.files.locks);
         if !place.exists() {
-            file.is_new.set(true);
             self.created(&place.path, mode)?;
         } else if flags & libc::O_TRUNC != 0 && is_regular {
             file.set_length(self, 0).await?;

@@ -94,10 +94,11 @@ impl Caller<'_> {
     pub(in crate::kernel) async fn fsync_with_path(&self, number: u64) -> Result {
         let file = self.file(number)?;
         let Kind::Disk(on_disk) = &file.kind else { return self.fsync(number).await };
-        let place =
-            Place::of_inode(on_disk.id.inode).ok().filter(|it| it.is_folder() || on_disk.is_new.get());
+        let inode = on_disk.id.inode;
+        let is_new = with_disk(|disk| disk.attributes_mut(inode).is_some_and(|it| it.is_new))?;
+        let place = Place::of_inode(inode).ok().filter(|it| it.is_folder() || is_new);
         self.fsync(number).await?;
-        on_disk.is_new.set(false);
+        with_disk(|disk| disk.attributes_mut(inode).map(|it| it.is_new = false))?;
         for above in place.iter().flat_map(|place| Path::new(&place.path).ancestors().skip(1)) {
             // It may have been moved meanwhile.
             _ = with_disk(|disk| disk.sync_dir(above, &mut Calm))?;
