@@ -243,6 +243,8 @@ impl Caller<'_> {
             (libc::F_SETPIPE_SZ, Kind::Pipe(pipe)) => pipe.set_capacity(value as u32),
             (libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ, _) => errno(libc::EBADF),
             (libc::F_GET_SEALS | libc::F_ADD_SEALS, _) => errno(libc::EINVAL),
+            // `F_GET_RW_HINT` and `F_SET_RW_HINT`, as on a Linux without them. RocksDB then does without.
+            (1035 | 1036, _) => errno(libc::EINVAL),
             _ => refuse(format!("fcntl with the command {command}: it is not simulated")),
         }
     }

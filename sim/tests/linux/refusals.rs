@@ -37,6 +37,14 @@ fn flags_and_commands() {
 }
 
 #[test]
+fn hints_for_the_drive_are_missing_but_not_refused() {
+    const F_SET_RW_HINT: c_int = 1036;
+    let body = |t: &Transcript| t.say("hint", Fd::file("file", "").control(F_SET_RW_HINT, 0));
+    let said = entrance::linked(Probe { name: "", body }, 1);
+    assert!(matches!(&said[..], [line, _end] if line.contains("os error 22")), "{said:#?}");
+}
+
+#[test]
 fn options_of_sockets() {
     fn broadcast(ip: &str) {
         _ = Socket::udp().with(SOL_SOCKET, SO_BROADCAST, 1).send_to("x", &Address::inet(ip, 9));
