@@ -62,6 +62,10 @@ pub(super) enum Kind {
     Pauses,
     Clocks,
     Disks,
+    SyncErrors,
+    ReadErrors,
+    WriteErrors,
+    Stalls,
     CrashPoints,
 }
 

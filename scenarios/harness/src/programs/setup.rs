@@ -11,7 +11,7 @@ use std::time::Duration;
 use stormglass_sim::process::Program;
 
 use super::schema::{self, Faults, Group, Kind, ModelName};
-use crate::weather::Weather;
+use crate::weather::{DiskFaults, Weather};
 
 /// The working directory of the programs, on their own disks.
 const WORKING_DIRECTORY: &str = "/story";
@@ -136,6 +136,16 @@ impl Storm {
                 Kind::Pauses => weather.pauses(),
                 Kind::Clocks => weather.clocks(),
                 Kind::Disks => weather.disks(),
+                Kind::SyncErrors => {
+                    Weather { disks: DiskFaults { sync_errors: true, ..weather.disks }, ..weather }
+                }
+                Kind::ReadErrors => {
+                    Weather { disks: DiskFaults { read_errors: true, ..weather.disks }, ..weather }
+                }
+                Kind::WriteErrors => {
+                    Weather { disks: DiskFaults { write_errors: true, ..weather.disks }, ..weather }
+                }
+                Kind::Stalls => Weather { disks: DiskFaults { stalls: true, ..weather.disks }, ..weather },
                 Kind::CrashPoints => weather.crash_points(),
             });
         Storm { after: faults.after.map_or(Duration::ZERO, |time| time.0), lasts, weather }

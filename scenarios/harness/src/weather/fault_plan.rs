@@ -8,10 +8,10 @@ use stormglass_sim::fs::Fault;
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::{CrashPoint, World};
 
-use super::Weather;
 use super::crash_points::PointCrashes;
 use super::partition::Shape;
 use super::storm::stream;
+use super::{DiskFaults, Weather};
 use crate::streams::{RandomStream, WeatherFault};
 use crate::units::span;
 
@@ -87,7 +87,7 @@ impl FaultPlan {
                 .map(|drawn| drawn.0),
             pauses: rhythm(WeatherFault::Pause, weather.pauses, Duration::from_secs(20)).map(|drawn| drawn.0),
             clocks,
-            disks: if weather.disks { draw_disks(&kinds) } else { Vec::new() },
+            disks: draw_disks(&kinds, weather.disks),
             crash_points: if weather.crash_points {
                 draw_crash_points(&kinds, weather.power_losses)
             } else {
@@ -132,16 +132,16 @@ impl FaultPlan {
 }
 
 /// Draws disk faults after which synced data is still there: operations that fail or are slow.
-fn draw_disks(kinds: &Kinds) -> Vec<(Fault, Ratio)> {
+fn draw_disks(kinds: &Kinds, chosen: DiskFaults) -> Vec<(Fault, Ratio)> {
     let stall = Fault::Stall(Duration::from_millis(300));
     let faults = [
-        ("disks/sync", Fault::SyncError),
-        ("disks/read", Fault::ReadError),
-        ("disks/write", Fault::WriteError),
-        ("disks/stall", stall),
+        ("disks/sync", Fault::SyncError, chosen.sync_errors),
+        ("disks/read", Fault::ReadError, chosen.read_errors),
+        ("disks/write", Fault::WriteError, chosen.write_errors),
+        ("disks/stall", stall, chosen.stalls),
     ];
-    let drawn = faults.map(|(name, fault)| {
-        let stream = kinds.exists(RandomStream::Weather(name), true)?;
+    let drawn = faults.map(|(name, fault, is_chosen)| {
+        let stream = kinds.exists(RandomStream::Weather(name), is_chosen)?;
         Some((fault, Ratio::from_f64(stream.log_uniform(0.002, 0.2))))
     });
     drawn.into_iter().flatten().collect()
@@ -282,6 +282,16 @@ mod tests {
             count.set(links + others + more);
         });
         drawn.get()
+    }
+
+    #[test]
+    fn a_disk_gets_only_the_chosen_faults() {
+        let disks = DiskFaults { read_errors: true, ..DiskFaults::default() };
+        let weather = Weather { disks, ..Weather::lasting(Duration::ZERO, Duration::ZERO) };
+        let draw =
+            |seed| Sim::new(Seed(seed)).run(|world| async move { FaultPlan::draw(&weather, world).disks });
+        let drawn: Vec<_> = (0..20).flat_map(|seed| draw(seed).unwrap()).collect();
+        assert!(!drawn.is_empty() && drawn.iter().all(|(fault, _)| *fault == Fault::ReadError), "{drawn:?}");
     }
 
     #[test]

@@ -32,10 +32,25 @@ pub struct Weather {
     pub(crate) pauses: bool,
     pub(crate) clocks: bool,
     pub(crate) freezes: bool,
-    pub(crate) disks: bool,
+    pub(crate) disks: DiskFaults,
     pub(crate) crash_points: bool,
     pub(crate) every_kind: bool,
     pub(crate) max_down: usize,
+}
+
+/// The kinds of faults of disks, which a story file can choose one by one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DiskFaults {
+    pub(crate) sync_errors: bool,
+    pub(crate) read_errors: bool,
+    pub(crate) write_errors: bool,
+    pub(crate) stalls: bool,
+}
+
+impl DiskFaults {
+    fn count(self) -> u64 {
+        [self.sync_errors, self.read_errors, self.write_errors, self.stalls].map(u64::from).iter().sum()
+    }
 }
 
 impl Weather {
@@ -50,7 +65,7 @@ impl Weather {
             pauses: false,
             clocks: false,
             freezes: false,
-            disks: false,
+            disks: DiskFaults::default(),
             crash_points: false,
             every_kind: false,
             max_down: 1,
@@ -100,7 +115,7 @@ impl Weather {
 
     /// Adds errors, failed fsyncs and stalls of the servers' disks. Data whose fsync succeeded is never lost.
     pub fn disks(mut self) -> Weather {
-        self.disks = true;
+        self.disks = DiskFaults { sync_errors: true, read_errors: true, write_errors: true, stalls: true };
         self
     }
 
@@ -130,7 +145,7 @@ impl Weather {
         let count = |added: bool, kinds: u64| if added { kinds } else { 0 };
         let recurring = [self.partitions, self.crashes, self.power_losses, self.pauses, self.clocks];
         let recurring: u64 = recurring.into_iter().map(|added| count(added && !self.every_kind, 1)).sum();
-        recurring + count(self.links, 3) + count(self.disks, 4) + count(self.crash_points, 2)
+        recurring + count(self.links, 3) + self.disks.count() + count(self.crash_points, 2)
     }
 }
 
