@@ -84,6 +84,8 @@ pub struct Disk {
     /// The sum of the lengths of all files in use.
     pub(super) used: u64,
     pub(super) stalled_until: u64,
+    /// Whether a crash interrupts a write only between two blocks, as on Linux, and not at any byte.
+    pub(crate) interrupts_between_blocks: bool,
 }
 
 impl Default for Disk {
@@ -117,6 +119,7 @@ impl Disk {
             recorder: Recorder::default(),
             used: 0,
             stalled_until: 0,
+            interrupts_between_blocks: false,
         }
     }
 

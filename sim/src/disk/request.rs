@@ -72,4 +72,15 @@ impl Request {
             _ => None,
         }
     }
+
+    /// Returns the position in its file at which a write begins.
+    pub(super) fn offset(&self, disk: &Disk) -> Option<u64> {
+        match self {
+            Request::Change(Change::Write(_, _, offset) | Change::WriteAll(_, _, offset)) => Some(*offset),
+            Request::Change(Change::Append(handle, _)) => {
+                Some(disk.tree.nodes.get(&disk.handles.get(handle)?.ino)?.length())
+            }
+            _ => None,
+        }
+    }
 }

@@ -273,9 +273,15 @@ impl Disk {
     pub(super) fn interrupt_unfinished(&mut self, now: u64, draw: &mut dyn Draw) {
         self.settle(now, draw);
         for (_, mut operation) in std::mem::take(&mut self.unfinished.waiting).into_iter().rev() {
+            let offset = operation.request.offset(self).filter(|_| self.interrupts_between_blocks);
             let part = match operation.request.data_mut() {
                 Some(data) => {
-                    let part = draw.below(DiskDetail::InterruptedWriteBytes.name(), data.len() as u64 + 1);
+                    let length = data.len() as u64;
+                    let mut part = draw.below(DiskDetail::InterruptedWriteBytes.name(), length + 1);
+                    if let Some(offset) = offset.filter(|_| part < length) {
+                        part = part
+                            .saturating_sub(offset.saturating_add(part) % u64::from(self.config.block_size));
+                    }
                     data.truncate(super::pages::to_usize(part));
                     part
                 }

@@ -1,7 +1,9 @@
 //! Faults of nodes, and the end of their real processes.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::process::Exit;
 use stormglass_sim::{Seed, Sim, time};
 
@@ -50,6 +52,27 @@ fn synced_directories_and_new_files_keep_their_paths() {
         });
         assert_eq!(outcome.unwrap(), Exit::Code(0));
     }
+}
+
+#[test]
+fn a_crash_interrupts_a_write_only_between_two_blocks() {
+    needs_tracing!();
+    let length_after_crash = |seed| {
+        let outcome = Sim::new(Seed(seed)).run(|world| async move {
+            let script =
+                "exec >>/log; printf a; head -c 9000 /dev/zero >/data; (sleep 2; exec dd bs=9000) </data";
+            let node = world.exec("job", sh(script));
+            time::sleep(SECOND).await;
+            let stall = FaultRule::new(Fault::Stall(10 * SECOND)).under("/log");
+            world.disk(node, |disk| disk.fault(stall));
+            time::sleep(2 * SECOND).await;
+            world.crash(node);
+            world.disk(node, |disk| disk.content("/log").unwrap().len())
+        });
+        outcome.unwrap()
+    };
+    let lengths = BTreeSet::from_iter((1..12).map(length_after_crash));
+    assert!(lengths.contains(&4096) && lengths.is_subset(&[1, 4096, 8192, 9001].into()), "{lengths:?}");
 }
 
 #[test]
