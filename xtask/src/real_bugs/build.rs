@@ -9,7 +9,7 @@ use super::{Case, folder};
 use crate::bench::target_directory;
 use crate::{program, root};
 
-fn run(command: &mut Command) -> Result<(), String> {
+pub(super) fn run(command: &mut Command) -> Result<(), String> {
     let name = command.get_program().display().to_string();
     let status = command.status().map_err(|error| format!("{name} does not start: {error}"))?;
     status.success().then_some(()).ok_or(format!("{name} has failed"))
@@ -30,7 +30,7 @@ pub(super) fn subject(case: &Case, version: &str, stormglass: &Path) -> Result<S
     write_package(case, version, &name, &package)?;
     let mut cargo = Command::new(stormglass);
     run(cargo.args(["cargo", "build", "--quiet"]).current_dir(package).env("CARGO_TARGET_DIR", &target))?;
-    Ok(Subject { program: target.join("preempt/debug").join(name), scratch })
+    Ok(Subject { program: target.join("preempt/debug").join(name), scratch, server: None })
 }
 
 fn write_package(case: &Case, version: &str, name: &str, package: &Path) -> Result<(), String> {

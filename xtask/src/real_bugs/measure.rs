@@ -7,6 +7,8 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
+use super::servers::Server;
+
 /// The unit of the times in `/proc`, on every Linux that is in use.
 const TICK: f64 = 0.01;
 
@@ -15,6 +17,8 @@ pub(super) struct Subject {
     pub(super) program: PathBuf,
     /// The working directory, which gets the findings.
     pub(super) scratch: PathBuf,
+    /// With a server, the program is the command `stormglass`.
+    pub(super) server: Option<Server>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -37,6 +41,7 @@ impl Subject {
     fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command.current_dir(&self.scratch).stdin(Stdio::null());
+        command.envs(self.server.iter().map(|server| ("PATH", &server.path)));
         command
     }
 
@@ -52,6 +57,7 @@ impl Subject {
         fs::create_dir_all(&self.scratch).map_err(|error| error.to_string())?;
         let mut fuzz = self.command();
         fuzz.arg("fuzz").args(["--from", "0", "--jobs", "1", "--time", "24h"]);
+        fuzz.args(self.server.iter().map(|server| &server.story));
         let mut child = self.start(&mut fuzz, "fuzz.log").map_err(|error| error.to_string())?;
         let (seconds, has_ended) = watch(&mut child, budget, || self.finding().is_some());
         let Some(finding) = self.finding() else {
@@ -77,9 +83,17 @@ impl Subject {
     /// Repeats the workload on this machine. Returns `None` if it needs faults.
     pub(super) fn stress(&self, budget: f64) -> Result<Option<Search>, String> {
         let mut stress = self.command();
-        let mut child = self.start(stress.arg("stress"), "stress.log").map_err(|error| error.to_string())?;
+        stress.arg("stress");
+        let Some(mut stress) = self.server.as_ref().map_or(Some(stress), Server::stress) else {
+            return Ok(None);
+        };
+        stress.current_dir(&self.scratch).stdin(Stdio::null());
+        let mut child = self.start(&mut stress, "stress.log").map_err(|error| error.to_string())?;
         let (seconds, has_ended) = watch(&mut child, budget, || false);
         let said = fs::read_to_string(self.scratch.join("stress.log")).unwrap_or_default();
+        if self.server.is_some() && has_ended && !said.contains("the client has failed") {
+            return Err(format!("the stress loop does not run:\n{said}"));
+        }
         Ok((said.trim() != "needs faults").then(|| Search { seconds, failure: has_ended.then_some(said) }))
     }
 }

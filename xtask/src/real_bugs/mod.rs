@@ -1,8 +1,10 @@
-//! `cargo xtask real-bugs`: the benchmark of bugs in published crates.
+//! `cargo xtask real-bugs`: the benchmark of bugs in published crates and servers.
 
 mod build;
 mod measure;
+mod servers;
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
 use std::path::PathBuf;
@@ -15,7 +17,7 @@ use measure::Search;
 /// The format of `cases.json` and of the results.
 const FORMAT: u32 = 1;
 
-/// Search for published bugs in old versions of crates, and compare with a stress loop. Takes about an hour
+/// Search for published bugs in old versions of crates and servers, and compare with a stress loop. Takes about an hour
 #[derive(clap::Args)]
 pub(crate) struct RealBugs {
     /// Only cases whose names contain one of these
@@ -59,7 +61,7 @@ struct Case {
     faulty: String,
     /// `None` if no release has the fix.
     fixed: Option<String>,
-    /// A program in `workloads/`.
+    /// A program in `workloads/`, or for a server a story file in `servers/`.
     workload: String,
     /// More keys of the dependency on the crate, and lines for other dependencies.
     options: Option<String>,
@@ -68,6 +70,11 @@ struct Case {
     /// Whether the workload gets the feature `faults`.
     #[serde(default)]
     faults: bool,
+    /// For a server: by version, the packages that come from Debian, and not from conda-forge.
+    #[serde(default)]
+    debian: BTreeMap<String, String>,
+    /// For a server whose story needs no faults: the arguments of the `stress.sh` next to the story.
+    stress: Option<Vec<String>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -81,6 +88,13 @@ struct Row {
 
 fn folder() -> PathBuf {
     root().join("real_bugs")
+}
+
+fn read_cases(file: &str) -> Result<Vec<Case>, String> {
+    let text = fs::read(folder().join(file)).map_err(|error| format!("{file}: {error}"))?;
+    let Cases { format, cases } =
+        serde_json::from_slice(&text).map_err(|error| format!("{file}: {error}"))?;
+    (format == FORMAT).then_some(cases).ok_or(format!("{file} has the format {format}, not {FORMAT}"))
 }
 
 impl Case {
@@ -109,16 +123,14 @@ impl Case {
 
 impl RealBugs {
     pub(crate) fn run(&self) -> Result<(), String> {
-        let text = fs::read(folder().join("cases.json")).map_err(|error| format!("cases.json: {error}"))?;
-        let Cases { format, cases } =
-            serde_json::from_slice(&text).map_err(|error| format!("cases.json: {error}"))?;
-        if format != FORMAT {
-            return Err(format!("cases.json has the format {format}, not {FORMAT}"));
-        }
+        let mut cases = read_cases("cases.json")?;
+        cases.extend(read_cases("servers/cases.json")?);
         let is_chosen =
             |case: &&Case| self.names.is_empty() || self.names.iter().any(|name| case.name.contains(name));
         if !cases.iter().any(|case| is_chosen(&case)) {
-            return Err("no case has such a name: see real_bugs/cases.json".to_owned());
+            return Err(
+                "no case has such a name: see cases.json in real_bugs and real_bugs/servers".to_owned()
+            );
         }
         let stormglass = self.program.clone().map_or_else(build::stormglass, Ok)?;
         let stormglass = std::path::absolute(stormglass).map_err(|error| error.to_string())?;
@@ -138,9 +150,9 @@ impl RealBugs {
     }
 
     fn measure(&self, case: &Case, stormglass: &std::path::Path) -> Result<(), String> {
-        let faulty = build::subject(case, &case.faulty, stormglass)?;
-        let fixed =
-            case.fixed.as_ref().map(|version| build::subject(case, version, stormglass)).transpose()?;
+        let subject = if case.workload.ends_with(".toml") { servers::subject } else { build::subject };
+        let faulty = subject(case, &case.faulty, stormglass)?;
+        let fixed = case.fixed.as_ref().map(|version| subject(case, version, stormglass)).transpose()?;
         if self.build {
             return Ok(());
         }
