@@ -1,5 +1,6 @@
 //! Operations on the content of an open file. All of them act on the page cache.
 
+use super::Done;
 use super::device::{Disk, Handle};
 use super::draw::{Draw, happens};
 use super::errno::Errno;
@@ -104,7 +105,10 @@ impl Disk {
         if !open.options.writes() {
             return Err(Errno::BadHandle.into());
         }
-        let ino = open.ino;
+        let (ino, counts) = (open.ino, open.options.counts_partial_writes);
+        if self.swap_error(handle, false) {
+            return Err(Errno::Io.into());
+        }
         let len = self.tree.file(ino)?.len();
         let offered = data.len() as u64;
         if offered == 0 {
@@ -117,6 +121,10 @@ impl Disk {
         if self.fault_occurs(Fault::WriteError, path, draw) {
             let kept = draw.below(DiskDetail::FailedWriteBytes.name(), offered + 1).min(room);
             self.write_pages(ino, &data[..to_usize(kept)], offset, draw)?;
+            if counts && kept > 0 {
+                self.swap_error(handle, true);
+                return Ok(to_usize(kept));
+            }
             return Err(Errno::Io.into());
         }
         let mut count = offered;
@@ -130,6 +138,27 @@ impl Disk {
         let count = to_usize(count.min(room));
         self.write_pages(ino, &data[..count], offset, draw)?;
         Ok(count)
+    }
+
+    /// Sets whether the next write to a file fails, and returns the old value.
+    fn swap_error(&mut self, handle: Handle, has_error: bool) -> bool {
+        self.handles.get_mut(&handle).is_some_and(|open| std::mem::replace(&mut open.has_error, has_error))
+    }
+
+    /// Appends data. If the file counts partial writes, this is a single write, and a part is [`Done::Wrote`].
+    pub(super) fn append_or_count(
+        &mut self,
+        handle: Handle,
+        data: &[u8],
+        draw: &mut dyn Draw,
+    ) -> io::Result<Done> {
+        let open = self.opened(handle)?;
+        if !open.options.counts_partial_writes {
+            return self.append(handle, data, draw).map(Done::At);
+        }
+        let end = self.tree.file(open.ino)?.len();
+        let count = self.write_at(handle, data, end, draw)?;
+        Ok(if count == data.len() { Done::At(end) } else { Done::Wrote(count) })
     }
 
     fn write_pages(&mut self, ino: Ino, data: &[u8], offset: u64, draw: &mut dyn Draw) -> Result<(), Errno> {

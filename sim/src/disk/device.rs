@@ -68,6 +68,8 @@ pub(super) struct Open {
     /// The number of operations in flight on the file. Closing is deferred until the last one completes.
     pub(super) busy: u64,
     pub(super) closing: bool,
+    /// Whether the last write has failed after some bytes, which the next one reports.
+    pub(super) has_error: bool,
 }
 
 /// The simulated disk of one node. The module [`fs`](crate::fs) describes which faults can occur.

@@ -16,7 +16,8 @@ pub enum Fault {
     /// A read or a directory listing fails with EIO.
     ReadError,
     /// A write, `set_len`, create, rename or remove fails with EIO. A random prefix of a failed write has
-    /// reached the page cache; the other operations have had no effect.
+    /// reached the page cache; the other operations have had no effect. A process gets the length of that
+    /// prefix, as on Linux, and EIO at its next write.
     WriteError,
     /// An fsync of a file fails with EIO **and marks the dirty pages clean**: they can still be read from the
     /// page cache, but the next fsync succeeds although the data never reached the platter ("fsyncgate"). An

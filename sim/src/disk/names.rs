@@ -65,7 +65,10 @@ impl Disk {
         self.tree.node_mut(ino).handles += 1;
         let handle = Handle(self.next_handle);
         self.next_handle += 1;
-        self.handles.insert(handle, Open { ino, options: options.clone(), busy: 0, closing: false });
+        self.handles.insert(
+            handle,
+            Open { ino, options: options.clone(), busy: 0, closing: false, has_error: false },
+        );
         Ok(handle)
     }
 

@@ -257,7 +257,7 @@ impl Disk {
             Change::WriteAll(handle, data, offset) => {
                 self.write_all_at(handle, &data, offset, draw).map(|()| Done::Unit)
             }
-            Change::Append(handle, data) => self.append(handle, &data, draw).map(Done::At),
+            Change::Append(handle, data) => self.append_or_count(handle, &data, draw),
             Change::SetLen(handle, len) => self.set_len(handle, len, draw).map(|()| Done::Unit),
             Change::SyncFile(handle) => self.finish_sync_file(handle, scope, draw).map(|()| Done::Unit),
             Change::SyncDir(path) => self.finish_sync_dir(&path, scope, draw).map(|()| Done::Unit),

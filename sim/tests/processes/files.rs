@@ -5,6 +5,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
+use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::time;
 
 use crate::run;
@@ -166,4 +167,29 @@ fn threads_that_write_through_one_file_lose_nothing() {
         assert_eq!(world.disk(node, |disk| disk.content("log")).unwrap(), b"line\n".repeat(30));
     });
     assert!(result.is_ok(), "{result:?}");
+}
+
+#[test]
+fn a_write_that_returns_an_error_has_written_nothing() {
+    for seed in 0..6 {
+        let result = run(seed, move |world| async move {
+            let node = world.process("node", move || {
+                let mut file =
+                    OpenOptions::new().create(true).write(true).append(seed % 2 == 0).open("log")?;
+                std::thread::sleep(Duration::from_millis(20));
+                let (data, mut done, mut errors) = ((0..=255).collect::<Vec<u8>>(), 0, 0);
+                while done < data.len() || errors == 0 {
+                    file.write(if done < data.len() { &data[done..] } else { b"x" })
+                        .map_or_else(|_| errors += 1, |count| done += count);
+                }
+                assert_eq!((fs::read("log")?, errors), (data, 1));
+                io::Result::Ok(())
+            });
+            time::sleep(Duration::from_millis(10)).await;
+            world.disk(node, |disk| disk.fault(FaultRule::new(Fault::WriteError).once()));
+            time::sleep(Duration::from_secs(1)).await;
+            assert!(!world.is_up(node) && world.errors().is_empty());
+        });
+        assert!(result.is_ok(), "{seed}: {result:?}");
+    }
 }

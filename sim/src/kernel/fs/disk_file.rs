@@ -8,7 +8,7 @@ use super::listing::Listing;
 use super::locks::{Locks, Owner};
 use super::path::{Entry, Place};
 use super::{FileId, with_disk};
-use crate::disk::{FileType, Inode};
+use crate::disk::{Done, FileType, Inode};
 use crate::kernel::caller::{Arguments, Caller};
 use crate::kernel::clock::{Clock, ROUND};
 use crate::kernel::failure::{Result, ensure, errno};
@@ -105,17 +105,17 @@ impl DiskFile {
         }
         let room = caller.room_below_limit(start)?;
         let mut bytes = &bytes[..room.min(bytes.len() as u64) as usize];
-        let written = match appends {
-            true => self.file.append(bytes).await.map(|at| start = at),
-            false => self.file.write_at(bytes, start).await.map(|count| bytes = &bytes[..count]),
-        };
+        if appends {
+            match self.file.append_once(bytes).await? {
+                Done::At(at) => start = at,
+                Done::Wrote(count) => bytes = &bytes[..count],
+                Done::Unit | Done::Opened(_) => {}
+            }
+        } else {
+            bytes = &bytes[..self.file.write_at(bytes, start).await?];
+        }
         let end = start + bytes.len() as u64;
-        caller
-            .kernel
-            .files
-            .mappings
-            .refresh(self.id, if written.is_ok() { start..end } else { length..u64::MAX });
-        written?;
+        caller.kernel.files.mappings.refresh(self.id, start..end);
         touch(self.id.inode)?;
         if offset.is_none() {
             self.position.set(end);

@@ -112,6 +112,7 @@ impl Caller<'_> {
         let mut options = OpenOptions::new();
         options.read(true).write(is_regular).create(!place.exists());
         options.create_new(!place.exists() && flags & libc::O_EXCL != 0);
+        options.counts_partial_writes = true;
         let file = options.open(&place.path).await?;
         let inode = with_disk(|disk| file.handle().map(|handle| disk.number_of_open(handle)))?;
         let id = FileId { node: self.process.node, inode: inode.transpose()?.unwrap_or_default() };
