@@ -38,6 +38,18 @@ fn an_abort_is_a_finding() {
 }
 
 #[test]
+fn an_abort_has_the_message_of_std_or_libc() {
+    let message = finding(|| drop(black_box(Vec::<u8>::with_capacity(1 << 60))));
+    expect_with_place(&message, "memory allocation of 1152921504606846976 bytes failed");
+    // SAFETY: glibc notices the second `free`, and its process is never resumed.
+    let message = finding(|| unsafe {
+        let block = libc::malloc(32);
+        (0..2).for_each(|_| libc::free(black_box(block)));
+    });
+    expect_with_place(&message, "double free");
+}
+
+#[test]
 fn a_panic_that_cannot_unwind_keeps_its_message() {
     extern "C" fn callback() {
         panic!("the reason");

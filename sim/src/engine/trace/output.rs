@@ -29,11 +29,20 @@ pub(crate) struct Printed {
     pub(crate) shown: Output,
     /// The lines that have no end yet.
     begun: BTreeMap<(NodeId, Standard), Vec<u8>>,
+    complaint: Complaint,
+}
+
+/// The latest output on a standard error, with the node and the time of its last write.
+struct Complaint {
+    node: NodeId,
+    at: u64,
+    bytes: Vec<u8>,
 }
 
 impl Printed {
     pub(crate) const fn new() -> Printed {
-        Printed { shown: Output::Unchanged, begun: BTreeMap::new() }
+        let complaint = Complaint { node: NodeId::WORLD, at: 0, bytes: Vec::new() };
+        Printed { shown: Output::Unchanged, begun: BTreeMap::new(), complaint }
     }
 }
 
@@ -53,6 +62,15 @@ impl WorldState {
     }
 
     fn print(&mut self, node: NodeId, stream: Standard, bytes: &[u8]) {
+        if stream == Standard::Errors {
+            let complaint = &mut self.printed.complaint;
+            let kept = if complaint.node == node { LONGEST } else { 0 };
+            if complaint.bytes.len() > 2 * kept {
+                complaint.bytes.drain(..complaint.bytes.len() - kept);
+            }
+            (complaint.node, complaint.at) = (node, self.now);
+            complaint.bytes.extend_from_slice(bytes);
+        }
         if !self.is_labelled(node) {
             if self.printed.shown != Output::Hidden {
                 print(stream, bytes);
@@ -68,6 +86,17 @@ impl WorldState {
                 self.end_line(node, stream);
             }
         }
+    }
+
+    /// Returns the last line that a node has just written to its standard error, as libc and std do before they abort.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn complaint_of(&self, node: NodeId) -> Option<String> {
+        let complaint = Some(&self.printed.complaint).filter(|it| (it.node, it.at) == (node, self.now))?;
+        let text = String::from_utf8_lossy(&complaint.bytes);
+        let is_of_backtrace =
+            |line: &str| [" ", "note: ", "stack backtrace:"].iter().any(|it| line.starts_with(it));
+        let line = text.lines().rfind(|line| !line.is_empty() && !is_of_backtrace(line))?;
+        Some(plain(line.as_bytes()))
     }
 
     /// Ends the lines that a node has begun.

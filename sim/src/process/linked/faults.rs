@@ -10,8 +10,8 @@ use libc::{siginfo_t, ucontext_t};
 use super::place;
 use super::thread::{self, Thread};
 use crate::engine::lifecycle::{self, StopKind};
-use crate::engine::panics;
 use crate::engine::property::found;
+use crate::engine::{panics, with_world};
 use crate::guard::interpose::process::process;
 use crate::guard::{self, suspend};
 use crate::outcome::FindingKind;
@@ -128,7 +128,12 @@ impl Thread {
     pub(super) fn report_fatal(&self) {
         let Some(Fatal { what, backtrace, panic }) = self.fatal.take() else { return };
         let place = backtrace.as_ref().and_then(place::of).map(|place| format!(" ({place})"));
-        let message = format!("{} {what}{}", self.name(), place.unwrap_or_default());
+        let mut message = format!("{} {what}{}", self.name(), place.unwrap_or_default());
+        if let (None, Some(line)) =
+            (&panic, with_world(|world| world.complaint_of(self.running.process.node)))
+        {
+            message = format!("{message}\nits last line: {line}");
+        }
         let backtrace = backtrace.map(|it| it.to_string()).or(panic.map(|it| it.backtrace));
         found(FindingKind::Panic, message, backtrace);
         lifecycle::stop(self.running.process.node, StopKind::Crash);

@@ -14,8 +14,12 @@ impl Frame<'_> {
     fn is_of_program(&self) -> bool {
         let function = self.function.trim_start_matches(['<', '&']);
         let is_of = |name: &str| function.strip_prefix(name).is_some_and(|rest| rest.starts_with([':', '[']));
-        function.contains("::")
+        // With line tables alone, a function that is inlined has no path.
+        let is_rust =
+            if self.source.is_empty() { function.contains("::") } else { self.source.contains(".rs:") };
+        is_rust
             && !["std", "core", "alloc", "__rustc", "stormglass_sim"].into_iter().any(is_of)
+            && !self.source.starts_with(concat!(env!("CARGO_MANIFEST_DIR"), "/src/"))
             && !self.source.starts_with("/rustc/")
             && !self.source.contains("/rustlib/src/")
     }
@@ -78,5 +82,15 @@ mod tests {
         assert_eq!(in_text(backtrace).as_deref(), Some(place));
         assert_eq!(in_text("0: 0x1 - shop::serve::h04").as_deref(), Some("shop::serve"));
         assert_eq!(in_text("0: 0x1 - <unknown>"), None);
+    }
+
+    #[test]
+    fn inlined_functions_are_told_apart_by_their_files() {
+        let backtrace = concat!(
+            "0: 0x1 - suspend<std::backtrace::Backtrace>\n at ",
+            env!("CARGO_MANIFEST_DIR"),
+            "/src/guard/mod.rs:1:1\n1: 0x1 - abort\n at ./stdlib/abort.c:79:7\n2: 0x1 - serve\n at /shop/src/main.rs:7:5"
+        );
+        assert_eq!(in_text(backtrace).as_deref(), Some("src/main.rs:7"));
     }
 }
