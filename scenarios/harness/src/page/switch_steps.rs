@@ -3,8 +3,9 @@
 use super::steps::{Look, Run, Step};
 use super::trace::Kind;
 
-/// The number of preemptions before the end that rank like faults, in a run that is not reduced.
+/// The number of preemptions before the end that rank like faults, unless the run is reduced to a [`FEW`].
 const RECENT: usize = 3;
+const FEW: usize = 6;
 
 pub(super) fn switch_steps(run: &Run<'_, '_>) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
@@ -18,9 +19,10 @@ pub(super) fn switch_steps(run: &Run<'_, '_>) -> Vec<Step> {
             step.text = format!("{}; {}", step.text, detail.message);
         }
     }
+    let are_needed = run.is_reduced && steps.len() <= FEW;
     let before_end = steps.iter_mut().rev().filter(|step| step.first <= run.past.end);
-    for step in before_end.take(if run.is_reduced { usize::MAX } else { RECENT }) {
-        step.score = if run.is_reduced { 9.0 } else { 4.0 };
+    for step in before_end.take(if are_needed { FEW } else { RECENT }) {
+        step.score = if are_needed { 9.0 } else { 4.0 };
     }
     steps
 }

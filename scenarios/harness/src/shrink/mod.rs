@@ -5,7 +5,7 @@
 //! calm values. The search has these steps:
 //! 1. It calms whole streams: first those of the environment (faults, clients, operations), then those of the
 //!    system (messages, the schedule, random numbers of the nodes).
-//! 2. If the run is still long, it looks for a shorter one with the same failure.
+//! 2. It looks for other runs with the same failure: one without preemptions, and a shorter one if it is still long.
 //! 3. It ends the run earlier.
 //! 4. It calms single faults and operations, then single messages and choices.
 //!
@@ -102,6 +102,9 @@ fn search(
     let before = Size::of(&search.decisions);
     let original = search.redraw_point();
     search.calm_all_streams()?;
+    if without_redraws {
+        search.find_without_switches()?;
+    }
     if without_redraws && search.find_shorter(&original)? {
         progress(&Size::of(&search.decisions));
     }

@@ -7,9 +7,10 @@
 
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
-use super::part::{Part, is_independent};
+use super::part::{Part, Size, is_independent};
 use super::{SHARE, Search};
 use crate::error::CommandError;
+use crate::streams::RandomStream;
 
 /// Up to this number of decisions, they are calmed one by one.
 pub(super) const MAX_SINGLE_DECISIONS: usize = 200;
@@ -53,6 +54,32 @@ impl Search<'_> {
             return Ok(found);
         }
         Ok(true)
+    }
+
+    /// Looks for a run with the same failure and without preemptions, if the current one has both them and faults. Each
+    /// preemption moves the later faults to other operations, so it seems necessary although it is not.
+    pub(super) fn find_without_switches(&mut self) -> Result<(), CommandError> {
+        let mut point = self.redraw_point();
+        let is_switch =
+            |decision: &&Decision| matches!(RandomStream::from(&*decision.stream), RandomStream::Switches(_));
+        let mut switches = self.decisions.iter().filter(is_switch);
+        if Size::of(&self.decisions).faults() == 0 || !switches.any(|it| it.value != it.calm) {
+            return Ok(());
+        }
+        for decision in self.decisions.iter().filter(is_switch) {
+            point.base.points.remove(&decision.stream);
+            point.base.calm(decision.stream.clone());
+        }
+        let attempts = (self.candidates.left() / 4).min(MIN_ATTEMPTS);
+        let redrawn = |salt: usize| point.redraw(salt as u64);
+        let Some(found) = self.candidates.first(attempts as usize, &redrawn)? else { return Ok(()) };
+        let before = std::mem::replace(&mut self.overrides, redrawn(found));
+        self.refresh()?;
+        if self.replace_redraws()? {
+            return self.calm_all_streams();
+        }
+        self.overrides = before;
+        self.refresh()
     }
 
     /// Returns the point of the current run after the weather was drawn. Streams that are completely calm
