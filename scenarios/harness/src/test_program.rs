@@ -75,8 +75,8 @@ impl TestProgram {
         let package = package.map_or_else(String::new, |name| format!(" -p {name}"));
         let release = if cfg!(debug_assertions) { "" } else { " --release" };
         match self.target() {
-            Target { kind: "lib", .. } => format!("cargo test{release}{package} --lib"),
-            Target { kind, name } => format!("cargo test{release}{package} --{kind} {name}"),
+            Target { kind: "lib", .. } => format!("{CARGO} test{release}{package} --lib"),
+            Target { kind, name } => format!("{CARGO} test{release}{package} --{kind} {name}"),
         }
     }
 
@@ -87,6 +87,10 @@ impl TestProgram {
         command.args(only).env(VARIABLE, arguments);
     }
 }
+
+/// The command that has built this program. A seed means another run in a build without preemption points.
+pub(crate) const CARGO: &str =
+    if option_env!("STORMGLASS_POINTS_FOLDER").is_some() { "stormglass cargo" } else { "cargo" };
 
 /// Adds the arguments of a command to the start of a build of this program, whether it is a test or not.
 pub(crate) fn pass_arguments(command: &mut Command, arguments: &[OsString]) {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::prefix::prefix;
 use crate::shell::shell_word;
-use crate::test_program::{KEYWORD, TestProgram};
+use crate::test_program::{CARGO, KEYWORD, TestProgram};
 
 /// Returns a command line of this program with these arguments: through `cargo run` if cargo started it,
 /// since the binary is then not on the path.
@@ -37,7 +37,7 @@ fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
     }
     let profile = if profile.as_deref() == Some("release") { "--release " } else { "" };
     let target = if example { format!("--example {name} ") } else { String::new() };
-    format!("cargo run {profile}{target}-- {arguments}")
+    format!("{CARGO} run {profile}{target}-- {arguments}")
 }
 
 #[cfg(test)]
