@@ -23,7 +23,7 @@ fn run() -> store::Result {
     for key in 0..COUNTERS as u8 {
         sum += database.read_tx().get(&counters, [key])?.map_or(0, |value| value.len());
     }
-    assert_eq!(sum, commits.into_iter().sum(), "each commit counts");
+    assert_eq!(sum, commits.into_iter().sum::<usize>(), "each commit counts");
     Ok(())
 }
 

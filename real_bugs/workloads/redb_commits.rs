@@ -8,6 +8,8 @@ const VALUES: TableDefinition<u64, &[u8]> = TableDefinition::new("values");
 
 fn session(ledger: &Ledger) -> Result {
     let database = Database::create("store.redb")?;
+    // redb leaves it to its user to make the name of the file durable.
+    std::fs::File::open(".")?.sync_all()?;
     ledger.verify(|number| Ok(database.begin_read()?.open_table(VALUES)?.get(number as u64)?.is_some()))?;
     ledger.write(|number| {
         let transaction = database.begin_write()?;
