@@ -26,6 +26,8 @@ pub struct Story {
     min_seeds: u64,
     limit: Duration,
     requires_fair_schedule: bool,
+    /// Whether preempted threads may stall for long.
+    has_stalls: bool,
     epoch: Duration,
     threads: Threads,
     run: Run,
@@ -72,6 +74,7 @@ impl Story {
             min_seeds: 200,
             limit: Duration::from_secs(600),
             requires_fair_schedule: false,
+            has_stalls: true,
             epoch: Config::default().epoch,
             threads: Threads::AsNeeded,
             run,
@@ -125,6 +128,12 @@ impl Story {
     /// Declares that the story measures time from its first step. It then runs only under fair schedules. A
     /// story with a storm does not need this: its calm is fair.
     pub fn requires_fair_schedule(mut self) -> Story {
+        self.has_stalls = false;
+        self.keeps_fair_schedule()
+    }
+
+    /// Keeps to the fair schedules in campaigns. Preempted threads still stall: who builds with points asks for that.
+    pub(crate) fn keeps_fair_schedule(mut self) -> Story {
         self.requires_fair_schedule = true;
         self
     }
@@ -191,7 +200,7 @@ impl Story {
     }
 
     pub(crate) fn run(&self, stage: Stage) -> LocalBoxFuture<'static, ()> {
-        if self.requires_fair_schedule {
+        if !self.has_stalls {
             stage.use_fair_schedule();
         }
         (self.run)(stage)

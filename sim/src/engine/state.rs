@@ -41,14 +41,14 @@ pub(crate) struct Watcher {
 pub(crate) struct Stalls {
     /// Their sum, in nanoseconds.
     pub(crate) total: u64,
-    /// Whether the run needs a fair schedule, in which preempted threads only yield.
+    /// Whether the run needs a fair schedule, in which stalls take only a microsecond.
     pub(crate) have_ended: bool,
 }
 
 impl Stalls {
     const NONE: Stalls = Stalls { total: 0, have_ended: false };
 
-    /// Allows no more stalls. Returns whether this ends them, and there were any.
+    /// Allows no more long stalls. Returns whether this ends them, and there were any.
     pub(crate) fn end(&mut self) -> bool {
         !std::mem::replace(&mut self.have_ended, true) && self.total > 0
     }

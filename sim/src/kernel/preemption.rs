@@ -23,11 +23,19 @@ pub(super) const POINTS_PASSED: c_int = 0x5347_5031;
 /// The points and the fruitless calls at one instant after which a thread lets time pass, since it may be spinning.
 const BUSY_POINTS: u64 = 1000;
 const BUSY_CALLS: u64 = 200;
-/// The virtual time of those points.
+/// The virtual time of those points. A thread that does nothing else gets as much again after every [`BUSY_ROUNDS`], up to
+/// [`BUSY_MOST`], so that a timeout ends its livelock within seconds.
 const BUSY_TIME: Duration = Duration::from_micros(50);
+const BUSY_ROUNDS: u32 = 100;
+const BUSY_MOST: Duration = Duration::from_millis(4);
+/// The nanoseconds of waiting that make up for being busy once.
+const REST: u64 = 250_000;
 
 /// All stalls of a run together take at most this many nanoseconds, and a quarter of its time.
 const STALL_ALLOWANCE: u64 = 250_000_000;
+
+/// The nanoseconds of a stall beyond the allowance, or under a fair schedule. The others still run until they wait.
+const SHORTEST_STALL: u64 = 1000;
 
 /// The number of a thread's decisions after which its distances begin to grow, so that long runs stay cheap.
 const DENSE_DECISIONS: u64 = 32;
@@ -43,7 +51,7 @@ struct Policy {
 impl Policy {
     fn of(world: &WorldState) -> Policy {
         let mut dice = Dice::new(world.chance.hash_key());
-        Policy { distance_bits: 2 + dice.below(9) as u32, stalls: 1 + dice.below(4) }
+        Policy { distance_bits: 2 + dice.below(7) as u32, stalls: 1 + dice.below(4) }
     }
 
     /// Returns the points before the decision that has these bits, and this many before it.
@@ -67,16 +75,22 @@ pub(crate) enum Switch {
     Yield,
     Stall(Duration),
     /// It has passed many points at one instant. This is no decision.
-    Busy,
+    Busy(Duration),
 }
 
 impl Switch {
+    fn nanos(self) -> u64 {
+        match self {
+            Switch::Yield => 0,
+            Switch::Stall(duration) | Switch::Busy(duration) => duration.as_nanos() as u64,
+        }
+    }
+
     /// Lets others run.
     pub(crate) async fn happen(self) {
         match self {
             Switch::Yield => task::yield_now().await,
-            Switch::Stall(duration) => pass(duration).await,
-            Switch::Busy => pass(BUSY_TIME).await,
+            Switch::Stall(duration) | Switch::Busy(duration) => pass(duration).await,
         }
     }
 }
@@ -108,6 +122,10 @@ pub(crate) struct Pace {
     granted: Cell<u64>,
     left: Cell<u64>,
     points: AtOnce,
+    /// How often it was busy, less its rests.
+    busy_rounds: Cell<u32>,
+    /// The time at which it continues, unless it waits for something else.
+    continues_at: Cell<u64>,
     calls: AtOnce,
 }
 
@@ -143,8 +161,17 @@ impl Pace {
             }
             let is_stall = matches!(switch, Some(Switch::Stall(_)));
             let is_busy = self.points.reaches(BUSY_POINTS, passed, world.now) && !is_stall;
-            if is_busy { Some(Switch::Busy) } else { switch }
+            let rests = world.now.saturating_sub(self.continues_at.get()) / REST;
+            self.busy_rounds.update(|rounds| rounds.saturating_sub(rests.try_into().unwrap_or(u32::MAX)));
+            let switch = if is_busy { Some(self.busy()) } else { switch };
+            self.continues_at.set(world.now + switch.map_or(0, Switch::nanos));
+            switch
         })
+    }
+
+    fn busy(&self) -> Switch {
+        self.busy_rounds.update(|rounds| rounds.saturating_add(1));
+        Switch::Busy((BUSY_TIME * (1 + self.busy_rounds.get() / BUSY_ROUNDS)).min(BUSY_MOST))
     }
 }
 
@@ -158,8 +185,8 @@ fn open(world: &mut WorldState, node: NodeId) -> StreamId {
 
 fn decide(world: &mut WorldState, stream: StreamId, policy: &Policy) -> Option<Switch> {
     let allowance = (STALL_ALLOWANCE + world.now / 4).saturating_sub(world.stalls.total);
-    let most = if world.stalls.have_ended { YIELD } else { allowance.max(YIELD) };
-    let draw = |bits| Some(policy.switch(bits)).filter(|nanos| *nanos <= most).unwrap_or(YIELD);
+    let most = if world.stalls.have_ended { SHORTEST_STALL } else { allowance.max(SHORTEST_STALL) };
+    let draw = |bits| Some(policy.switch(bits)).filter(|nanos| *nanos <= most).unwrap_or(SHORTEST_STALL);
     match world.chance.decide(stream, DecisionKind::Below, 0, draw).min(most) {
         0 => None,
         YIELD => Some(Switch::Yield),
@@ -171,7 +198,7 @@ fn decide(world: &mut WorldState, stream: StreamId, policy: &Policy) -> Option<S
 }
 
 fn record(world: &mut WorldState, node: NodeId, tid: libc::pid_t, switch: Switch) {
-    let nanos = if let Switch::Stall(duration) = switch { duration.as_nanos() as u64 } else { 0 };
+    let nanos = switch.nanos();
     world.record(code::SWITCH, node, tid as u64, nanos, |line, _| {
         line.field("thread", tid as u64).field("stall", nanos);
     });

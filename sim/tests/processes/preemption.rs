@@ -94,6 +94,24 @@ fn time_passes_while_threads_spin_on_points() {
 }
 
 #[test]
+fn a_livelock_takes_ever_more_time_for_its_points() {
+    let result = run(1, |world| async move {
+        let points = Arc::new(AtomicU64::new(0));
+        let own = points.clone();
+        world.process("node", move || -> () {
+            loop {
+                own.fetch_add(1, SeqCst);
+                point();
+            }
+        });
+        time::sleep(4 * SECOND).await;
+        // At the first rate they would be 160 million.
+        assert!(points.load(SeqCst) < 20_000_000, "{points:?}");
+    });
+    assert!(result.is_ok(), "{result:?}");
+}
+
+#[test]
 fn time_passes_while_threads_wake_each_other() {
     static LOCK: Mutex<()> = Mutex::new(());
     static WOKEN: Condvar = Condvar::new();

@@ -140,7 +140,7 @@ impl Settings {
         }
         // A test that has not asked for another schedule may measure time, also in a campaign.
         if matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo)) {
-            story = story.requires_fair_schedule();
+            story = story.keeps_fair_schedule();
         }
         story.with_threads(if self.native { Threads::Never } else { Threads::Always })
     }

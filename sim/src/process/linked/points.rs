@@ -94,7 +94,7 @@ fn renew(thread: &'static Thread) {
 
 fn make(thread: &'static Thread, switch: Switch) {
     let points = &thread.points;
-    if switch != Switch::Busy && with_world(|world| world.trace.is_some()) {
+    if !matches!(switch, Switch::Busy(_)) && with_world(|world| world.trace.is_some()) {
         points.sight(Some(switch));
         thread.running.last_switch.set(Some(thread.in_kernel.tid));
     }
