@@ -198,7 +198,7 @@ fn a_second_run_names_what_differs() {
     let ran = thread::scope(|scope| {
         scope.spawn(|| {
             for count in (0_u64..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
-                file.write_all_at(count.to_string().as_bytes(), 0).unwrap();
+                file.write_all_at(format!("{count:020}").as_bytes(), 0).unwrap();
                 thread::sleep(Duration::from_micros(100));
             }
         });
