@@ -3,7 +3,7 @@
 
 use std::convert::Infallible;
 
-use rand_core::{Rng, TryRng};
+use rand_core::TryRng;
 
 use crate::engine::{CONTEXT, is_simulated};
 use crate::random::{DecisionKind, Ratio, scale};
@@ -71,21 +71,11 @@ pub fn first_branch(branches: u32) -> u32 {
     })
 }
 
+/// Returns random bits outside of a world: the next ChaCha8 stream under a key of this thread.
 fn real_u64() -> u64 {
-    use rand_core::SeedableRng;
-    use std::cell::RefCell;
     thread_local! {
-        static REAL: RefCell<Option<rand_chacha::ChaCha8Rng>> = const { RefCell::new(None) };
+        static KEY: [u32; 8] = std::array::from_fn(|_| crate::Seed::fresh().0 as u32);
+        static STREAM: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
     }
-    REAL.with(|real| {
-        let mut real = real.borrow_mut();
-        let fresh = || {
-            let mut key = [0; 32];
-            for part in key.chunks_mut(4) {
-                part.copy_from_slice(&(crate::Seed::fresh().0 as u32).to_le_bytes());
-            }
-            rand_chacha::ChaCha8Rng::from_seed(key)
-        };
-        real.get_or_insert_with(fresh).next_u64()
-    })
+    KEY.with(|key| crate::random::first_bits(key, STREAM.replace(STREAM.get() + 1))[0])
 }

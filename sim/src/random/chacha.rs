@@ -7,7 +7,7 @@ use std::array::from_fn;
 type Row = [u32; 4];
 
 /// Returns the first 128 bits of a ChaCha8 stream.
-pub(super) fn first_bits(key: &[u32; 8], stream: u64) -> [u64; 2] {
+pub(crate) fn first_bits(key: &[u32; 8], stream: u64) -> [u64; 2] {
     const CONSTANTS: Row = [0x6170_7865, 0x3320_646e, 0x7962_2d32, 0x6b20_6574];
     let nonce = [0, 0, stream as u32, (stream >> 32) as u32];
     let mut rows = [CONSTANTS, from_fn(|word| key[word]), from_fn(|word| key[word + 4]), nonce];

@@ -13,6 +13,7 @@ mod stream_name;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use chacha::first_bits;
 pub use kind::{DecisionKind, DiskDetail, FaultKind};
 pub use listener::DecisionListener;
 pub use overrides::{Decision, Overrides, Redraw};
