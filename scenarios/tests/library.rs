@@ -108,6 +108,18 @@ fn a_panic_that_mentions_std_is_a_failure() {
     assert!(text.contains("as in a backtrace"), "{text}");
 }
 
+#[test]
+fn a_panic_with_the_text_of_tokio_is_a_failure() {
+    let text = message(|| {
+        check(Seeds::one(1), |_| async {
+            let of_tokio =
+                "there is no reactor running, must be called from the context of a Tokio 1.x runtime";
+            assert!(std::thread::current().name() == Some("task"), "{of_tokio}");
+        });
+    });
+    assert!(text.contains("PANIC") && text.contains("no reactor"), "{text}");
+}
+
 /// Tests whose worlds need forks.
 #[cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 #[expect(clippy::disallowed_methods, reason = "threads and sleeps outside of worlds")]
@@ -206,6 +218,50 @@ mod forks {
     #[test]
     fn the_test_program_ends_after_a_node_has_exited() {
         alone("exiting_nodes", 1);
+    }
+
+    #[test]
+    fn calls_of_tokio_are_noticed() {
+        for has_process in [false, true] {
+            check(Seeds::range(0..3), move |world| async move {
+                if has_process {
+                    world.process("other", || ());
+                }
+                tokio::time::sleep(SECOND).await;
+                assert!(world.now() >= SECOND);
+            });
+        }
+        check(Seeds::one(1), |_| async { assert_eq!(tokio::spawn(async { 7 }).await.unwrap(), 7) });
+        check(Seeds::one(1), |_| async {
+            _ = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup()).unwrap();
+        });
+    }
+
+    #[test]
+    fn calls_of_tokio_are_noticed_on_another_thread() {
+        alone("tokio_on_a_thread", 1);
+    }
+
+    #[test]
+    #[ignore = "part of another test"]
+    fn tokio_on_a_thread() {
+        thread::spawn(|| check(Seeds::range(0..2), |_| async { tokio::time::sleep(SECOND).await }))
+            .join()
+            .unwrap();
+    }
+
+    #[test]
+    fn a_call_starts_the_program_at_most_once() {
+        static RUNS: AtomicU64 = AtomicU64::new(0);
+        let starts = PathBuf::from(concat!(env!("CARGO_TARGET_TMPDIR"), "/starts-of-a-check"));
+        let is_first = std::env::var_os("STORMGLASS_CHECK_CALL").is_none();
+        let earlier = if is_first { String::new() } else { std::fs::read_to_string(&starts).unwrap() };
+        std::fs::write(&starts, earlier + "x").unwrap();
+        let text = message(|| {
+            check(Seeds::range(0..4), |_| async { assert!(RUNS.fetch_add(1, Ordering::Relaxed) < 2) });
+        });
+        assert!(text.contains("This does not repeat"), "{text}");
+        assert_eq!(std::fs::read_to_string(starts).unwrap(), "xx");
     }
 
     #[test]

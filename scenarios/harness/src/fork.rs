@@ -1,62 +1,122 @@
 //! Runs in a fork of this program: those of worlds with processes, and those with mutants.
 
+use std::fs::File;
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use stormglass_sim::guard::{self, ForkError};
-use stormglass_sim::process;
 
 use crate::outcome::{Outcome, Verdict, Violation};
+use crate::way::{self, Attempt, Way};
 
 /// How long code may run without blocking or yielding.
 pub(crate) const STEP: Duration = Duration::from_secs(20);
 
-/// Returns whether a run ended because it needs a fork.
-pub(crate) fn is_needed(outcome: &Outcome) -> bool {
-    let needs_fork = |violation: &Violation| violation.witness.contains(process::NEEDS_FORK);
-    outcome.fall.as_ref().is_some_and(needs_fork) || needs_threads(outcome)
+/// The runs of one seed, each in a fork.
+#[derive(Clone, Copy)]
+pub(crate) struct Forks<'a> {
+    /// Makes a run in the calling process.
+    pub(crate) run: &'a dyn Fn(Way) -> Attempt,
+    /// Returns the outcome of a run that does not end.
+    pub(crate) lost: &'a dyn Fn(Verdict, Violation) -> Outcome,
 }
 
-/// Returns whether a run ended because an ordinary node blocked, or called tokio or std.
-pub(crate) fn needs_threads(outcome: &Outcome) -> bool {
-    let is_such_call = |violation: &Violation| match violation.oracle.as_str() {
-        "refused" => process::needs_threads(&violation.witness),
-        // Only tokio says so by a panic. Any other one is a failure, whatever its message mentions.
-        "panic" => violation.witness.contains("Tokio") && process::needs_threads(&violation.witness),
-        _ => false,
-    };
-    outcome.fall.as_ref().is_some_and(is_such_call)
-}
-
-/// Runs a world in a fork; on threads if `on_threads` is set, and once more if the world turns out to need them. `lost`
-/// returns the outcome of a run that does not end.
-pub(crate) fn run(
-    on_threads: &mut bool,
-    run: impl Fn(bool) -> Outcome,
-    lost: impl Fn(Verdict, Violation) -> Outcome,
-) -> Outcome {
-    let outcome = run_once(|| run(*on_threads), &lost);
-    if *on_threads || !needs_threads(&outcome) {
-        return outcome;
+impl Forks<'_> {
+    /// Runs the seed on threads if `on_threads` is set, or if it turns out to need them.
+    pub(crate) fn as_needed(self, on_threads: &mut bool) -> Outcome {
+        if !*on_threads {
+            let outcome = self.on_tasks();
+            if !way::needs_threads(&outcome) {
+                return outcome;
+            }
+            *on_threads = true;
+        }
+        self.on_threads()
     }
-    *on_threads = true;
-    run_once(|| run(true), lost)
+
+    pub(crate) fn on_tasks(self) -> Outcome {
+        self.examine(self.once(&|| (self.run)(Way::Tasks)))
+    }
+
+    pub(crate) fn on_threads(self) -> Outcome {
+        self.once(&|| (self.run)(Way::Threads)).outcome
+    }
+
+    /// Returns the outcome of an attempt: a refusal if it has panicked for want of a tokio runtime.
+    ///
+    /// Such a panic differs from others only by its text, so an experiment decides. The run is repeated with a runtime that never
+    /// runs, and without. Nothing else differs between these two, so if only one has the panic, the code has asked for the runtime.
+    pub(crate) fn examine(self, Attempt { outcome, may_need_runtime }: Attempt) -> Outcome {
+        if !may_need_runtime {
+            return outcome;
+        }
+        let with = self.probe(&outcome, true);
+        if with == Panic::of(&outcome) {
+            return outcome;
+        }
+        match self.probe(&outcome, false) {
+            without if without.is_some() && without != with => way::ask_for_threads(outcome),
+            _ => outcome,
+        }
+    }
+
+    /// Repeats a run silently, until well after its panic.
+    fn probe(self, first: &Outcome, has_runtime: bool) -> Option<Panic> {
+        let run = || {
+            silence();
+            // Also where it is not used: it changes static variables, which processes inherit.
+            let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = built.ok().map(|runtime| Box::leak(Box::new(runtime)).handle().clone());
+            (self.run)(Way::Probe {
+                events: 2 * first.events + 1000,
+                runtime: runtime.filter(|_| has_runtime),
+            })
+        };
+        Panic::of(&self.once(&run).outcome)
+    }
+
+    fn once(self, run: &dyn Fn() -> Attempt) -> Attempt {
+        let failed = |verdict, oracle, error: &dyn std::fmt::Display| {
+            (self.lost)(verdict, Violation::new(oracle, "the world runs to its end", error.to_string()))
+        };
+        let sent =
+            guard::in_fork(STEP, || serde_json::to_vec(&run()).expect("an outcome can be written as JSON"));
+        Attempt::from(match sent {
+            Ok(json) => match serde_json::from_slice(&json) {
+                Ok(attempt) => return attempt,
+                Err(error) => failed(Verdict::Broken, "process", &error),
+            },
+            Err(ForkError::Hangs(step, Duration::ZERO)) => {
+                (self.lost)(Verdict::Liveness, Violation::new("hang", "every step returns", step))
+            }
+            Err(error @ ForkError::Hangs(..)) => failed(Verdict::Liveness, "process", &error),
+            Err(ForkError::Ended(how)) if how == guard::EXIT => {
+                way::ask_for_threads(failed(Verdict::Broken, "refused", &how))
+            }
+            Err(error) => failed(Verdict::Broken, "process", &error),
+        })
+    }
 }
 
-fn run_once(run: impl FnOnce() -> Outcome, lost: impl Fn(Verdict, Violation) -> Outcome) -> Outcome {
-    let failed = |verdict, error: &dyn std::fmt::Display| {
-        lost(verdict, Violation::new("process", "the world runs to its end", error.to_string()))
-    };
-    match guard::in_fork(STEP, || serde_json::to_vec(&run()).expect("an outcome can be written as JSON")) {
-        Ok(json) => serde_json::from_slice(&json).unwrap_or_else(|error| failed(Verdict::Broken, &error)),
-        Err(ForkError::Hangs(step, Duration::ZERO)) => {
-            lost(Verdict::Liveness, Violation::new("hang", "every step returns", step))
-        }
-        Err(error @ ForkError::Hangs(..)) => failed(Verdict::Liveness, &error),
-        Err(ForkError::Ended(how)) if how.starts_with("std::process::exit") => {
-            lost(Verdict::Broken, Violation::new("refused", "the world runs to its end", how))
-        }
-        Err(error) => failed(Verdict::Broken, &error),
+/// Where and when a run has panicked.
+#[derive(PartialEq)]
+struct Panic {
+    place: Option<String>,
+    events: u64,
+}
+
+impl Panic {
+    fn of(outcome: &Outcome) -> Option<Panic> {
+        let violation = outcome.fall.as_ref().filter(|violation| violation.oracle == "panic")?;
+        Some(Panic { place: violation.place.clone(), events: outcome.events })
+    }
+}
+
+/// Discards what this fork prints.
+pub(crate) fn silence() {
+    // If this fails, the output of a run is shown twice.
+    if let Ok(nowhere) = File::options().write(true).open("/dev/null") {
+        _ = rustix::stdio::dup2_stdout(&nowhere).and(rustix::stdio::dup2_stderr(&nowhere));
     }
 }
 

@@ -40,6 +40,7 @@ mod test_program;
 mod units;
 mod waits;
 mod wall;
+mod way;
 pub mod weather;
 
 pub use stormglass_checker as checker;

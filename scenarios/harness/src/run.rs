@@ -17,7 +17,8 @@ use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, p
 
 use crate::outcome::{Outcome, Verdict, Violation};
 use crate::stage::{FinalCheck, Record, Stage};
-use crate::story::{Story, Threads};
+use crate::story::Story;
+use crate::way::{Attempt, Way};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -58,10 +59,7 @@ pub(crate) struct Unit {
     /// mutant is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) reached: Option<PathBuf>,
-    /// Whether the story and its nodes run on threads of their own: see [`process::on_threads`].
-    #[serde(skip)]
-    pub(crate) on_threads: bool,
-    /// Whether a run that turns out to need such threads ends there.
+    /// Whether a run that turns out to need threads ends there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_first_attempt: bool,
     /// The processor time, in seconds, after which a run with a mutant counts as hanging.
@@ -130,18 +128,23 @@ impl Unit {
 
 /// The outcome of a run, and its trace if the unit asked for one.
 pub(crate) struct Completed {
-    pub(crate) outcome: Outcome,
+    pub(crate) attempt: Attempt,
     pub(crate) trace: Option<Vec<u8>>,
 }
 
 /// Runs a unit on a new thread, so that thread-local variables of the code under test do not survive into the
 /// next seed. `listener` receives every decision.
-pub(crate) fn on_fresh_thread(story: &Story, unit: &Unit, listener: Option<DecisionListener>) -> Completed {
+pub(crate) fn on_fresh_thread(
+    story: &Story,
+    unit: &Unit,
+    way: Way,
+    listener: Option<DecisionListener>,
+) -> Completed {
     let (story, unit) = (story.clone(), unit.clone());
     let is_traced = unit.trace.is_some();
     let run = move || {
         guard::on_fresh_thread(unit.seed, STACK, move || {
-            perform(&story, &unit, |config| {
+            perform(&story, &unit, &way, |config| {
                 Sim::with(Seed(unit.seed), Config { witness: listener, ..config })
             })
         })
@@ -154,12 +157,13 @@ pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (Outcome, Ru
     let (story, unit) = (story.clone(), unit.clone());
     guard::on_fresh_thread(unit.seed, STACK, move || {
         let (strategy, followed) = run.follow();
-        let ran = perform(&story, &unit, |config| Sim::scheduled(Seed(unit.seed), config, strategy));
-        (ran.outcome, followed.run())
+        let ran =
+            perform(&story, &unit, &Way::Tasks, |config| Sim::scheduled(Seed(unit.seed), config, strategy));
+        (ran.attempt.outcome, followed.run())
     })
 }
 
-fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> Completed {
+fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -> Sim) -> Completed {
     guard::refuse_files();
     let record = Rc::new(RefCell::new(Record::default()));
     let schedule = story.schedule(unit.schedule);
@@ -171,7 +175,7 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
         ends_at: unit.until_ns.map(Duration::from_nanos),
         // A search covers all orders of events, not all random decisions of the code under test.
         buggify: unit.schedule != Schedule::Asynchronous,
-        max_events: Some(unit.max_events.unwrap_or(MAX_EVENTS)),
+        max_events: Some(way.max_events().or(unit.max_events).unwrap_or(MAX_EVENTS)),
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
@@ -182,9 +186,7 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
     if let Some(folder) = &unit.cores {
         process::write_cores_to(folder);
     }
-    let run = |world| story.run(Stage::new(world, Seed(seed), bug, shared));
-    let on_threads = unit.on_threads || story.threads() == Threads::Always;
-    let mut ran = if on_threads { sim.run(|world| process::on_threads(run(world))) } else { sim.run(run) };
+    let mut ran = way.run(&mut sim, |world| story.run(Stage::new(world, Seed(seed), bug, shared)));
     let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
     crate::waits::add(&sim, &mut ran, is_stalled, unit.trace.is_some());
     drop(sim);
@@ -211,7 +213,7 @@ fn perform(story: &Story, unit: &Unit, new_sim: impl FnOnce(Config) -> Sim) -> C
     if let (Some(trace), Some(found)) = (&mut ran.trace, record_of_checks.take().counterexample) {
         trace.extend(order_line(&found, outcome.at_ns).bytes());
     }
-    Completed { outcome, trace: ran.trace }
+    Completed { attempt: Attempt::new(outcome, way), trace: ran.trace }
 }
 
 /// Returns the trace line with the linearization. Operations are numbered in the order of their calls.

@@ -31,6 +31,7 @@ pub(crate) fn install() {
         if !is_simulated() {
             return PREVIOUS.wait()(info);
         }
+        guard::Needs::record(|needs| needs.has_panicked = true);
         let message = message(info.payload());
         // std panics again before it aborts. The first panic is the reason.
         if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {

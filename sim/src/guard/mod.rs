@@ -88,6 +88,7 @@ mod fresh_thread;
     not(target_feature = "crt-static")
 ))]
 pub(crate) mod interpose;
+mod needs;
 pub(crate) mod output;
 mod remains;
 mod standing;
@@ -102,6 +103,8 @@ pub use fork::{in_place_of_fork, processor_time_of_children};
 pub(crate) use fork::{may_have_logger, progress};
 pub use fork_error::ForkError;
 pub use fresh_thread::on_fresh_thread;
+#[doc(hidden)]
+pub use needs::Needs;
 pub use output::without_capture;
 pub use remains::refuse_files;
 pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
@@ -124,6 +127,10 @@ pub const COVERED: bool = cfg!(all(
 /// The exit code of a program in which a node has blocked a world that nothing watches. The report is on the standard error.
 #[doc(hidden)]
 pub const BLOCKED: i32 = 75;
+
+/// The report of [`on_watched_thread`] and [`in_fork`] when an ordinary node calls `exit`.
+#[doc(hidden)]
+pub const EXIT: &str = "std::process::exit: a node ends the program";
 
 /// The answers of a world, for the node whose code is running on this thread.
 ///

@@ -103,7 +103,7 @@ where
 /// Runs a test, and the tasks of all nodes of its world, on threads of their own. There they may do what a process may:
 /// call tokio, block, start threads, and use the files and sockets of std.
 ///
-/// This takes longer than tasks on one thread. The harness `stormglass` does it when [`needs_threads`] says so.
+/// This takes longer than tasks on one thread. `#[stormglass::story]` does it unless the test is `native`.
 ///
 /// # Panics
 /// In a world that has no operating system process of its own.
@@ -132,11 +132,11 @@ pub fn needs_threads(message: &str) -> bool {
     guard::COVERED && calls.iter().any(|call| message.contains(call))
 }
 
-/// A main function of any kind.
 /// A preemption point, as `stormglass cargo` inserts them.
 #[doc(hidden)]
 pub use linked::point;
 
+/// A main function of any kind.
 type AnyMain = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 
 impl World {
@@ -251,6 +251,7 @@ impl World {
             panic!("processes need Linux on x86-64 or aarch64, and a libc that is linked dynamically");
         }
         if !guard::is_fork() {
+            guard::Needs::record(|needs| needs.fork = true);
             std::panic::panic_any(NEEDS_FORK);
         }
         let command_line = options.command_line(name);

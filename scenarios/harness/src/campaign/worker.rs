@@ -15,12 +15,13 @@ use stormglass_sim::{guard, mutant};
 
 use super::limits::Limits;
 use crate::error::CommandError;
-use crate::fork;
+use crate::fork::{self, Forks};
 use crate::outcome::{Outcome, Verdict, Violation};
 use crate::programs;
 use crate::run::Unit;
 use crate::story::{Story, Threads};
 use crate::wall::cpu_time;
+use crate::way::{self, Attempt, Way};
 
 /// Begins every message from a worker on stdout. The code under test may print to stdout, too, even without a
 /// newline.
@@ -140,13 +141,36 @@ fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
             format!("no story is called `{}` in this process", unit.story),
         );
     };
-    let lost = |verdict, violation| unit.lost(verdict, violation);
-    let may_fork = may_fork && !guard::is_fork();
-    if may_fork && story.threads() == Threads::Always {
-        return fork::run(&mut true, |_| run(stories, unit, false), lost);
+    let attempt = |way| attempt(story, unit, way);
+    let forks = Forks { run: &attempt, lost: &|verdict, violation| unit.lost(verdict, violation) };
+    match story.threads() {
+        Threads::Always if may_fork => return forks.on_threads(),
+        Threads::Always => return attempt(Way::Threads).outcome,
+        _ if is_alone => return attempt(Way::Tasks).outcome,
+        Threads::AsNeeded | Threads::Never => {}
     }
-    let cannot_write =
-        |claim: &str, path: &Path, error: &io::Error| broken(claim, format!("{}: {error}", path.display()));
+    let outcome = forks.examine(attempt(Way::Tasks));
+    if !way::needs_fork(&outcome) || !may_fork || story.threads() == Threads::Never {
+        return outcome;
+    }
+    // The fork writes the files again.
+    match (unit.is_first_attempt, way::needs_threads(&outcome)) {
+        (true, true) => outcome,
+        (true, false) => forks.on_tasks(),
+        (false, mut on_threads) => forks.as_needed(&mut on_threads),
+    }
+}
+
+/// Makes a run in this process, and writes the files that the unit asks for.
+fn attempt(story: &Story, unit: &Unit, way: Way) -> Attempt {
+    let unit = &match way {
+        Way::Probe { .. } => Unit { trace: None, decisions: None, cores: None, ..unit.clone() },
+        Way::Tasks | Way::Threads => unit.clone(),
+    };
+    let cannot_write = |claim: &str, path: &Path, error: &io::Error| {
+        let witness = format!("{}: {error}", path.display());
+        unit.lost(Verdict::Broken, Violation::new("harness", claim, witness)).into()
+    };
     let failed = Arc::new(Mutex::new(None));
     let listener = match unit.decisions.as_deref().map(|path| (path, File::create(path))) {
         None => None,
@@ -157,16 +181,7 @@ fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
         Some(_) => mutant::record(),
         None => mutant::select(unit.mutant),
     }
-    let ran = crate::run::on_fresh_thread(story, unit, listener);
-    if fork::is_needed(&ran.outcome) && may_fork && story.threads() == Threads::AsNeeded {
-        // The fork writes the files again.
-        let again = |on_threads| run(stories, &Unit { on_threads, ..unit.clone() }, false);
-        let mut on_threads = fork::needs_threads(&ran.outcome);
-        if unit.is_first_attempt {
-            return if on_threads { ran.outcome } else { fork::run(&mut true, |_| again(false), lost) };
-        }
-        return fork::run(&mut on_threads, again, lost);
-    }
+    let ran = crate::run::on_fresh_thread(story, unit, way, listener);
     let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
     if let (Some(path), Some(error)) = (&unit.decisions, failed) {
         return cannot_write("the decisions are written", path, &error);
@@ -181,7 +196,7 @@ fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
     {
         return cannot_write("the trace is written", path, &error);
     }
-    ran.outcome
+    ran.attempt
 }
 
 /// Writes the processor time of this process, which made only one run, and the mutants that the run reached.

@@ -1,6 +1,7 @@
 //! Runs a closure with many seeds, in a plain `#[test]`.
 
 mod call;
+mod forked;
 mod rerun;
 
 use std::future::Future;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stormglass_sim::trace::Output;
-use stormglass_sim::{Config, Seed, Sim, World, guard, process};
+use stormglass_sim::{Config, Seed, Sim, World, guard};
 
 use self::call::Call;
 use crate::fork;
@@ -17,6 +18,7 @@ use crate::report::{headline, witness};
 use crate::run;
 use crate::seeds::{Seeds, VARIABLE};
 use crate::terminal::printable;
+use crate::way::{self, Attempt, Way};
 
 /// Virtual time after which a test that has not ended has failed.
 const LIMIT: Duration = Duration::from_secs(3600);
@@ -44,7 +46,7 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// Nodes cannot change this machine, and the test only as [`guard`](guard#this-machine) says.
 ///
 /// A failing seed is repeated in a fresh process before it is reported. The message says if the second run
-/// differs.
+/// differs. A call starts the test program at most once.
 ///
 /// # Panics
 /// At the first seed for which a node or the test itself panics, a property or an invariant is violated, or
@@ -57,15 +59,16 @@ where
     T: Future<Output = ()> + 'static,
 {
     let test = Arc::new(test);
-    let run = move |seed: Seed, on_threads: bool| {
+    let run = move |seed: Seed, way: Way| {
         let test = test.clone();
         let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
-            run_once(seed, on_threads, |world| test(world))
+            run_once(seed, &way, |world| test(world))
         });
         ran.unwrap_or_else(|step| {
-            let oracle = if process::needs_threads(&step) { "refused" } else { "hang" };
-            let violation = Violation::new(oracle, "every step ends", step);
-            Outcome::lost("", seed.0, None, Verdict::Liveness, violation)
+            let has_exited = step == guard::EXIT;
+            let violation = Violation::new("hang", "every step ends", step);
+            let outcome = Outcome::lost("", seed.0, None, Verdict::Liveness, violation);
+            if has_exited { way::ask_for_threads(outcome) } else { outcome }.into()
         })
     };
     let call = Call::begin::<F>();
@@ -77,21 +80,15 @@ where
     }
 }
 
-/// Runs a seed, on threads if the second argument is set.
-type Run<'a> = &'a dyn Fn(Seed, bool) -> Outcome;
+/// Runs a seed in the calling process.
+type Run<'a> = &'a dyn Fn(Seed, Way) -> Attempt;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
 fn check_all(call: &Call, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
-    if rerun::needs_forks() {
-        return rerun::check_again(call, seeds, false, run);
-    }
     for seed in seeds.iter() {
-        let outcome = run(seed, false);
-        if fork::is_needed(&outcome) {
-            return rerun::check_again(call, seeds.starting_with(seed), fork::needs_threads(&outcome), run);
-        }
-        if outcome.verdict != Verdict::Holds {
-            return rerun::confirm(call, seeds, seed, failure_message(&outcome));
+        let attempt = run(seed, Way::Tasks);
+        if attempt.outcome.verdict != Verdict::Holds {
+            return rerun::continue_after(call, seeds, attempt, run);
         }
     }
     // The replayed failure may have come from a fresh process.
@@ -100,16 +97,17 @@ fn check_all(call: &Call, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
 
 fn run_once<T: Future<Output = ()> + 'static>(
     seed: Seed,
-    on_threads: bool,
+    way: &Way,
     test: impl FnOnce(World) -> T,
-) -> Outcome {
+) -> Attempt {
     guard::refuse_files();
-    let config = Config { max_time: Some(LIMIT), buggify: true, ..Config::default() };
+    let config =
+        Config { max_time: Some(LIMIT), max_events: way.max_events(), buggify: true, ..Config::default() };
     let mut sim = Sim::with(seed, config);
     sim.output(Output::Labelled);
-    let mut ran = if on_threads { sim.run(|world| process::on_threads(test(world))) } else { sim.run(test) };
+    let mut ran = way.run(&mut sim, test);
     crate::waits::add(&sim, &mut ran, false, true);
-    run::outcome("", seed.0, None, &ran)
+    Attempt::new(run::outcome("", seed.0, None, &ran), way)
 }
 
 fn failure_message(outcome: &Outcome) -> String {

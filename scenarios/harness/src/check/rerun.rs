@@ -8,18 +8,17 @@
 //! That program finds the call by the name of its thread, which must be the main thread or that of a test. A call on any other
 //! thread could be mistaken for another one, so its seeds run in forks of this program.
 
-use std::cell::Cell;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
-use stormglass_sim::{Seed, guard};
+use stormglass_sim::guard;
 
 use super::call::Call;
-use super::{Run, failure_message};
-use crate::fork;
-use crate::outcome::{Outcome, Verdict};
+use super::{Run, failure_message, forked};
+use crate::outcome::Outcome;
 use crate::seeds::Seeds;
+use crate::way::{self, Attempt};
 
 /// The variable that marks a program which another one has started. It has the number of the call to run.
 const CALL: &str = "STORMGLASS_CHECK_CALL";
@@ -33,10 +32,8 @@ struct Request {
     call: Call,
     /// The seeds to run, since [`Seeds::fresh`] would draw others in the child.
     seeds: Seeds,
-    /// Whether the nodes need threads.
-    on_threads: bool,
-    /// The message of the failure to repeat.
-    expected: Option<String>,
+    /// The outcome of the first seed that has not held in the parent.
+    first: Option<Outcome>,
 }
 
 /// Marks around the child's output during the call. The result follows the end mark.
@@ -48,11 +45,6 @@ const OTHER_CALL: &str = "\u{4}stormglass\n";
 
 /// What the test harness prints if the name of a thread is that of a test.
 const ONE_TEST: &str = "running 1 test";
-
-thread_local! {
-    /// Whether a run on this thread depended on more than its seed.
-    static NEEDS_FORKS: Cell<bool> = const { Cell::new(false) };
-}
 
 /// In a program that another one has started for a call on this thread: returns the result that an earlier call had there,
 /// and answers at that call, which ends the program. Returns `None` in all other cases.
@@ -71,12 +63,6 @@ pub(super) fn follow_request(call: &Call, run: Run<'_>) -> Option<Result<(), Str
     answer(&request, run)
 }
 
-/// Returns whether seeds must run in fresh processes, because an earlier run on this thread depended on more
-/// than its seed.
-pub(super) fn needs_forks() -> bool {
-    NEEDS_FORKS.get()
-}
-
 /// The output and the result of a child.
 struct Rerun {
     output: String,
@@ -90,12 +76,6 @@ impl Rerun {
         print!("{}", self.output);
         eprint!("{}", self.errors);
         self.result
-    }
-}
-
-impl Request {
-    fn new(call: &Call, seeds: Seeds, on_threads: bool) -> Request {
-        Request { call: call.clone(), seeds, on_threads, expected: None }
     }
 }
 
@@ -136,42 +116,31 @@ fn run_again(request: &Request) -> Result<Option<Rerun>, String> {
     Ok(Some(Rerun { output: between(&stdout).0.to_owned(), errors: errors.to_owned(), result }))
 }
 
-/// Runs the seeds of a call in forks: of another program if that can find the call, otherwise of this one.
-pub(super) fn check_again(call: &Call, seeds: Seeds, on_threads: bool, run: Run<'_>) -> Result<(), String> {
-    let request = Request::new(call, seeds, on_threads);
-    run_again(&request)?.map_or_else(|| check_in_forks(&request, run), Rerun::accept)
-}
-
-/// Repeats a failed seed in a fresh process, and returns its failure there. If it holds there, all seeds run
-/// in fresh processes, so that only reproducible failures are reported.
-pub(super) fn confirm(call: &Call, seeds: Seeds, seed: Seed, message: String) -> Result<(), String> {
-    // A program that is no test may do more than this call.
-    if call.test().is_none() {
-        return Err(message);
+/// Continues a call in forks after a seed has not held here: in those of another program if that can find the call.
+pub(super) fn continue_after(call: &Call, seeds: Seeds, first: Attempt, run: Run<'_>) -> Result<(), String> {
+    let failure = Err(failure_message(&first.outcome));
+    let again =
+        |first: &Outcome| run_again(&Request { call: call.clone(), seeds, first: Some(first.clone()) });
+    if call.test().is_some() {
+        match again(&first.outcome) {
+            Ok(Some(repeated)) if repeated.result == failure => return failure,
+            Ok(Some(repeated)) => return repeated.accept(),
+            Err(error) if way::needs_fork(&first.outcome) => return Err(error),
+            Ok(None) | Err(_) => {}
+        }
     }
-    let request =
-        Request { expected: Some(message.clone()), ..Request::new(call, Seeds::one(seed.0), false) };
-    let Ok(Some(repeated)) = run_again(&request) else { return Err(message) };
-    if repeated.result.as_ref().err() == Some(&message) {
-        return Err(message);
+    let first = forked::examine(first, run);
+    // A program that is no test may do more than this call, so a mere failure does not start it again.
+    if !way::needs_fork(&first) {
+        return failure;
     }
-    NEEDS_FORKS.set(true);
-    if repeated.result.is_err() {
-        return repeated.accept();
-    }
-    match run_again(&Request::new(call, seeds, false)) {
-        Ok(Some(all)) if all.result.is_err() => all.accept(),
-        _ => Err(format!(
-            "{message}\n  This does not repeat: in a program of its own the seed holds. Something outlives a run, such as a \
-             static variable or what the test shares with its worlds, or code uses addresses, time or random numbers from \
-             outside of the world"
-        )),
-    }
+    let repeated = if call.test().is_none() { again(&first)? } else { None };
+    repeated.map_or_else(|| forked::check_after(&first, seeds, run), Rerun::accept)
 }
 
 /// Repeats a passing seed in a fresh process, since the failure to replay may occur only there.
 pub(super) fn confirm_pass(call: &Call, seeds: Seeds) -> Result<(), String> {
-    match call.test().map(|_| run_again(&Request::new(call, seeds, false))) {
+    match call.test().map(|_| run_again(&Request { call: call.clone(), seeds, first: None })) {
         Some(Ok(Some(repeated))) if repeated.result.is_err() => repeated.accept(),
         Some(Err(error)) => Err(format!(
             "The seed holds here, but the failure may need a program of its own, and the seed could not run there: {error}"
@@ -190,39 +159,14 @@ fn between(text: &str) -> (&str, Option<&str>) {
 fn answer(request: &Request, run: Run<'_>) -> ! {
     print!("{BEGIN}");
     eprint!("{BEGIN}");
-    let message = check_in_forks(request, run).err().unwrap_or_default();
+    let result = match &request.first {
+        Some(first) => forked::check_after(first, request.seeds, run),
+        None => forked::check(request.seeds, false, run),
+    };
+    let message = result.err().unwrap_or_default();
     print!("{END}");
     eprint!("{END}{message}");
     // The parent notices incomplete output.
     let _ = std::io::stdout().flush();
     std::process::exit(0)
-}
-
-/// Runs each seed in a fork, until one fails. Returns the message of the failure.
-fn check_in_forks(request: &Request, run: Run<'_>) -> Result<(), String> {
-    let mut on_threads = request.on_threads;
-    for seed in request.seeds.iter() {
-        let outcome = run_in_fork(seed, &mut on_threads, run);
-        if outcome.verdict == Verdict::Holds {
-            continue;
-        }
-        let mut message = failure_message(&outcome);
-        if request.expected.as_ref() == Some(&message) {
-            return Err(message);
-        }
-        let second = run_in_fork(seed, &mut on_threads, run);
-        if (second.digest, second.verdict) != (outcome.digest, outcome.verdict) {
-            message.push_str(
-                "\n  This does not repeat: a second run of the seed was different. Some code gets time, random numbers or \
-                 an order from outside of the world",
-            );
-        }
-        return Err(message);
-    }
-    Ok(())
-}
-
-fn run_in_fork(seed: Seed, on_threads: &mut bool, run: Run<'_>) -> Outcome {
-    let lost = |verdict, violation| Outcome::lost("", seed.0, None, verdict, violation);
-    fork::run(on_threads, |on_threads| run(seed, on_threads), lost)
 }

@@ -16,10 +16,10 @@ use super::select;
 use crate::campaign::{Limits, Schedules, Unit};
 use crate::error::CommandError;
 use crate::prefix::prefix;
-use crate::story::Story;
+use crate::story::{Story, Threads};
 use crate::terminal::{print_line, printable};
 use crate::test_program::pass_arguments;
-use crate::{fork, run};
+use crate::{run, way};
 
 /// What gdb does before the run. It passes on the signals with which the simulator traps system calls and `rdtsc`.
 const SETUP: [&str; 9] = [
@@ -72,7 +72,7 @@ impl Debug {
     fn start_gdb(&self, unit: &Unit) -> Result<CommandError, CommandError> {
         let on_threads =
             self.limits.pool(1).run_all(vec![Unit { is_first_attempt: true, ..unit.clone() }])?;
-        let how = if fork::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
+        let how = if way::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
         let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
         arguments.extend(self.schedule.map(|schedule| format!("--schedule={schedule}").into()));
         arguments.push(OsString::from(&self.what));
@@ -89,8 +89,10 @@ impl Debug {
 
     /// Makes the run that gdb watches.
     fn run_here(&self, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
-        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &Unit { on_threads, ..unit }, None));
-        let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.outcome;
+        let has_threads = on_threads || story.threads() == Threads::Always;
+        let way = if has_threads { way::Way::Threads } else { way::Way::Tasks };
+        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, way, None));
+        let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
         print_line(&describe(&outcome, &self.what))?;
         // A history is checked after the run.
         if outcome.fall.as_ref().is_some_and(|violation| violation.oracle == "linearizable") {

@@ -14,10 +14,10 @@ use super::trace_diff::{DifferenceReport, Recording, trace_diff};
 use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
 use crate::error::CommandError;
-use crate::fork;
 use crate::outcome::Outcome;
 use crate::story::Story;
 use crate::terminal::{print_json, print_line};
+use crate::way;
 
 #[derive(Args)]
 pub(crate) struct Determinism {
@@ -150,7 +150,7 @@ impl Determinism {
         let mut with_processes = Vec::new();
         let mut order = units.iter().cloned();
         let mut done = |unit: &Unit, outcome: Outcome| {
-            if fork::is_needed(&outcome) {
+            if way::needs_fork(&outcome) {
                 with_processes.push(unit.clone());
             } else {
                 progress.step();
@@ -180,7 +180,7 @@ impl Determinism {
         _ = std::fs::remove_file(&path);
         let (outcome, mut decisions) =
             self.workers.at_any_addresses().one().of_program(program).record(unit.clone())?;
-        if fork::is_needed(&outcome) {
+        if way::needs_fork(&outcome) {
             (_, decisions) = self.workers.one().of_program(program).record(unit)?;
         }
         let trace = match std::fs::read_to_string(&path) {

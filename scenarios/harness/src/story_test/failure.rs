@@ -7,7 +7,6 @@ use super::{Settings, StoryTest};
 use crate::campaign::{Finding, Unit, Workers, write_atomically};
 use crate::cli::link;
 use crate::error::CommandError;
-use crate::fork;
 use crate::outcome::Outcome;
 use crate::page::Page;
 use crate::report::{self, headline};
@@ -15,6 +14,7 @@ use crate::seeds::VARIABLE;
 use crate::shell::shell_word;
 use crate::shrink::{Effort, shrink_within};
 use crate::terminal::printable;
+use crate::way;
 
 /// The most runs for reducing a failure, as in the command `shrink`.
 const BUDGET: u64 = 5000;
@@ -33,7 +33,7 @@ impl Failure {
         let by_seed =
             format!("{VARIABLE}={} {} {}", self.unit.seed, test.program.cargo_test(), test.program.test());
         let mut lines = Vec::new();
-        if fork::is_needed(&self.outcome) && !settings.has_threads() {
+        if way::needs_fork(&self.outcome) && !settings.has_threads() {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         } else if !test.should_panic {
             let (replay, kept) = match &self.kept {
@@ -88,12 +88,17 @@ impl Failure {
     }
 
     /// Writes the page of the run. Returns the lines about it.
-    fn explain(&self, settings: &Settings, replay: &str) -> Result<Vec<String>, CommandError> {
+    fn explain(&mut self, settings: &Settings, replay: &str) -> Result<Vec<String>, CommandError> {
         let summary = self.kept.as_ref().and_then(|kept| kept.finding.summary.as_deref());
         let mut lines = Vec::from_iter(summary.map(|summary| format!("all it takes: {summary}")));
         let folder = tempfile::tempdir()?;
         let file = folder.path().join("trace.jsonl");
-        settings.limits.pool(1).run_all(vec![Unit { trace: Some(file.clone()), ..self.unit.clone() }])?;
+        let traced = Unit { trace: Some(file.clone()), ..self.unit.clone() };
+        let traced = settings.limits.pool(1).run_all(vec![traced])?.remove(0);
+        // Only this run says where threads wait.
+        if traced.digest.is_some() && traced.digest == self.outcome.digest {
+            self.outcome = traced;
+        }
         // A run that has ended its process has no trace.
         let Ok(trace) = std::fs::read_to_string(file) else { return Ok(lines) };
         let page = Page {

@@ -74,7 +74,7 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
                 _ if page.state().is_blocked() => {
                     Err(ForkError::Hangs(page.state().description(), Duration::ZERO))
                 }
-                _ if page.state().has_exited() => Err(ForkError::Ended(progress::EXIT.to_owned())),
+                _ if page.state().has_exited() => Err(ForkError::Ended(super::EXIT.to_owned())),
                 _ => Err(ForkError::Ended(describe(status))),
             }
         }

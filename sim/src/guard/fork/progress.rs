@@ -203,8 +203,7 @@ fn with_current(f: impl FnOnce(&State)) {
     }
 }
 
-/// Tells the watching thread that a node has called `exit`, and parks this thread permanently. Returns if
-/// there is no watcher.
+/// Makes this thread record its progress for another one that watches it.
 pub(super) fn use_on_this_thread(state: Arc<State>) {
     OWN.with(|own| _ = own.set(state));
 }
@@ -268,9 +267,6 @@ extern "C" fn answer(_: c_int) {
     // SAFETY: as above.
     unsafe { *libc::__errno_location() = errno };
 }
-
-/// The report of [`exit`].
-pub(super) const EXIT: &str = "std::process::exit: a node ends the program";
 
 /// Informs the thread or the parent that watches this thread that a node ends the program, and stops here permanently. Returns if
 /// there is neither.

@@ -12,7 +12,7 @@ use libc::{c_int, pthread_t};
 use super::is_fork;
 use super::meter::{Excess, Meter};
 use super::progress::{self, State, Step};
-use crate::guard::{fresh_thread, on_fresh_thread, suspend};
+use crate::guard::{EXIT, fresh_thread, on_fresh_thread, suspend};
 
 /// The watchdog's polling interval.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -62,7 +62,7 @@ pub fn on_watched_thread<R: Send + 'static>(
                 return Err(watch.state.description());
             }
             if watch.state.has_exited() {
-                return Err(progress::EXIT.to_owned());
+                return Err(EXIT.to_owned());
             }
             if let Some(description) = watch.look(interval) {
                 return Err(description);

@@ -7,6 +7,7 @@ use super::{LocalCandidates, Overrides, check, search};
 use crate::campaign::Unit;
 use crate::lies::Lies;
 use crate::run::on_fresh_thread;
+use crate::way::Way;
 use crate::{Stage, Story};
 
 /// A general sends twenty numbers to each of three others, of whom none may receive two wrong ones.
@@ -47,7 +48,9 @@ async fn answers(stage: Stage) {
 fn a_lasting_lie_is_one() {
     let story = Story::new("test/answers", "c", answers);
     let unit = |seed| Unit::new(story.name(), seed, None);
-    let fails = |seed: &u64| on_fresh_thread(&story, &unit(*seed), None).outcome.verdict.is_failure();
+    let fails = |seed: &u64| {
+        on_fresh_thread(&story, &unit(*seed), Way::Tasks, None).attempt.outcome.verdict.is_failure()
+    };
     let mut lies = Vec::new();
     for seed in (0..30).filter(fails).take(5) {
         let mut here = LocalCandidates::new(story.clone(), unit(seed));
@@ -64,7 +67,9 @@ fn a_lasting_lie_is_one() {
 fn a_failure_is_reduced_to_the_fewest_lies() {
     let story = Story::new("test/numbers", "c", numbers);
     let unit = |seed| Unit::new(story.name(), seed, None);
-    let fails = |seed: &u64| on_fresh_thread(&story, &unit(*seed), None).outcome.verdict.is_failure();
+    let fails = |seed: &u64| {
+        on_fresh_thread(&story, &unit(*seed), Way::Tasks, None).attempt.outcome.verdict.is_failure()
+    };
     let failing: Vec<u64> = (0..30).filter(fails).collect();
     assert!((5..25).contains(&failing.len()), "{failing:?}");
     for seed in failing.into_iter().take(3) {

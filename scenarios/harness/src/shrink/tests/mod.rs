@@ -20,6 +20,7 @@ use crate::campaign::Unit;
 use crate::error::CommandError;
 use crate::outcome::{Outcome, Verdict};
 use crate::run::on_fresh_thread;
+use crate::way::Way;
 use crate::{Stage, Story};
 
 /// Fails because of two of its twelve steps and a crash. With only one of the steps it has another failure,
@@ -70,7 +71,8 @@ struct LocalCandidates {
 impl LocalCandidates {
     /// Creates the candidates for the failure of this unit.
     fn new(story: Story, unit: Unit) -> LocalCandidates {
-        let Ok(failure) = Failure::of(&on_fresh_thread(&story, &unit, None).outcome) else {
+        let Ok(failure) = Failure::of(&on_fresh_thread(&story, &unit, Way::Tasks, None).attempt.outcome)
+        else {
             panic!("it fails")
         };
         LocalCandidates { story, unit, failure, mistake: Mistake::None, runs: 0, left: BUDGET, reserved: 0 }
@@ -83,8 +85,8 @@ impl LocalCandidates {
         let decisions: Arc<Mutex<Vec<Decision>>> = Arc::default();
         let received = decisions.clone();
         let listener = DecisionListener::new(move |decision| received.lock().unwrap().push(decision.clone()));
-        let completed = on_fresh_thread(&self.story, &unit, Some(listener));
-        (completed.outcome, std::mem::take(&mut decisions.lock().unwrap()))
+        let completed = on_fresh_thread(&self.story, &unit, Way::Tasks, Some(listener));
+        (completed.attempt.outcome, std::mem::take(&mut decisions.lock().unwrap()))
     }
 }
 
@@ -198,13 +200,13 @@ fn the_result_has_the_same_failure_and_nothing_unnecessary() {
 #[test]
 fn a_run_with_a_redraw_is_reduced_as_far() {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let Ok(failure) = Failure::of(&on_fresh_thread(&story, &unit(), None).outcome) else {
+    let Ok(failure) = Failure::of(&on_fresh_thread(&story, &unit(), Way::Tasks, None).attempt.outcome) else {
         panic!("it fails")
     };
     let redrawn = |salt| Overrides { redraws: vec![Redraw { after: 9, salt }], ..Overrides::default() };
     let fails = |salt: &u64| {
         let unit = Unit { overrides: redrawn(*salt), ..unit() };
-        failure.matches(&on_fresh_thread(&story, &unit, None).outcome)
+        failure.matches(&on_fresh_thread(&story, &unit, Way::Tasks, None).attempt.outcome)
     };
     for salt in (0..).filter(fails).take(5) {
         let (mut here, shrunk) = shrink_from(Mistake::None, redrawn(salt));

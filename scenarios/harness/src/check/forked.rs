@@ -1,0 +1,71 @@
+//! The seeds of a call of `check`, each in a fork of this program.
+
+use stormglass_sim::Seed;
+
+use super::{Run, failure_message};
+use crate::fork::{self, Forks};
+use crate::outcome::{Outcome, Verdict};
+use crate::seeds::Seeds;
+use crate::way::{self, Attempt};
+
+/// Runs the seeds until one fails. Returns the message of the failure.
+pub(super) fn check(seeds: Seeds, mut on_threads: bool, run: Run<'_>) -> Result<(), String> {
+    for seed in seeds.iter() {
+        let outcome = in_forks(seed, run, |forks| forks.as_needed(&mut on_threads));
+        if outcome.verdict != Verdict::Holds {
+            return Err(repeat(&outcome, on_threads, run));
+        }
+    }
+    Ok(())
+}
+
+/// Continues after a seed has not held outside of a fork. If that was a failure and does not repeat, all seeds run again, so that
+/// a failure that does repeat is reported instead.
+pub(super) fn check_after(first: &Outcome, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
+    let seed = Seed(first.seed);
+    let rest = |attempt| check(seeds.starting_with(seed), way::needs_threads(attempt), run);
+    if way::needs_fork(first) {
+        return rest(first);
+    }
+    let silently = |seed, way| {
+        fork::silence();
+        run(seed, way)
+    };
+    let second = in_forks(seed, &silently, |forks| forks.on_tasks());
+    let place = |outcome: &Outcome| outcome.fall.as_ref().and_then(|violation| violation.place.clone());
+    let message = failure_message(first);
+    match way::needs_fork(&second) {
+        true if place(first).is_some() && place(first) == place(&second) => return rest(&second),
+        false if failure_message(&second) == message => return Err(message),
+        false if second.verdict != Verdict::Holds => return Err(repeat(&second, false, run)),
+        _ => check(seeds, false, run)?,
+    }
+    Err(format!(
+        "{message}\n  This does not repeat: in a program of its own the seed holds. Something outlives a run, such as a \
+         static variable or what the test shares with its worlds, or code uses addresses, time or random numbers from \
+         outside of the world"
+    ))
+}
+
+/// See [`Forks::examine`].
+pub(super) fn examine(attempt: Attempt, run: Run<'_>) -> Outcome {
+    in_forks(Seed(attempt.outcome.seed), run, |forks| forks.examine(attempt))
+}
+
+/// Runs a seed that has failed again. Returns the message of its failure.
+fn repeat(outcome: &Outcome, mut on_threads: bool, run: Run<'_>) -> String {
+    let second = in_forks(Seed(outcome.seed), run, |forks| forks.as_needed(&mut on_threads));
+    let mut message = failure_message(outcome);
+    if (second.digest, second.verdict) != (outcome.digest, outcome.verdict) {
+        message.push_str(
+            "\n  This does not repeat: a second run of the seed was different. Some code gets time, random numbers or \
+             an order from outside of the world",
+        );
+    }
+    message
+}
+
+fn in_forks(seed: Seed, run: Run<'_>, f: impl FnOnce(Forks<'_>) -> Outcome) -> Outcome {
+    let lost = |verdict, violation| Outcome::lost("", seed.0, None, verdict, violation);
+    f(Forks { run: &|way| run(seed, way), lost: &lost })
+}

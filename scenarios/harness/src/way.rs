@@ -1,0 +1,108 @@
+//! Where the tasks of a run execute, and how a run shows that it needs another place.
+//!
+//! `#[stormglass::story]` knows the place beforehand. `check` and a plain `Story` do not: their tasks share memory with the
+//! caller and run on the thread of the world, unless they ask for something that is not there. Such an attempt ends as a
+//! refusal with one of the claims below, and the seed runs in a [fork](crate::fork).
+
+use std::future::Future;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::guard::{self, Needs};
+use stormglass_sim::{Sim, World, process};
+use tokio::runtime::Handle;
+
+use crate::outcome::{Outcome, Verdict, Violation};
+
+/// The claims of an attempt that needs a fork, and of one that also needs threads.
+const NO_PROCESSES: &str = "the world has no processes";
+const ONE_THREAD: &str = "all tasks can share the thread of the world";
+
+/// Where tasks execute.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Way {
+    /// On the thread of the world.
+    #[default]
+    Tasks,
+    /// The same, for an experiment: for at most a number of events, and within a tokio runtime if there is one.
+    Probe { events: u64, runtime: Option<Handle> },
+    /// Each on a thread of its own: see [`process::on_threads`].
+    Threads,
+}
+
+impl Way {
+    /// Returns the limit on the events of a run, if this way has one.
+    pub(crate) fn max_events(&self) -> Option<u64> {
+        match self {
+            Way::Probe { events, .. } => Some(*events),
+            Way::Tasks | Way::Threads => None,
+        }
+    }
+
+    /// Runs a test in this way.
+    pub(crate) fn run<F>(&self, sim: &mut Sim, test: impl FnOnce(World) -> F) -> stormglass_sim::Outcome<()>
+    where
+        F: Future<Output = ()> + 'static,
+    {
+        let _entered = match self {
+            Way::Threads => return sim.run(|world| process::on_threads(test(world))),
+            Way::Probe { runtime, .. } => runtime.as_ref().map(Handle::enter),
+            Way::Tasks => None,
+        };
+        sim.run(test)
+    }
+}
+
+/// The result of one run.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Attempt {
+    pub(crate) outcome: Outcome,
+    /// Whether it has ended by a panic on the thread of the world, which may be that of tokio without a runtime.
+    pub(crate) may_need_runtime: bool,
+}
+
+impl Attempt {
+    /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
+    pub(crate) fn new(mut outcome: Outcome, way: &Way) -> Attempt {
+        let needs = Needs::take();
+        let is = |oracle| outcome.fall.as_ref().is_some_and(|violation| violation.oracle == oracle);
+        let (is_refused, is_panic) = (is("refused"), is("panic"));
+        if !guard::COVERED || matches!(way, Way::Threads) {
+            return outcome.into();
+        }
+        if needs.fork {
+            outcome.verdict = Verdict::Broken;
+            outcome.fall = Some(Violation::new("refused", NO_PROCESSES, process::NEEDS_FORK));
+            return outcome.into();
+        }
+        if needs.kernel && is_refused {
+            return ask_for_threads(outcome).into();
+        }
+        Attempt { outcome, may_need_runtime: needs.has_panicked && is_panic }
+    }
+}
+
+impl From<Outcome> for Attempt {
+    fn from(outcome: Outcome) -> Attempt {
+        Attempt { outcome, may_need_runtime: false }
+    }
+}
+
+/// Turns a failure into the refusal of a run that needs threads.
+pub(crate) fn ask_for_threads(outcome: Outcome) -> Outcome {
+    let refuse = |violation| Violation { oracle: "refused".into(), claim: ONE_THREAD.into(), ..violation };
+    Outcome { verdict: Verdict::Broken, fall: outcome.fall.map(refuse), ..outcome }
+}
+
+/// Returns whether a run ended because it needs a fork, with or without threads.
+pub(crate) fn needs_fork(outcome: &Outcome) -> bool {
+    is_refused(outcome, NO_PROCESSES) || needs_threads(outcome)
+}
+
+/// Returns whether a run ended because an ordinary node called tokio or the operating system.
+pub(crate) fn needs_threads(outcome: &Outcome) -> bool {
+    is_refused(outcome, ONE_THREAD)
+}
+
+fn is_refused(outcome: &Outcome, claim: &str) -> bool {
+    outcome.fall.as_ref().is_some_and(|violation| violation.oracle == "refused" && violation.claim == claim)
+}
