@@ -101,6 +101,22 @@ async fn a_native_story_has_no_processes(stage: Stage) {
     stage.world().process("server", || ());
 }
 
+#[story(seeds = 1, native = true)]
+#[should_panic(expected = "remove `native = true`")]
+async fn a_native_story_has_no_tokio(_: Stage) {
+    tokio::time::sleep(SECOND).await;
+}
+
+#[story(seeds = 1, limit = "5s")]
+#[should_panic(expected = "2 spawned tasks of its tokio runtime wait")]
+async fn the_tasks_of_a_process_that_hangs_are_counted(stage: Stage) {
+    stage.world().process("server", || async {
+        let [_, last] = [(); 2].map(|()| tokio::spawn(std::future::pending::<()>()));
+        last.await.unwrap();
+    });
+    std::future::pending().await
+}
+
 #[story(date = "31.1.2026")]
 #[should_panic(expected = "the setting `date`: '31.1.2026' is not a date")]
 async fn a_wrong_setting_is_named(_: Stage) {}

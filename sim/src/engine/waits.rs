@@ -15,6 +15,9 @@ const SOCKETS: usize = 4;
 /// For how long a failed attempt counts in any case, in nanoseconds.
 const RECENT: u64 = 10_000_000_000;
 
+/// The name of the thread that runs the tokio runtime of an ordinary node.
+pub(crate) const RUNTIME_THREAD: &str = "tokio";
+
 /// One line of the report on a run that does not end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -32,6 +35,8 @@ pub(crate) struct Stack {
     pub(crate) task: TaskKey,
     pub(crate) name: Option<String>,
     pub(crate) backtrace: String,
+    /// The number of unfinished tasks in its tokio runtime. Stable tokio tells nothing else about them.
+    pub(crate) tasks: usize,
 }
 
 /// The attempts of nodes to reach something that is not there, each with its latest time.
@@ -155,6 +160,10 @@ pub(crate) fn all(context: &ThreadContext, stacks: &[Stack], running: Option<Tas
         if task.site == Some(world.nodes[0].site) && task.wait == Wait::Nothing && place.is_none() {
             continue;
         }
+        let is_unused = |stack: &Stack| stack.name.as_deref() == Some(RUNTIME_THREAD) && stack.tasks == 0;
+        if stack.is_some_and(is_unused) && world.sockets(task.node).is_empty() {
+            continue;
+        }
         let who = match (stack.and_then(|stack| stack.name.as_deref()), task.site) {
             (_, None) => "the test itself".to_owned(),
             (Some(name), _) if name != "task" => {
@@ -169,8 +178,14 @@ pub(crate) fn all(context: &ThreadContext, stacks: &[Stack], running: Option<Tas
             (Wait::Events, _) => wait.push_str(&world.sockets(task.node)),
             _ => {}
         }
-        let text =
+        let mut text =
             format!("{who} waits {wait}{}", place.map_or_else(String::new, |place| format!(", in {place}")));
+        // Of the threads of a runtime, one waits for its events.
+        match stack.filter(|_| task.wait == Wait::Events).map_or(0, |stack| stack.tasks) {
+            0 => {}
+            1 => text.push_str("; 1 spawned task of its tokio runtime waits"),
+            tasks => text.push_str(&format!("; {tasks} spawned tasks of its tokio runtime wait")),
+        }
         all.push(Waiting { node: world.node_name(task.node).to_owned(), text, is_obstacle: false });
     }
     all

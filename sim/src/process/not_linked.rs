@@ -20,6 +20,6 @@ pub(super) fn on_threads<F: Future>(test: F) -> F {
     test
 }
 
-pub(crate) fn stacks() -> Vec<crate::engine::waits::Stack> {
+pub(crate) fn stacks(_: bool) -> Vec<crate::engine::waits::Stack> {
     Vec::new()
 }

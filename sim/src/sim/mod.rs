@@ -160,7 +160,7 @@ impl Sim {
     ///
     /// With `places`, threads are told with their function and line, which takes as long as a backtrace.
     pub fn waits(&self, places: bool) -> Vec<Waiting> {
-        let stacks = if places { crate::process::stacks() } else { Vec::new() };
+        let stacks = crate::process::stacks(places);
         CONTEXT.with(|context| waits::all(context, &stacks, None))
     }
 

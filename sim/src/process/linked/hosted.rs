@@ -20,6 +20,7 @@ use super::life::{Running, STACK};
 use super::thread::{self, Thread, Turns};
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::lifecycle::NodeStatus;
+use crate::engine::waits::RUNTIME_THREAD;
 use crate::engine::{CONTEXT, panics};
 use crate::guard::Owner;
 use crate::kernel::Shared;
@@ -128,8 +129,8 @@ fn runtime_of(running: &Running) -> Handle {
     running.runtime.get_or_init(|| handle.clone());
     // The runtime does not end with the main function, whose task may be the running one.
     let task = CONTEXT.with(|context| context.task.replace(TaskKey::MAIN));
-    #[expect(clippy::disallowed_methods, reason = "a thread of the node, which takes turns with the others")]
-    std::thread::spawn(move || runtime.block_on(std::future::pending::<()>()));
+    let thread = std::thread::Builder::new().name(RUNTIME_THREAD.to_owned());
+    thread.spawn(move || runtime.block_on(std::future::pending::<()>())).expect("a runtime needs a thread");
     CONTEXT.with(|context| context.task.set(task));
     handle
 }

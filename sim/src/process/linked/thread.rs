@@ -14,6 +14,7 @@ use std::task::{Context, Poll, Waker};
 
 use futures::future::maybe_done;
 use libc::{pthread_attr_t, pthread_key_t, pthread_t};
+use tokio::runtime::Handle;
 
 use super::LINKED;
 use super::entrance::as_caller;
@@ -48,8 +49,8 @@ pub(super) struct Thread {
     joiners: RefCell<Waiters>,
     /// Its task, while it [pauses](pause).
     paused: Cell<Option<TaskKey>>,
-    /// Its name and its stack, in answer to [`stacks`].
-    answer: Cell<Option<(Option<String>, Backtrace)>>,
+    /// Its answer to [`stacks`].
+    answer: Cell<Option<Answer>>,
 }
 
 thread_local! {
@@ -169,6 +170,14 @@ pub(super) fn find(number: pthread_t) -> Option<&'static Thread> {
     LINKED.threads.borrow().get(&number).copied()
 }
 
+/// What a thread that waits finds out about itself.
+struct Answer {
+    name: Option<String>,
+    backtrace: Backtrace,
+    /// The number of unfinished tasks in its tokio runtime.
+    tasks: usize,
+}
+
 /// Lets others run until the running thread is woken.
 pub(super) fn pause() {
     PAUSES.set(PAUSES.get() + 1);
@@ -178,7 +187,8 @@ pub(super) fn pause() {
     while !is_simulated() {
         guard::suspend(|| {
             let name = std::thread::current().name().map(str::to_owned);
-            thread.answer.set(Some((name, Backtrace::force_capture())));
+            let tasks = Handle::try_current().map_or(0, |runtime| runtime.metrics().num_alive_tasks());
+            thread.answer.set(Some(Answer { name, backtrace: Backtrace::force_capture(), tasks }));
         });
         thread.turn.pause();
     }
@@ -187,8 +197,9 @@ pub(super) fn pause() {
     thread.note_continuation();
 }
 
-/// Returns the stacks of the threads that wait, between runs. Each gets a turn in which it only reads its stack.
-pub(crate) fn stacks() -> Vec<Stack> {
+/// Returns the stacks of the threads that wait, between runs. Each gets a turn in which it only reads its stack. Without
+/// `places` the backtraces stay empty.
+pub(crate) fn stacks(places: bool) -> Vec<Stack> {
     if any_process().is_none() {
         return Vec::new();
     }
@@ -199,8 +210,9 @@ pub(crate) fn stacks() -> Vec<Stack> {
     let stack = |thread: &Thread| {
         let task = thread.paused.get().filter(|task| is_live(*task))?;
         guard::suspend(|| thread.turn.give());
-        let (name, backtrace) = thread.answer.take()?;
-        Some(Stack { task, name, backtrace: backtrace.to_string() })
+        let Answer { name, backtrace, tasks } = thread.answer.take()?;
+        let backtrace = if places { backtrace.to_string() } else { String::new() };
+        Some(Stack { task, name, backtrace, tasks })
     };
     threads.into_iter().filter_map(stack).collect()
 }
