@@ -28,8 +28,11 @@ pub(super) struct Node {
 }
 
 fn program(settings: &Settings) -> Program {
-    let mut program =
-        Program::new(&settings.bin).args(&settings.args).current_dir(&settings.folder).piped_stdin();
+    let mut program = Program::new(&settings.bin)
+        .args(&settings.args)
+        .current_dir(&settings.folder)
+        .piped_stdin()
+        .without_log_of_stdout();
     let paths = [&*settings.bin, &*settings.folder].into_iter().chain(settings.args.iter().map(Path::new));
     let folders = top_folders(paths, &settings.env);
     for path in folders.iter().chain(&settings.readable).map(AsRef::as_ref).chain(settings.bin.parent()) {

@@ -41,6 +41,7 @@ pub struct Program {
     pub(super) user: u32,
     pub(super) processors: u32,
     pub(super) has_input: bool,
+    pub(super) is_stdout_logged: bool,
     pub(super) on_output: Vec<Reader>,
     pub(super) on_line: Vec<Reader>,
     pub(super) on_exit: Vec<Rc<dyn Fn(Exit)>>,
@@ -64,6 +65,7 @@ impl Program {
             user: USER,
             processors: 1,
             has_input: false,
+            is_stdout_logged: true,
             on_output: Vec::new(),
             on_line: Vec::new(),
             on_exit: Vec::new(),
@@ -147,6 +149,12 @@ impl Program {
     /// Makes the standard input a pipe that [`World::write_stdin`](crate::World::write_stdin) fills. By default it is empty.
     pub fn piped_stdin(self) -> Program {
         Program { has_input: true, ..self }
+    }
+
+    /// Leaves the lines of the standard output out of the trace, for a program whose lines are messages that it has anyway.
+    #[doc(hidden)]
+    pub fn without_log_of_stdout(self) -> Program {
+        Program { is_stdout_logged: false, ..self }
     }
 
     /// Calls `reader` with the bytes of the standard output and error, at the virtual time at which they are written.

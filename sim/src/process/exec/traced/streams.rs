@@ -97,7 +97,9 @@ impl Streams {
     fn end_line(&self, output: &Output) {
         let mut line = output.line.take();
         let stream = if output.stream == Stream::Stdout { Standard::Output } else { Standard::Errors };
-        with_world(|world| world.log_line(self.node, stream, &line));
+        if stream == Standard::Errors || self.handle.program.is_stdout_logged {
+            with_world(|world| world.log_line(self.node, stream, &line));
+        }
         guard::inside(|| self.handle.program.on_line.iter().for_each(|reader| reader(output.stream, &line)));
         let mut last_lines = output.last_lines.borrow_mut();
         if last_lines.len() == LAST_LINES {
