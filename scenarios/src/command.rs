@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use stormglass_harness::internal::{CommandError, CommandResult, exit_code};
+use stormglass_harness::internal::{CommandError, CommandResult, exit_code, link_models};
 
 use crate::registry::is_left_out;
 
@@ -11,7 +11,10 @@ const HAS_SYSTEMS: bool = cfg!(feature = "stormglass-kit");
 const INSTALL: &str = "cargo install --path scenarios";
 
 /// Runs the command `stormglass` over [`stories`](crate::stories). It is the body of its `main`.
+// Inline, so that a crate that only has tests does not compile the models.
+#[cfg_attr(debug_assertions, inline)]
 pub fn command() -> ExitCode {
+    link_models();
     let words = std::env::args_os().skip(1).take(2);
     let words: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
     exit_code(match missing_command(&words) {

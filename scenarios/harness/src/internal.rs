@@ -2,7 +2,7 @@
 
 pub use crate::campaign::cores;
 pub use crate::cli::search::{Search, repeat, search};
-pub use crate::cli::{Harness, execute, exit_code, parse};
+pub use crate::cli::{Harness, execute, exit_code, link_models, parse};
 pub use crate::error::{CommandError, CommandResult};
 pub use crate::history::violation;
 pub use crate::output::{is_stdout, output_file, write_output};

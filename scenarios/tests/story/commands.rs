@@ -7,6 +7,13 @@ use serde_json::Value;
 use super::run;
 
 #[test]
+fn a_test_program_says_that_it_has_no_models() {
+    let folder = tempfile::tempdir().unwrap();
+    run(folder.path(), &["stormglass", "check", "a.jsonl", "--model", "kv"])
+        .has(64, &["use the installed command"]);
+}
+
+#[test]
 fn a_story_runs_in_a_campaign() {
     let folder = tempfile::tempdir().unwrap();
     let listed =

@@ -15,6 +15,7 @@ mod html;
 mod list;
 mod maelstrom;
 mod merge;
+mod models;
 mod mutants;
 mod progress;
 mod publish;
@@ -32,6 +33,7 @@ use std::process::ExitCode;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 pub(crate) use self::html::link;
+pub use self::models::link_models;
 use crate::campaign::{Limits, serve};
 use crate::error::{CommandError, CommandResult};
 use crate::story::Story;
@@ -119,7 +121,7 @@ impl Harness {
             Command::Bugs(bugs) => bugs.execute(stories),
             Command::Mutants(mutants) => mutants.execute(stories),
             Command::Determinism(determinism) => determinism.execute(stories),
-            Command::Check(check) => check.execute(),
+            Command::Check(check) => models::check(check),
             Command::Maelstrom(maelstrom) => maelstrom.execute(),
             Command::Cargo(cargo) => cargo.execute(),
             Command::Rustc(rustc) => rustc.execute(),
@@ -139,7 +141,9 @@ impl Harness {
 ///     stormglass::cli(vec![story])
 /// }
 /// ```
+#[cfg_attr(debug_assertions, inline)] // See `cli/models.rs`.
 pub fn cli(stories: Vec<Story>) -> ExitCode {
+    link_models();
     exit_code(execute(&stories))
 }
 

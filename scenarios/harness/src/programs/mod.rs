@@ -20,6 +20,7 @@ use std::sync::{OnceLock, PoisonError};
 use stormglass_sim::process;
 
 pub(crate) use hashes::{Hashes, changes};
+pub(crate) use operations::{NO_MODELS, link_recorder};
 use setup::Setup;
 
 use crate::run::Unit;
@@ -48,6 +49,9 @@ fn load(name: &str) -> Result<&'static Loaded, String> {
         return Ok(loaded);
     }
     let setup = Box::leak(Box::new(Setup::read(name).map_err(|error| printable(&error))?));
+    if setup.model.is_some() && !operations::is_linked() {
+        return Err(format!("{name}: {NO_MODELS}"));
+    }
     let loaded = Loaded { setup, story: story::new(setup, false), hashes: OnceLock::new() };
     Ok(all.entry(name.to_owned()).or_insert(Box::leak(Box::new(loaded))))
 }

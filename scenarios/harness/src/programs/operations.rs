@@ -14,6 +14,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::OnceLock;
 
 use serde_json::Value;
 use stormglass_checker::format::fields::Lines;
@@ -39,8 +40,29 @@ pub(super) type Recorder = Box<dyn Fn(&'static str, Program) -> Program>;
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
 
+/// The error of a program that has not called [`link_recorder`].
+pub(crate) const NO_MODELS: &str =
+    "a test program has no built-in models to check against: use the installed command `stormglass`";
+
+static RECORDER: OnceLock<fn(&Stage, ModelName) -> Recorder> = OnceLock::new();
+
+/// Gives story files the built-in models.
+#[cfg_attr(debug_assertions, inline)] // See `cli/models.rs`.
+pub(crate) fn link_recorder() {
+    _ = RECORDER.set(of_name);
+}
+
+pub(super) fn is_linked() -> bool {
+    RECORDER.get().is_some()
+}
+
 /// Creates the history of a run, which is checked when the run is over.
 pub(super) fn recorder(stage: &Stage, model: ModelName) -> Recorder {
+    RECORDER.get().expect("checked when the file was read")(stage, model)
+}
+
+#[cfg_attr(debug_assertions, inline)] // See `cli/models.rs`.
+fn of_name(stage: &Stage, model: ModelName) -> Recorder {
     match model {
         ModelName::Register => of_model(stage, Register),
         ModelName::CasRegister => of_model(stage, CasRegister),

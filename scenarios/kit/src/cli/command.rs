@@ -61,6 +61,8 @@ fn group(name: &'static str, about: &'static str) -> clap::Command {
 }
 
 fn execute(systems: &[System], matches: &ArgMatches) -> CommandResult {
+    // Programs with built-in systems share this compilation of the models.
+    stormglass_harness::internal::link_models();
     let named = |name: &str| systems.iter().find(|system| system.name == name);
     let found = match matches.subcommand() {
         Some(("serve", matches)) => matches.subcommand().and_then(|(name, matches)| {

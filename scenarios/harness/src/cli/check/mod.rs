@@ -189,6 +189,7 @@ impl Against {
 }
 
 impl Check {
+    #[cfg_attr(debug_assertions, inline)] // See `cli/models.rs`.
     pub(crate) fn execute(self) -> CommandResult {
         if self.subject.is_given() {
             self.completed(&Test::default())?.validated()?;
@@ -225,6 +226,7 @@ impl Check {
     }
 
     /// Checks one history. Arguments that do not go with its run make only this one unreadable.
+    #[cfg_attr(debug_assertions, inline)] // See `cli/models.rs`.
     fn history(&self, History { file, error, test }: &History) -> Result<FileResult, CommandError> {
         let unreadable =
             |error| Ok(FileResult::unreadable(file, self.level.unwrap_or(Level::Linearizable), error));
@@ -286,6 +288,7 @@ impl Check {
         Err(CommandError::usage(complaint))
     }
 
+    #[cfg_attr(debug_assertions, inline)] // See `cli/models.rs`.
     fn check(&self, level: Level, file: &str) -> Result<FileResult, CommandError> {
         if let Some(keys) = self.model.keys() {
             return Ok(self.transactions(keys, level, file));

@@ -37,6 +37,7 @@ impl Check {
     }
 
     /// Checks a file against the model that a shell command is.
+    #[cfg_attr(debug_assertions, inline)] // See `cli/models.rs`.
     pub(super) fn program(
         &self,
         command: &str,
