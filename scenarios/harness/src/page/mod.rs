@@ -18,6 +18,7 @@ mod html;
 mod messages;
 mod past;
 mod relevance;
+mod retries;
 mod segments;
 mod silence;
 mod spans;

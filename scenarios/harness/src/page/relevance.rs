@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::retries;
 use super::steps::{Look, Run, Step, rarity};
 use super::trace::Kind;
 
@@ -13,16 +14,20 @@ pub(super) fn weigh(run: &Run<'_, '_>, steps: &mut [Step]) {
     let end = steps.partition_point(|step| step.first <= run.past.end);
     let (steps, later) = steps.split_at_mut(end);
     later.iter_mut().for_each(|step| step.score = step.score.min(0.1));
-    by_values(run, steps);
+    let mut wanted = values(run.witness.first().map_or("", String::as_str));
+    wanted.retain(|value| run.trace.node(value).is_none());
+    let wanted = Vec::from_iter(wanted);
+    by_values(steps, &wanted);
     by_operations(run, steps);
     by_node(run, steps);
     by_restarts(steps);
     by_recency(steps);
     by_repetition(run, steps);
+    retries::raise(run, steps, &wanted);
 }
 
 /// Returns the words that stand for one thing: ids, values, and short strings.
-fn values(text: &str) -> BTreeSet<&str> {
+pub(super) fn values(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_alphanumeric() || matches!(c, '.' | '-' | '_' | '#')));
     let is_value = |word: &&str| {
         let digits = word.chars().filter(char::is_ascii_digit).count();
@@ -32,9 +37,7 @@ fn values(text: &str) -> BTreeSet<&str> {
 }
 
 /// Raises the first and the latest steps with each value that the witness names.
-fn by_values(run: &Run<'_, '_>, steps: &mut [Step]) {
-    let mut wanted = values(run.witness.first().map_or("", String::as_str));
-    wanted.retain(|value| run.trace.node(value).is_none());
+fn by_values(steps: &mut [Step], wanted: &[&str]) {
     let mut found: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (index, step) in steps.iter().enumerate() {
         let may_have = |value: &&&str| step.text.contains(**value) || step.said.contains(**value);

@@ -3,9 +3,11 @@
 use std::io::{self, BufRead, BufReader, Write};
 use std::time::Duration;
 
+use stormglass::checker::models::kv::Kv;
 use stormglass::sim::time::sleep;
 use stormglass::sim::{net, rand};
 use stormglass::{Stage, Story};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::Test;
 use crate::shell::{alone, call};
@@ -14,12 +16,14 @@ pub(crate) const TESTS: &[Test] = &[
     ("a_reduced_failure_is_told_once_with_its_cause", cause),
     ("logs_have_node_and_time_and_stay_text", logs),
     ("a_blocked_world_ends_with_the_place", blocked),
+    ("a_retry_that_is_executed_again_is_told", retry),
     ("a_wrong_port_is_named", wrong_port),
 ];
 
 pub(crate) fn stories() -> Vec<Story> {
     vec![
         Story::new("told/forgets", "A note survives a power loss", forgets),
+        Story::new("told/retries", "A put takes effect once", retries),
         Story::new("told/blocks", "A channel of std", |_| async {
             let (_sender, receiver) = std::sync::mpsc::channel::<()>();
             _ = receiver.recv();
@@ -61,6 +65,56 @@ async fn forgets(stage: Stage) {
     world.restart(notary);
     pause().await;
     stormglass::sim::always!(world.disk(notary, |disk| disk.content("note").is_ok()), "the note is kept");
+}
+
+/// One client puts a value and, without waiting for the answer, again later. In between another one reads and replaces it.
+async fn retries(stage: Stage) {
+    async fn ask(request: &str, waits: bool) -> String {
+        let (mut stream, mut answer) = (net::TcpStream::connect("store:7").await.unwrap(), String::new());
+        stream.write_all(request.as_bytes()).await.unwrap();
+        if waits {
+            stream.read_to_string(&mut answer).await.unwrap();
+        }
+        answer
+    }
+    stage.world().node("store", || async {
+        let (listener, mut value) = (net::TcpListener::bind("0.0.0.0:7").await.unwrap(), [0; 2]);
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let mut request = [0; 6];
+            stream.read_exact(&mut request).await.unwrap();
+            if request.starts_with(b"PUT") {
+                value = [request[4], request[5]];
+            }
+            _ = stream.write_all(&value).await;
+        }
+    });
+    let pause = |seconds| sleep(Duration::from_secs(seconds));
+    let history = stage.history(Kv::default());
+    let own = history.clone();
+    stage.client("slow", async move {
+        pause(1).await;
+        let put = async {
+            ask("PUT v1", false).await;
+            pause(2).await;
+            ask("PUT v1", true).await;
+        };
+        own.put("x", "v1", put).await;
+    });
+    stage.client("quick", async move {
+        pause(2).await;
+        history.get("x", async { Some(ask("GET it", true).await) }).await;
+        history.put("x", "v2", async { drop(ask("PUT v2", true).await) }).await;
+        pause(2).await;
+        history.get("x", async { Some(ask("GET it", true).await) }).await;
+    });
+    stage.clients_finish(Duration::from_secs(9)).await;
+}
+
+fn retry() {
+    alone("shrink told/retries:1 -o a.json --budget 20")
+        .code(1)
+        .stdout("the client will send it again")
+        .stdout("a retry, although the attempt at 1");
 }
 
 fn cause() {
