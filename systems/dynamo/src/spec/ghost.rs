@@ -216,12 +216,33 @@ impl Ghost {
     /// Describes where a key is, for the message of a run that does not end.
     pub fn progress(&self, copies: usize) -> String {
         let Some(key) = self.unfinished(copies) else { return "all nodes have what they should".into() };
-        let held: Vec<String> = self
-            .held
-            .iter()
-            .filter_map(|(node, held)| Some(format!("{node} has {:?}", held.get(key)?)))
-            .collect();
-        format!("of {key:?}, {}; accepted: {:?}", held.join(", "), self.accepted_puts(key))
+        let holders = || self.held.iter().filter_map(|(node, held)| Some((node, held.get(key)?)));
+        let puts = self.puts.get(key).into_iter().flat_map(BTreeMap::keys);
+        let known: Vec<Dot> = puts.copied().filter(|dot| holders().any(|(_, it)| it.has(*dot))).collect();
+        let state = |(node, context): (&String, &Version)| match known.iter().find(|dot| !context.has(**dot))
+        {
+            Some(dot) => format!("{node} lacks {}", self.name(*dot)),
+            None => format!("{node} has all puts"),
+        };
+        let held: Vec<String> = holders().map(state).collect();
+        format!("the nodes disagree on key {key:?}, or the wrong ones keep it; {}", held.join("; "))
+    }
+
+    /// Names a put by its coordinator, and by the coordinator's number if it has had several.
+    pub(super) fn name(&self, Dot { replica, number }: Dot) -> String {
+        match self.coordinators.get(&replica) {
+            Some(node) if self.coordinators.values().filter(|other| *other == node).count() == 1 => {
+                format!("put {number} of {node}")
+            }
+            Some(node) => format!("put {number} of {node} as {replica}"),
+            None => format!("put {number} of {replica}"),
+        }
+    }
+
+    /// Names the last put of each coordinator in a context.
+    pub(super) fn latest(&self, context: &Version) -> String {
+        let puts = context.0.iter().map(|(&replica, &number)| self.name(Dot { replica, number }));
+        if context.0.is_empty() { "no put".to_owned() } else { format!("up to {}", super::list(puts)) }
     }
 
     fn start(&mut self, node: String, id: u64, contexts: Contexts) {

@@ -5,6 +5,7 @@ mod ghost;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::collections::btree_set::Difference;
 
 use stormglass_base::history;
 use stormglass_base::probe::{self, Operation, Property, ensure};
@@ -44,16 +45,27 @@ pub fn versions_follow_from_puts(past: &Ghost, seen: &Observation) -> Result<(),
     let (found, expected): (BTreeSet<Dot>, _) =
         (versions.keys().copied().collect(), past.versions(key, context));
     ensure(found == expected, || {
-        format!(
-            "of {key:?}, versions {found:?} are there in place of {expected:?}, after {context:?}: {seen:?}"
-        )
+        let names = |dots: Difference<'_, Dot>| list(dots.map(|dot| past.name(*dot)));
+        let holder = holder(seen);
+        match expected.is_subset(&found) {
+            true => format!(
+                "{holder} still holds {} for key {key:?}, which a put that it knows has replaced",
+                names(found.difference(&expected))
+            ),
+            false => format!(
+                "{holder} has lost {} for key {key:?}, which no put that it knows has replaced",
+                names(expected.difference(&found))
+            ),
+        }
     })
 }
 
 /// D2: no two puts of a key have the same identity.
 pub fn puts_have_different_identities(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Coordinated { key, dot, .. } = seen else { return Ok(()) };
-    ensure(!past.is_put(key, *dot), || format!("two puts of {key:?} are {dot:?}"))
+    ensure(!past.is_put(key, *dot), || {
+        format!("two different puts for key {key:?} are both {}", past.name(*dot))
+    })
 }
 
 /// D3: W nodes have written an accepted put to disk. A node still counts after it has lost its disk or handed the put to
@@ -64,7 +76,10 @@ pub fn accepted_puts_are_on_disks(past: &Ghost, seen: &Observation) -> Result<()
     let keepers = past.keepers(key, &context).chain(past.former_keepers(key, &context));
     let count = keepers.collect::<BTreeSet<_>>().len();
     ensure(count + past.lost_disks() >= *wanted, || {
-        format!("{count} nodes have put {dot:?} of {key:?} on their disks, after an answer of {nodes:?}")
+        let (put, nodes) = (past.name(*dot), list(nodes));
+        format!(
+            "{put} for key {key:?} is accepted after answers of {nodes}, but it is on {count} of the {wanted} disks that it needs"
+        )
     })
 }
 
@@ -74,7 +89,10 @@ pub fn deleted_objects_are_elsewhere(past: &Ghost, seen: &Observation) -> Result
     let Some(context) = past.held(node, key) else { return Ok(()) };
     let count = past.keepers(key, context).filter(|keeper| *keeper != node).count();
     ensure(count + past.lost_disks() >= *copies, || {
-        format!("{node} has deleted {key:?} with {context:?}, which only {count} others have")
+        let known = past.latest(context);
+        format!(
+            "{node} deletes key {key:?}, of which it knows {known}, but that is on {count} of the {copies} other disks that it needs"
+        )
     })
 }
 
@@ -84,14 +102,18 @@ pub fn replies_survive_crashes(past: &Ghost, seen: &Observation) -> Result<(), S
     for (key, kept) in past.kept(node) {
         let found = contexts.get(key);
         ensure(found.is_some_and(|found| found.includes(kept)), || {
-            format!("{node} has {found:?} of {key:?}, but has said to have {kept:?}")
+            let found = found.map_or_else(|| "nothing".to_owned(), |found| past.latest(found));
+            format!(
+                "after a restart {node} knows {found} for key {key:?}, although it had acknowledged {}",
+                past.latest(kept)
+            )
         })?;
     }
     for (key, number) in past.puts_elsewhere(node, *id) {
         let found = contexts.get(key).map_or(0, |found| found.last(*id));
         ensure(found >= number, || {
             format!(
-                "{node} has forgotten its put {number} of {key:?}, which others have; its last one is {found}"
+                "after a restart {node} has forgotten its put {number} for key {key:?}, which others have; it counts on from {found}"
             )
         })?;
     }
@@ -107,7 +129,10 @@ pub fn quorums_overlap(past: &Ghost, seen: &Observation) -> Result<(), String> {
         let have_all_kept_it = !writers.iter().any(|writer| past.has_deleted(writer, key));
         if all.len() <= *replicas && have_all_kept_it {
             ensure(object.context.has(*dot), || {
-                format!("a read of {key:?} by {nodes:?} misses put {dot:?}, which {writers:?} had before")
+                let (nodes, put, writers) = (list(nodes), past.name(*dot), list(writers));
+                format!(
+                    "a read of key {key:?} from {nodes} misses {put}, which {writers} had acknowledged before"
+                )
             })?;
         }
     }
@@ -122,8 +147,8 @@ pub fn others_see_durable_puts(past: &Ghost, seen: &Observation) -> Result<(), S
         Observation::Read { key, object, .. } => (None, key, object),
         _ => return Ok(()),
     };
-    let early = past.early_put(node, key, &object.context);
-    ensure(early.is_none(), || format!("{early:?} of {key:?} is on no disk yet: {seen:?}"))
+    let Some(early) = past.early_put(node, key, &object.context) else { return Ok(()) };
+    Err(format!("{} holds {} for key {key:?}, which is on no disk yet", holder(seen), past.name(early)))
 }
 
 /// D8: a node marks all its puts with the same number, until it deletes one of them. Each number makes the contexts longer.
@@ -135,8 +160,29 @@ pub fn nodes_keep_their_numbers(past: &Ghost, seen: &Observation) -> Result<(), 
     };
     let known = past.number(node);
     ensure(known.is_none_or(|known| known == *number), || {
-        format!("{node} marks its puts with {number}, and has marked them with {known:?}")
+        format!(
+            "{node} marks its puts with {number} instead of {}, although it has deleted none",
+            known.unwrap_or_default()
+        )
     })
+}
+
+/// Returns who has the object of an observation.
+fn holder(seen: &Observation) -> String {
+    match seen {
+        Observation::Holds { node, .. } => node.clone(),
+        Observation::Read { nodes, .. } => format!("a read from {}", list(nodes)),
+        _ => "a node".to_owned(),
+    }
+}
+
+/// Returns `a, b and c`.
+fn list(items: impl IntoIterator<Item: ToString>) -> String {
+    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    match items.split_last() {
+        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
+        _ => items.concat(),
+    }
 }
 
 /// Checks that carts which are read have all that was added before. A cart may only be read when the nodes have the same again.

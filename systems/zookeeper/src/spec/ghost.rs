@@ -168,6 +168,7 @@ impl probe::Ghost for Ghost {
     }
 
     fn describe(call: &(Origin, Op), answer: Option<&(Zxid, Outcome)>) -> String {
-        format!("{:?}: {answer:?}", call.1)
+        let result = answer.map(|(_, outcome)| format!(": {}", super::words::outcome(outcome)));
+        super::words::op(&call.1) + &result.unwrap_or_default()
     }
 }

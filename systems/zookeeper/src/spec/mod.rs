@@ -5,12 +5,14 @@ mod ghost;
 mod model;
 #[cfg(test)]
 mod tests;
+mod words;
 
 use std::cell::Ref;
 use std::collections::BTreeMap;
 
 use stormglass_base::probe::{self, Property, ensure};
 
+use self::words::zxid as number;
 use crate::message::{Op, Part, Zxid};
 use crate::protocol::Server;
 
@@ -30,6 +32,12 @@ const ALL: [(&str, Property<Ghost>); 8] = [
     ("S2 answers_are_right", answers_are_right),
     ("S3 events_come_first", events_come_first),
 ];
+
+/// Describes operations as their callers see them.
+#[doc(hidden)]
+pub fn describe(ops: &[Op]) -> String {
+    ops.iter().map(words::op).collect::<Vec<_>>().join(", then ")
+}
 
 /// Returns the server that has started or made a step.
 fn server(seen: &Observation) -> Option<Ref<'_, Server>> {
@@ -52,7 +60,19 @@ pub fn logs_match(past: &Ghost, seen: &Observation) -> Result<(), String> {
             None => is_closing || past.calls.contains_key(&txn.origin),
         };
         ensure(before < txn.zxid && is_next && is_known, || {
-            format!("server {} has {txn:?} after {before:?}, not {:?}", server.id, past.txns.get(&txn.zxid))
+            let why = match past.txns.get(&txn.zxid) {
+                _ if before >= txn.zxid => "the numbers do not grow".to_owned(),
+                _ if !is_next => "a write of the session that is not earlier comes before it".to_owned(),
+                Some(known) if known.before != before => {
+                    format!("in another log it follows {}", number(known.before))
+                }
+                Some(known) if known.txn.origin != txn.origin => {
+                    format!("another log has {}", words::txn(&known.txn))
+                }
+                Some(_) => "in another log it has another effect".to_owned(),
+                None => "no client has called it".to_owned(),
+            };
+            format!("after {}, server {} has {}, but {why}", number(before), server.id, words::txn(txn))
         })?;
         before = txn.zxid;
     }
@@ -68,7 +88,18 @@ pub fn commits_are_final(past: &Ghost, seen: &Observation) -> Result<(), String>
         true => copies >= server.quorum && past.chain(applied).any(|zxid| zxid == committed),
         false => applied == Zxid::default() || past.order.contains(&applied),
     };
-    ensure(is_right, || format!("server {} applied {applied:?}, committed was {committed:?}", server.id))
+    ensure(is_right, || {
+        let why = match () {
+            () if applied <= committed => {
+                format!("the others have passed over it on the way to {}", number(committed))
+            }
+            () if copies < server.quorum => {
+                format!("it is on the disks of {copies} servers, and a quorum is {}", server.quorum)
+            }
+            () => format!("it does not follow from {}, which is committed", number(committed)),
+        };
+        format!("server {} has applied transaction {}, although {why}", server.id, number(applied))
+    })
 }
 
 /// Z3: a restarted server has what it had on disk when it sent a promise, and the epoch that it had accepted. If it was
@@ -80,7 +111,18 @@ pub fn promises_survive_crashes(past: &Ghost, seen: &Observation) -> Result<(), 
     let is_own = |epoch: &u64| epoch % u64::from(server.count) == u64::from(server.id);
     let led = past.promises.values().map(|(epoch, _)| *epoch).filter(is_own).max();
     ensure(server.accepted >= accepted.max(led.unwrap_or_default()) && now >= history, || {
-        format!("server {} had {history:?} and epoch {accepted}, and starts with {now:?}", server.id)
+        let id = server.id;
+        if now >= history {
+            let needed = accepted.max(led.unwrap_or_default());
+            return format!(
+                "server {id} restarts with epoch {} as its last, and has forgotten epoch {needed}",
+                server.accepted
+            );
+        }
+        let log = |(epoch, last): (u64, Zxid)| {
+            format!("the log of epoch {epoch} up to transaction {}", number(last))
+        };
+        format!("server {id} restarts with {}, although it had acknowledged {}", log(now), log(history))
     })
 }
 
@@ -95,7 +137,19 @@ pub fn epochs_include_commits(past: &Ghost, seen: &Observation) -> Result<(), St
             committed <= history.start || history.after(history.start).iter().any(|txn| txn.zxid == committed)
         }
     };
-    ensure(is_right, || format!("server {} has epoch {epoch} without {committed:?}: {history:?}", server.id))
+    ensure(is_right, || {
+        let (id, last) = (server.id, number(history.last()));
+        match past.begun.get(&epoch) {
+            Some(begun) => format!(
+                "server {id} joins epoch {epoch} with a log that ends at transaction {last}, although the leader began with {}",
+                number(*begun)
+            ),
+            None => format!(
+                "server {id} begins epoch {epoch} without transaction {}, which is committed; its log ends at {last}",
+                number(committed)
+            ),
+        }
+    })
 }
 
 /// Z5: the tree of a server that has clients is what one process without faults would have.
@@ -103,7 +157,11 @@ pub fn trees_are_right(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Some(server) = server(seen).filter(|server| server.is_serving) else { return Ok(()) };
     let (applied, tree) = (server.history.applied, &server.history.tree);
     ensure(past.tree(applied) == Some(tree), || {
-        format!("server {} has {tree:?} after {applied:?}, not {:?}", server.id, past.tree(applied))
+        let wrong = past.tree(applied).map_or_else(
+            || "serves clients, although no log has had that transaction".to_owned(),
+            |expected| words::difference(tree, expected),
+        );
+        format!("after transaction {}, server {} {wrong}", number(applied), server.id)
     })
 }
 
@@ -113,7 +171,14 @@ pub fn answers_are_recent(past: &Ghost, seen: &Observation) -> Result<(), String
     let Observation::Returned((origin, op), (zxid, _)) = seen else { return Ok(()) };
     let (last, called) = past.sessions.get(&origin.session).copied().unwrap_or_default();
     ensure(*zxid >= last && (matches!(op, Op::Read(..)) || *zxid > called), || {
-        format!("{op:?} sees {zxid:?}, but its client had seen {last:?}, and others {called:?}")
+        let (who, seen) = if *zxid < last { ("the session", last) } else { ("a client", called) };
+        format!(
+            "session {} asks to {} and is answered as of transaction {}, although {who} had seen {} before",
+            origin.session,
+            words::op(op),
+            number(*zxid),
+            number(seen)
+        )
     })
 }
 
@@ -126,7 +191,18 @@ pub fn answers_are_right(past: &Ghost, seen: &Observation) -> Result<(), String>
     };
     // Without servers there is nothing to compare with.
     ensure(past.lasts.is_empty() || expected.as_ref() == Some(outcome), || {
-        format!("{op:?} returned {outcome:?} after {zxid:?}, not {expected:?}")
+        let right = match &expected {
+            Some(expected) if words::outcome(expected) == words::outcome(outcome) => {
+                format!("its counters or its owner are wrong: {outcome:?} instead of {expected:?}")
+            }
+            Some(expected) => format!("the result there is {}", words::outcome(expected)),
+            None => "that is no transaction for this call".to_owned(),
+        };
+        let (session, asked, got) = (origin.session, words::op(op), words::outcome(outcome));
+        format!(
+            "session {session} asks to {asked} and gets {got} as of transaction {}, but {right}",
+            number(*zxid)
+        )
     })
 }
 
@@ -140,15 +216,20 @@ pub fn events_come_first(past: &Ghost, seen: &Observation) -> Result<(), String>
             let may_come =
                 since.is_some_and(|since| since.is_none() || has_changed(part, *since, past.committed()));
             ensure(may_come, || {
-                format!("session {session} was notified of {part:?}, watched since {since:?}")
+                let why = if since.is_some() { "there was none" } else { "it does not watch that" };
+                format!("session {session} is notified of a change of {}, although {why}", words::part(part))
             })
         }
         Observation::Returned((origin, _), (zxid, _)) => {
             let is_missed = |((session, part), since): &(&(u64, Part), &Option<Zxid>)| {
                 *session == origin.session && has_changed(part, **since, *zxid)
             };
-            let missed = past.watches.iter().find(is_missed);
-            ensure(missed.is_none(), || format!("{origin:?} sees {zxid:?} without an event for {missed:?}"))
+            let Some(((session, part), _)) = past.watches.iter().find(is_missed) else { return Ok(()) };
+            Err(format!(
+                "session {session} sees transaction {} before it is notified of the change of {}, which it watches",
+                number(*zxid),
+                words::part(part)
+            ))
         }
         _ => Ok(()),
     }

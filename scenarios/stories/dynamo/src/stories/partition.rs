@@ -58,7 +58,12 @@ async fn run(stage: Stage) {
                 stage.claim(
                     is_accepted || nodes.len() < 2,
                     "a put is accepted while two nodes answer",
-                    || format!("{nodes:?} did not accept an item for {cart:?} in {:?}", world.now() - start),
+                    || {
+                        format!(
+                            "the nodes {nodes:?} did not accept an item for cart {cart:?} in {:.1?}",
+                            world.now() - start
+                        )
+                    },
                 );
             }
         }

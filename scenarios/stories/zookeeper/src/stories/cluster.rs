@@ -81,7 +81,10 @@ impl Cluster {
         self.clients.start_named("last", |handle| Client::new(handle, 999, servers, probe).inspect());
         self.stage.clients_finish(Duration::from_secs(20)).await;
         let count = self.addresses.len();
-        let describe = |ghost: &Ghost| format!("{:?}", ghost.committed());
+        let describe = |ghost: &Ghost| {
+            let last = ghost.committed();
+            format!("not all servers have applied transaction {}.{}", last.0, last.1)
+        };
         let claim = "all servers apply what is committed";
         self.ghost_converges(Duration::from_secs(5), claim, |ghost| ghost.is_level(count), describe).await;
 
@@ -127,7 +130,7 @@ impl Client {
 
     /// Executes operations once.
     pub(super) async fn call(&mut self, ops: &[Op]) -> Result<Vec<Outcome>, Lost> {
-        self.handle.perform(format!("{ops:?}"), self.client.call(ops)).await
+        self.handle.perform(stormglass_zookeeper::spec::describe(ops), self.client.call(ops)).await
     }
 
     /// Executes operations until there is an outcome.
