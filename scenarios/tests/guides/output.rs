@@ -105,3 +105,22 @@ fn test_programs_print_what_the_guides_show() {
         assert_eq!(seen + test_program(after, name, &format!("{name}_fixed"), folder.path()), commands);
     }
 }
+
+#[test]
+#[cfg(feature = "kv")]
+fn the_commands_for_a_failure_print_what_the_guide_shows() {
+    let guides = guides();
+    let (_, guide) = guides.iter().find(|(name, _)| name.ends_with("/debugging.md")).expect("it is there");
+    let folder = tempfile::tempdir().expect("a folder");
+    let commands =
+        blocks(guide, "console").into_iter().filter_map(|block| block.strip_prefix("$ stormglass "));
+    let commands: Vec<_> =
+        commands.filter_map(|it| it.split_once('\n')).filter(|(_, shown)| !shown.is_empty()).collect();
+    assert!(commands.len() >= 4, "{commands:?}");
+    for (typed, shown) in commands {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        program.args(typed.split(' ')).env("NO_COLOR", "1").env_remove("CARGO").current_dir(&folder);
+        let output = String::from_utf8(program.output().expect("starts").stdout).expect("text");
+        assert!(contains_in_order(&output, shown), "{typed}\n{output}");
+    }
+}
