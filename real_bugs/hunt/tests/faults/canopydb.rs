@@ -8,14 +8,14 @@ use crate::one_fault::{Strike, one_fault};
 
 /// When the log moves to a new file, the old one is cut to its content, but not synced. After a power loss it has its zeros again.
 /// Recovery takes them for the end of the whole log, and ignores the newer file.
-#[stormglass::story(from = 4, seeds = 500)]
+#[stormglass::story(from = 20, seeds = 500)]
 #[should_panic(expected = "an acknowledged commit is missing")]
 async fn loses_commits_with_the_power(stage: Stage) {
     one_fault::<Canopydb>(stage, 0, Strike::PowerLoss).await;
 }
 
 /// Recovery takes any error of a read for the end of the log, and truncates the file there. Opening succeeds.
-#[stormglass::story(from = 4, seeds = 500)]
+#[stormglass::story(from = 11, seeds = 500)]
 #[should_panic(expected = "an acknowledged commit is missing")]
 async fn loses_commits_if_a_read_fails_in_recovery(stage: Stage) {
     one_fault::<Canopydb>(stage, 0, Strike::InRecovery(Fault::ReadError)).await;
@@ -24,7 +24,7 @@ async fn loses_commits_if_a_read_fails_in_recovery(stage: Stage) {
 /// A checkpoint records the pages that it has reserved, but the file only grows when a page of a tree is written, or after the
 /// checkpoint. After a crash in between, the file is shorter than its header says. The search also sees this after a
 /// checkpoint on drop, without a crash.
-#[stormglass::story(from = 137, seeds = 2000)]
+#[stormglass::story(from = 1364, seeds = 10_000)]
 #[should_panic(expected = "Data file is smaller than expected")]
 async fn does_not_open_after_a_crash_in_a_checkpoint(stage: Stage) {
     one_fault::<Canopydb>(stage, 0, Strike::Crash).await;

@@ -12,7 +12,7 @@ use crate::one_fault::{Strike, one_fault};
 
 /// With values in files of their own, a flush syncs the new file, but not the folder `blobs`, and then records the file in the
 /// manifest. After a power loss the file may be gone, and the whole database is unrecoverable.
-#[stormglass::story(from = 0, seeds = 500)]
+#[stormglass::story(from = 2, seeds = 500)]
 #[should_panic(expected = "Unrecoverable")]
 async fn does_not_open_after_losing_a_blob_file(stage: Stage) {
     one_fault::<Fjall>(stage, 0b11, Strike::PowerLoss).await;

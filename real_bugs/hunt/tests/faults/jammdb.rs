@@ -8,7 +8,7 @@ use stormglass::sim::fs::Fault;
 use crate::one_fault::{Strike, one_fault};
 
 /// A commit writes its pages and the header that points to them, and only then syncs. A power loss may keep the header alone.
-#[stormglass::story(from = 4, seeds = 500)]
+#[stormglass::story(from = 29, seeds = 500)]
 #[should_panic(expected = "PANIC on store")]
 async fn is_damaged_by_a_power_loss(stage: Stage) {
     one_fault::<Jammdb>(stage, 0, Strike::PowerLoss).await;
@@ -23,7 +23,7 @@ async fn is_damaged_by_a_commit_after_a_failed_sync(stage: Stage) {
 }
 
 /// A reader first reads the header, and then registers itself. Commits in between do not know of it, and reuse its pages.
-#[stormglass::story(from = 1020, seeds = 1000, schedule = "portfolio")]
+#[stormglass::story(from = 1069, seeds = 1000, schedule = "portfolio")]
 #[should_panic(expected = "PANIC on store")]
 async fn a_reader_sees_reused_pages(stage: Stage) {
     keeps_commits::<Jammdb>(stage, Faults::None).await;

@@ -16,7 +16,7 @@ async fn blocks_after_a_failed_sync(stage: Stage) {
 
 /// A reused segment is not cleared, and recovery takes old bytes behind its last entry for marks of the end of an entry. New entries
 /// are written behind these bytes. The reader of a checkpoint skips fewer, stops there, and misses them. It takes no fault at all.
-#[stormglass::story(from = 1, seeds = 500)]
+#[stormglass::story(from = 46, seeds = 500)]
 #[should_panic(expected = "PANIC on store")]
 async fn loses_entries_in_a_reused_segment(stage: Stage) {
     keeps_commits::<Okaywal>(stage, Faults::None).await;

@@ -1,4 +1,4 @@
-//! persy 1.8.1.
+//! persy 1.8.1. Reading a wrong page fails in several ways, so two stories expect any panic of the store.
 
 use hunt::stores::persy::Persy;
 use hunt::stores::{Faults, keeps_commits};
@@ -9,8 +9,8 @@ use crate::one_fault::{Strike, one_fault};
 
 /// A commit updates the addresses of its records and appends its end to the journal, without a sync in between. If a power loss keeps
 /// only the journal, recovery does not repeat the update, and frees the old pages, to which the addresses still point.
-#[stormglass::story(from = 1, seeds = 500)]
-#[should_panic(expected = "the snapshot is broken")]
+#[stormglass::story(from = 29, seeds = 500)]
+#[should_panic(expected = "PANIC on store")]
 async fn is_damaged_by_a_power_loss(stage: Stage) {
     one_fault::<Persy>(stage, 0, Strike::PowerLoss).await;
 }
@@ -25,8 +25,8 @@ async fn blocks_after_a_failed_sync(stage: Stage) {
 /// A transaction takes its place among the snapshots in `prepare`, but changes its records in `commit`. A snapshot that begins in
 /// between counts as later, so nothing keeps the old records for it. Its content changes, and that is the likely cause of this panic:
 /// a page is freed while the snapshot reads it.
-#[stormglass::story(from = 1136, seeds = 2000, schedule = "portfolio")]
-#[should_panic(expected = "the snapshot is broken")]
+#[stormglass::story(from = 1313, seeds = 2000, schedule = "portfolio")]
+#[should_panic(expected = "PANIC on store")]
 async fn a_snapshot_reads_a_freed_page(stage: Stage) {
     keeps_commits::<Persy>(stage, Faults::None).await;
 }

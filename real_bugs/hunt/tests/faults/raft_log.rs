@@ -8,7 +8,7 @@ use crate::one_fault::{Strike, one_fault};
 
 /// Recovery drops a last record that is cut short or all zeros, but not one of which only some sectors were written. That record was
 /// never acknowledged, yet the log cannot be opened.
-#[stormglass::story(from = 81, seeds = 2000)]
+#[stormglass::story(from = 124, seeds = 2000)]
 #[should_panic(expected = "checksum mismatch")]
 async fn does_not_open_with_a_torn_last_record(stage: Stage) {
     one_fault::<RaftLog>(stage, 0, Strike::PowerLoss).await;
