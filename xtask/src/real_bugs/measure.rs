@@ -101,9 +101,11 @@ impl Subject {
 /// Ends a process once it is done or has used its budget. Returns its processor seconds, and whether it has ended by itself.
 #[expect(clippy::disallowed_methods, reason = "no world runs here")]
 fn watch(child: &mut Child, budget: f64, is_done: impl Fn() -> bool) -> (f64, bool) {
+    let mut seconds = 0.0;
     loop {
         std::thread::sleep(Duration::from_millis(50));
-        let seconds = processor_time(&Path::new("/proc").join(child.id().to_string()));
+        // The time of a server is gone once its namespace has ended.
+        seconds = processor_time(&Path::new("/proc").join(child.id().to_string())).max(seconds);
         let has_ended = !matches!(child.try_wait(), Ok(None));
         if has_ended || seconds >= budget || is_done() {
             _ = child.kill();
