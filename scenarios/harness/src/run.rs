@@ -62,6 +62,9 @@ pub(crate) struct Unit {
     /// Whether a run that turns out to need threads ends there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_first_attempt: bool,
+    /// The fork that the run needs, if another worker has found that out and passes it on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) fork: Option<Fork>,
     /// The processor time, in seconds, after which a run with a mutant counts as hanging.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cpu_limit: Option<u64>,
@@ -74,6 +77,13 @@ pub(crate) struct Unit {
     /// A number by which the sender recognizes the unit. It is not sent.
     #[serde(skip)]
     pub(crate) tag: usize,
+}
+
+/// Where the tasks of a run in a fork begin.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Fork {
+    Tasks,
+    Threads,
 }
 
 /// A program that runs in the current folder.
@@ -149,7 +159,8 @@ pub(crate) fn on_fresh_thread(
             })
         })
     };
-    if is_traced { guard::without_capture(run) } else { run() }
+    // That takes one of std's thread ids, from which programs derive random numbers. So in a fork every run does it.
+    if is_traced || guard::is_fork() { guard::without_capture(run) } else { run() }
 }
 
 /// Makes one run of a search for all orders of events. Returns it with the choices that it had.

@@ -15,7 +15,7 @@
 //! | `campaign/plan.rs`, `campaign/schedules.rs` | determine its story, its seed and its schedule |
 //! | `campaign/pool.rs`, `campaign/process/mod.rs` | give it to a worker process |
 //! | **in the worker** | |
-//! | `campaign/worker.rs` | receives it |
+//! | `campaign/worker.rs` | receives it; `campaign/relay.rs` passes it on if it needs a fork |
 //! | `run.rs` | creates the world, and in the end the outcome |
 //! | `story.rs`, the story's own file, `stage.rs` | run the system and its clients |
 //! | `weather/fault_plan.rs`, `weather/storm.rs` | draw the faults from the seed, and inject them |
@@ -38,6 +38,8 @@ mod plan;
 mod pool;
 mod process;
 mod program;
+mod protocol;
+mod relay;
 mod result;
 mod reworded;
 mod schedules;

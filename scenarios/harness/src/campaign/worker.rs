@@ -14,28 +14,16 @@ use stormglass_sim::chance::DecisionListener;
 use stormglass_sim::{guard, mutant};
 
 use super::limits::Limits;
+use super::protocol::{HUNG, MARK, READY, RUN_BEGINS};
+use super::relay::Relay;
 use crate::error::CommandError;
 use crate::fork::{self, Forks};
 use crate::outcome::{Outcome, Verdict, Violation};
 use crate::programs;
-use crate::run::Unit;
+use crate::run::{Fork, Unit};
 use crate::story::{Story, Threads};
 use crate::wall::cpu_time;
 use crate::way::{self, Attempt, Way};
-
-/// Begins every message from a worker on stdout. The code under test may print to stdout, too, even without a
-/// newline.
-pub(super) const MARK: &str = "\u{1}stormglass ";
-
-/// The first message of a worker. A process that ends before it could not start.
-pub(super) const READY: &str = "ready";
-
-/// Begins the message that a run exceeds its processor time. The index of its unit follows.
-pub(super) const HUNG: &str = "hung ";
-
-/// Ends the line on stderr after which the output of the next run follows. It does not contain [`MARK`],
-/// since the code under test may redirect both streams into one pipe.
-pub(super) const RUN_BEGINS: &str = "\u{2}stormglass begins";
 
 /// The interval at which the processor time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -99,18 +87,24 @@ fn check_time(in_progress: &InProgress) -> ! {
 
 fn work(stories: &[Story], queue: &Receiver<Unit>, in_progress: &InProgress, limits: Limits) {
     let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
+    let mut state = State { limits, has_run_worlds: false, relay: None, relayed_seconds: 0.0 };
     for (nth, unit) in (0..).zip(queue) {
         let (before, of_children) = (cpu_time(), guard::processor_time_of_children());
         set(Some((nth, before.saturating_add(limits.timeout))));
-        // The code under test may have closed stderr.
-        _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
-        let answer = catch_unwind(AssertUnwindSafe(|| run(stories, &unit, !limits.any_addresses)))
-            .unwrap_or_else(|panic| {
-                let message = crate::run::panic_message(&*panic);
-                unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
-            });
+        if unit.fork.is_none() {
+            // The code under test may have closed stderr.
+            _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
+        }
+        let answer = catch_unwind(AssertUnwindSafe(|| {
+            run(stories, &unit, Some(&mut state).filter(|_| !limits.any_addresses))
+        }))
+        .unwrap_or_else(|panic| {
+            let message = crate::run::panic_message(&*panic);
+            unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
+        });
         set(None);
-        let seconds = (cpu_time() - before + guard::processor_time_of_children() - of_children).as_secs_f64();
+        let seconds = (cpu_time() - before + guard::processor_time_of_children() - of_children).as_secs_f64()
+            + std::mem::take(&mut state.relayed_seconds);
         let text = serde_json::to_string(&(seconds, answer))
             .unwrap_or_else(|error| format!("{{\"unwritable\":\"{error}\"}}"));
         if send(&text).is_err() {
@@ -119,15 +113,49 @@ fn work(stories: &[Story], queue: &Receiver<Unit>, in_progress: &InProgress, lim
     }
 }
 
-/// Runs one unit; a world with processes in a fork, if this process `may_fork`.
-fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
+/// What a worker that may fork keeps between its runs.
+struct State {
+    limits: Limits,
+    has_run_worlds: bool,
+    relay: Option<Relay>,
+    /// The processor time that the relay has taken for this run.
+    relayed_seconds: f64,
+}
+
+impl State {
+    /// Makes a run in a fork of a process in which no world has run.
+    fn fork(&mut self, unit: &Unit, fork: Fork, forks: Forks<'_>) -> Outcome {
+        if !self.has_run_worlds {
+            return match fork {
+                Fork::Tasks if unit.is_first_attempt => forks.on_tasks(),
+                Fork::Tasks => forks.as_needed(&mut false),
+                Fork::Threads => forks.on_threads(),
+            };
+        }
+        let relayed =
+            self.relay.take().map_or_else(|| Relay::start(self.limits), Ok).and_then(|mut relay| {
+                let answer = relay.run(&Unit { fork: Some(fork), ..unit.clone() })?;
+                self.relay = Some(relay);
+                Ok(answer)
+            });
+        let (seconds, outcome) = relayed.unwrap_or_else(|error| {
+            let violation = Violation::new("harness", "a second worker makes the fork", error.to_string());
+            (0.0, unit.lost(Verdict::Broken, violation))
+        });
+        self.relayed_seconds = seconds;
+        outcome
+    }
+}
+
+/// Runs one unit; a world with processes in a fork. Without a state this process may not fork.
+fn run(stories: &[Story], unit: &Unit, state: Option<&mut State>) -> Outcome {
     let broken =
         |claim: &str, witness: String| unit.lost(Verdict::Broken, Violation::new("harness", claim, witness));
     // Fork, so that one mutant's static variables do not leak into the next.
     let is_alone = unit.mutant.is_some() || unit.reached.is_some();
-    if is_alone && may_fork && guard::COVERED && !guard::is_fork() {
+    if is_alone && state.is_some() && guard::COVERED && !guard::is_fork() {
         let lost = |verdict, violation| unit.lost(verdict, violation);
-        return fork::run_alone(unit.cpu_limit, || run(stories, unit, false), lost);
+        return fork::run_alone(unit.cpu_limit, || run(stories, unit, None), lost);
     }
     let of_programs = match programs::story_of(unit).transpose() {
         Ok(story) => story,
@@ -143,21 +171,24 @@ fn run(stories: &[Story], unit: &Unit, may_fork: bool) -> Outcome {
     };
     let attempt = |way| attempt(story, unit, way);
     let forks = Forks { run: &attempt, lost: &|verdict, violation| unit.lost(verdict, violation) };
-    match story.threads() {
-        Threads::Always if may_fork => return forks.on_threads(),
-        Threads::Always => return attempt(Way::Threads).outcome,
-        _ if is_alone => return attempt(Way::Tasks).outcome,
-        Threads::AsNeeded | Threads::Never => {}
-    }
+    let known = unit.fork.or((story.threads() == Threads::Always).then_some(Fork::Threads));
+    let state = match (state, known) {
+        (Some(state), Some(fork)) => return state.fork(unit, fork, forks),
+        (None, Some(_)) => return attempt(Way::Threads).outcome,
+        (_, None) if is_alone => return attempt(Way::Tasks).outcome,
+        (None, None) => return forks.examine(attempt(Way::Tasks)),
+        (Some(state), None) => state,
+    };
+    state.has_run_worlds = true;
     let outcome = forks.examine(attempt(Way::Tasks));
-    if !way::needs_fork(&outcome) || !may_fork || story.threads() == Threads::Never {
+    if !way::needs_fork(&outcome) || story.threads() == Threads::Never {
         return outcome;
     }
     // The fork writes the files again.
-    match (unit.is_first_attempt, way::needs_threads(&outcome)) {
-        (true, true) => outcome,
-        (true, false) => forks.on_tasks(),
-        (false, mut on_threads) => forks.as_needed(&mut on_threads),
+    match way::needs_threads(&outcome) {
+        true if unit.is_first_attempt => outcome,
+        true => state.fork(unit, Fork::Threads, forks),
+        false => state.fork(unit, Fork::Tasks, forks),
     }
 }
 

@@ -13,26 +13,34 @@ use crate::shell::{call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("a_race_of_threads_shrinks_to_one_preemption_which_the_page_shows", shrinks),
+    ("a_process_does_not_depend_on_the_runs_before_it", repeats),
     ("cargo_builds_programs_with_points_that_only_a_world_uses", builds),
     ("cargo_says_if_the_compiler_inserts_no_points", no_points),
 ];
 
 pub(crate) fn stories() -> Vec<Story> {
-    vec![Story::new("threads/counter", "No update is lost", |stage| async move {
-        stage.world().process("node", || {
-            let counter = AtomicU64::new(0);
-            let add = || {
-                for _ in 0..100 {
-                    let before = counter.load(SeqCst);
-                    process::point();
-                    counter.store(before + 1, SeqCst);
-                }
-            };
-            std::thread::scope(|scope| _ = [scope.spawn(add), scope.spawn(add)]);
-            assert!(counter.into_inner() == 200, "an update is lost");
-        });
+    let ids = Story::new("threads/ids", "Fails with the id of a thread", |stage| async move {
+        stage.world().process("node", || -> () { panic!("{:?}", std::thread::current().id()) });
         time::sleep(Duration::from_secs(1)).await;
-    })]
+    });
+    vec![
+        ids,
+        Story::new("threads/counter", "No update is lost", |stage| async move {
+            stage.world().process("node", || {
+                let counter = AtomicU64::new(0);
+                let add = || {
+                    for _ in 0..100 {
+                        let before = counter.load(SeqCst);
+                        process::point();
+                        counter.store(before + 1, SeqCst);
+                    }
+                };
+                std::thread::scope(|scope| _ = [scope.spawn(add), scope.spawn(add)]);
+                assert!(counter.into_inner() == 200, "an update is lost");
+            });
+            time::sleep(Duration::from_secs(1)).await;
+        }),
+    ]
 }
 
 fn shrinks() {
@@ -45,6 +53,19 @@ fn shrinks() {
     call(folder.path(), "replay small.json --html page.html").code(1);
     let page = fs::read_to_string(folder.path().join("page.html")).unwrap();
     assert!(page.contains(" is preempted") && page.contains("; thread "), "both sides are on the page");
+}
+
+fn repeats() {
+    let folder = tempfile::tempdir().unwrap();
+    call(folder.path(), "fuzz threads/ids --from 0 --seeds 3 --jobs 1 --schedule random").code(1);
+    let witness = |seed: u64| {
+        let text = fs::read(folder.path().join(format!("findings/threads.ids-{seed}.json"))).unwrap();
+        let finding: serde_json::Value = serde_json::from_slice(&text).unwrap();
+        finding["expected"]["fall"]["witness"].as_str().unwrap().to_owned()
+    };
+    assert!(witness(0).starts_with("ThreadId("));
+    assert_eq!(witness(0), witness(2));
+    call(folder.path(), "replay threads/ids:2").code(1).stdout(&witness(2));
 }
 
 const PROGRAM: &str = "fn main() {

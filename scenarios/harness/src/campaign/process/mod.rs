@@ -3,9 +3,8 @@
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdin, ExitStatus, Stdio};
 use std::rc::Rc;
 use std::sync::mpsc::Sender;
 use std::time::Duration;
@@ -14,10 +13,9 @@ use stormglass_sim::guard;
 
 use super::exit_status::{self, Cause, Hang};
 use super::limits::Limits;
-use super::worker::{HUNG, MARK, READY, RUN_BEGINS};
+use super::protocol::{self, HUNG, MARK, READY, RUN_BEGINS};
 use crate::outcome::{Outcome, Verdict};
 use crate::run::Unit;
-use crate::test_program::pass_arguments;
 use crate::wall::Stopwatch;
 
 /// The number of lines of a worker's stderr that are kept for the witness of a run that ends its process.
@@ -102,18 +100,8 @@ impl Worker {
         events: &Sender<Event>,
         cpu_seconds: Rc<Cell<f64>>,
     ) -> io::Result<Worker> {
-        let name = std::env::args_os().next().unwrap_or_else(|| "stormglass".into());
-        let mut command = Command::new(program);
-        let mut arguments = crate::prefix::prefix().to_vec();
-        arguments.extend([
-            "worker".into(),
-            // The former name, which other builds also know.
-            format!("--patience={}ms", limits.timeout.as_millis().max(1)).into(),
-            format!("--memory={}", limits.memory).into(),
-        ]);
-        arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
-        pass_arguments(&mut command, &arguments);
-        command.arg0(name).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut command = protocol::command(program, limits);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = if limits.any_addresses {
             command.spawn()?
         } else {

@@ -1,5 +1,7 @@
 //! Tests of what a worker process says.
 
+use std::process::Command;
+
 use super::*;
 use crate::outcome::Violation;
 

@@ -1,0 +1,38 @@
+//! How a worker process is started, and the marks in its output.
+
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use super::limits::Limits;
+use crate::test_program::pass_arguments;
+
+/// Begins every message from a worker on stdout. The code under test may print to stdout, too, even without a
+/// newline.
+pub(super) const MARK: &str = "\u{1}stormglass ";
+
+/// The first message of a worker. A process that ends before it could not start.
+pub(super) const READY: &str = "ready";
+
+/// Begins the message that a run exceeds its processor time. The index of its unit follows.
+pub(super) const HUNG: &str = "hung ";
+
+/// Ends the line on stderr after which the output of the next run follows. It does not contain [`MARK`],
+/// since the code under test may redirect both streams into one pipe.
+pub(super) const RUN_BEGINS: &str = "\u{2}stormglass begins";
+
+/// Returns the command that starts a build of this program as a worker.
+pub(super) fn command(program: &Path, limits: Limits) -> Command {
+    let mut arguments = crate::prefix::prefix().to_vec();
+    arguments.extend([
+        "worker".into(),
+        // The former name, which other builds also know.
+        format!("--patience={}ms", limits.timeout.as_millis().max(1)).into(),
+        format!("--memory={}", limits.memory).into(),
+    ]);
+    arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
+    let mut command = Command::new(program);
+    pass_arguments(&mut command, &arguments);
+    command.arg0(std::env::args_os().next().unwrap_or_else(|| "stormglass".into()));
+    command
+}
