@@ -193,7 +193,7 @@ pub(crate) fn all(context: &ThreadContext, stacks: &[Stack], running: Option<Tas
 
 /// Returns what a thread waits for, by the innermost function of its backtrace that tells.
 pub(crate) fn primitive(backtrace: &str) -> Option<&'static str> {
-    const FUNCTIONS: [(&str, &str); 12] = [
+    const FUNCTIONS: [(&str, &str); 13] = [
         ("tokio::runtime::blocking::pool::Inner::run", "for work of tokio's blocking pool"),
         ("multi_thread::park", "for work of its tokio runtime"),
         ("Barrier", "at a barrier"),
@@ -203,6 +203,7 @@ pub(crate) fn primitive(backtrace: &str) -> Option<&'static str> {
         ("crossbeam_channel", "on a channel"),
         ("flume", "on a channel"),
         ("JoinInner", "for the end of a thread"),
+        ("pthread_join", "for the end of a thread"),
         ("sync::once", "for an initialisation"),
         ("tokio::runtime::park", "in `block_on`"),
         ("local_pool::", "in `block_on`"),
@@ -223,9 +224,15 @@ pub(crate) fn place(backtrace: &str) -> Option<String> {
     let function = function.split("::{closure#").next().unwrap_or_default();
     Some(file.map_or_else(
         || function.to_owned(),
-        |file| format!("{function} ({})", file.trim_start_matches("./")),
+        |file| match file.trim_start_matches("./") {
+            file if function.starts_with('{') => file.to_owned(),
+            file => format!("{function} ({file})"),
+        },
     ))
 }
+
+/// The folder of this crate's sources.
+pub(crate) const SIMULATOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/");
 
 struct Frame<'a> {
     function: &'a str,
@@ -236,12 +243,16 @@ impl Frame<'_> {
     fn is_own(&self) -> bool {
         const RUNTIME: &str = "std core alloc test libc rustix nix tokio mio lock_api flume __rustc";
         const FAMILIES: [&str; 4] = ["stormglass_", "futures", "parking_lot", "crossbeam"];
-        // Functions of C have no path.
-        let Some((owner, _)) = self.function.trim_start_matches(['<', '&']).split_once("::") else {
-            return false;
+        let path = self.function.trim_start_matches(['<', '&']).split('<').next().unwrap_or_default();
+        // Functions of C have no path, and with line tables alone neither have those that are inlined.
+        let owner = match path.split_once("::") {
+            Some((owner, _)) => owner,
+            None if self.file.is_some_and(|file| file.contains(".rs:")) => "",
+            None => return false,
         };
-        let is_library =
-            self.file.is_some_and(|file| file.contains("/registry/src/") || file.starts_with("/rustc/"));
+        let is_library = self.file.is_some_and(|file| {
+            file.contains("/registry/src/") || file.starts_with("/rustc/") || file.starts_with(SIMULATOR)
+        });
         let is_runtime = RUNTIME.split(' ').any(|name| name == owner)
             || FAMILIES.iter().any(|name| owner.starts_with(name));
         !is_library && !is_runtime && !owner.contains(' ')
@@ -296,6 +307,8 @@ mod tests {
            4: bank::transfer::{{closure}}\n at ./src/bank.rs:7:9\n   5: std::sync::mpmc::Receiver<T>::recv";
         assert_eq!(primitive(backtrace), Some("for a mutex"));
         assert_eq!(place(backtrace).unwrap(), "bank::transfer (src/bank.rs:7:9)");
+        let inlined = format!("0: wait<a::B>\n at {SIMULATOR}a.rs:1:1\n1: pay\n at ./src/bank.rs:2:1");
+        assert_eq!(place(&inlined).unwrap(), "pay (src/bank.rs:2:1)");
         assert_eq!((primitive("disabled backtrace"), place("disabled backtrace")), (None, None));
     }
 }

@@ -2,6 +2,8 @@
 
 use std::backtrace::Backtrace;
 
+use crate::engine::waits::SIMULATOR;
+
 /// A call in a backtrace.
 struct Frame<'a> {
     function: &'a str,
@@ -19,7 +21,7 @@ impl Frame<'_> {
             if self.source.is_empty() { function.contains("::") } else { self.source.contains(".rs:") };
         is_rust
             && !["std", "core", "alloc", "__rustc", "stormglass_sim"].into_iter().any(is_of)
-            && !self.source.starts_with(concat!(env!("CARGO_MANIFEST_DIR"), "/src/"))
+            && !self.source.starts_with(SIMULATOR)
             && !self.source.starts_with("/rustc/")
             && !self.source.contains("/rustlib/src/")
     }

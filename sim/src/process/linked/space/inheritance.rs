@@ -188,9 +188,12 @@ fn is_heap(address: usize) -> bool {
 }
 
 fn note(what: &str, variables: impl Iterator<Item = &'static Variable>) {
-    // The simulator itself fills these: while it writes a trace, runs tasks on threads, or reports a panic.
+    // The simulator itself fills these: while it writes a trace, runs tasks on threads, or reports a panic. rustix
+    // points to the arguments of the program.
     let is_own = |name: &&str| {
-        ["tracing_core::callsite", "tokio::signal::", BACKTRACE_CACHE].iter().any(|it| name.contains(it))
+        ["tracing_core::callsite", "tokio::signal::", "::auxv::EXECFN", BACKTRACE_CACHE]
+            .iter()
+            .any(|it| name.contains(it))
     };
     let names: BTreeSet<_> = variables.map(|it| &*it.name).filter(|name| !is_own(name)).collect();
     if !names.is_empty() {
