@@ -33,7 +33,8 @@ impl bb8::ManageConnection for Database {
 fn program() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
-        let builder = bb8::Pool::builder().max_size(1 + below(2) as u32).connection_timeout(millis(5000));
+        // A short timeout would expire whenever the schedule delays the tasks.
+        let builder = bb8::Pool::builder().max_size(1 + below(2) as u32).connection_timeout(millis(3_600_000));
         let Ok(pool) = builder.build(Database).await;
         let query = async |pool: bb8::Pool<Database>| {
             for _ in 0..=below(3) {
