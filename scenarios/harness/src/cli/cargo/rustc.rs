@@ -26,9 +26,12 @@ const POINTS: [&str; 4] = [
     "-Cllvm-args=-tsan-instrument-func-entry-exit=0",
 ];
 
-/// The simulator has no points, since it switches threads. Below this level it would share the code of generic functions with
-/// crates that have them, in both directions.
-const SIMULATOR: [&str; 1] = ["-Copt-level=2"];
+/// The crates without points. The simulator switches threads. The slow paths of parking_lot search a hash table of addresses,
+/// so their number of points would differ between a run and its replay; its fast paths are inlined into other crates.
+const EXEMPT: [&str; 3] = ["stormglass_sim", "parking_lot", "parking_lot_core"];
+
+/// Below this level they would share the code of generic functions with crates that have points, in both directions.
+const UNSHARED: [&str; 1] = ["-Copt-level=2"];
 
 /// For the source lines of switches, in a profile without debug information.
 const LINES: [&str; 2] = ["-Cdebuginfo=line-tables-only", "-Cstrip=none"];
@@ -77,7 +80,8 @@ impl Rustc {
         if self.has("proc-macro") || name.as_encoded_bytes().starts_with(b"build_script_") {
             return Vec::new();
         }
-        let mut flags = if name == "stormglass_sim" { SIMULATOR.to_vec() } else { POINTS.to_vec() };
+        let mut flags =
+            if EXEMPT.iter().any(|exempt| name == *exempt) { UNSHARED.to_vec() } else { POINTS.to_vec() };
         let is_level =
             |word: &OsString| word.to_string_lossy().trim_start_matches("-C").starts_with("debuginfo=");
         if name != "stormglass_sim" && !self.command.iter().any(is_level) {
@@ -89,7 +93,10 @@ impl Rustc {
 
 /// Returns a hash of all that the wrapper adds to a build.
 pub(super) fn version() -> String {
-    format!("{:x}", seed_of(&[&POINTS[..], &SIMULATOR, &LINES, &[EXPORT, RUNTIME]].concat().join(" ")))
+    format!(
+        "{:x}",
+        seed_of(&[&POINTS[..], &EXEMPT, &UNSHARED, &LINES, &[EXPORT, RUNTIME]].concat().join(" "))
+    )
 }
 
 /// Returns the object file of the runtime, which is compiled at its first use.
