@@ -337,3 +337,19 @@ fn nodes_on_threads_may_block_and_call_tokio() {
     assert!(first.is_ok(), "{first:?}");
     assert_eq!(first, once());
 }
+
+#[test]
+fn no_two_threads_of_a_process_have_one_id() {
+    let result = run(1, |world| async move {
+        let node = world.process("node", || {
+            let main = thread::current().id();
+            for _ in 0..8 {
+                assert_ne!(thread::spawn(|| thread::current().id()).join().unwrap(), main);
+            }
+        });
+        time::sleep(SECOND).await;
+        world.restart(node);
+        time::sleep(SECOND).await;
+    });
+    assert!(result.is_ok(), "{result:?}");
+}

@@ -18,6 +18,12 @@ const TRUSTED: [&str; 4] = ["std", "test", "stormglass_sim", "stormglass_harness
 const PANIC_HOOK: &str = "std::panicking::HOOK";
 const BACKTRACE_CACHE: &str = "::MAPPINGS_CACHE";
 
+/// Returns whether this is the counter of std's thread ids, which all processes share. The test starts their main threads, so with
+/// a copy of the counter another thread would get the id of the main one.
+fn counts_threads(variable: &Variable) -> bool {
+    crate_of(variable) == "std" && variable.name.contains("ThreadId") && variable.name.ends_with("::COUNTER")
+}
+
 /// Crates that have measured the speed of the machine's time-stamp counter, which is not that of a node.
 const CALIBRATED: [&str; 3] = ["quanta", "minstant", "fastant"];
 
@@ -79,7 +85,7 @@ impl Inheritance {
         note("processes share with the test static variables that own memory", shared.iter().copied());
         Inheritance {
             fresh: changed.iter().filter(|it| is_fresh(it)).map(|it| it.variable).collect(),
-            shared,
+            shared: shared.into_iter().chain(variables().iter().filter(|it| counts_threads(it))).collect(),
         }
     }
 
