@@ -64,6 +64,13 @@ fn a_wrong_address_is_a_finding() {
     expect_with_place(&message, "got SIGSEGV by a null pointer");
 }
 
+#[test]
+fn a_call_of_a_wrong_address_is_a_finding() {
+    // SAFETY: the call faults, and its process is never resumed.
+    let message = finding(|| unsafe { std::mem::transmute::<usize, fn()>(black_box(1))() });
+    expect_with_place(&message, "got SIGSEGV");
+}
+
 /// Calls itself until the stack is full.
 fn recurse(depth: u64) -> u64 {
     let frame = black_box([depth; 512]);
