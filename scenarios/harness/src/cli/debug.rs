@@ -22,13 +22,15 @@ use crate::test_program::pass_arguments;
 use crate::{run, way};
 
 /// What gdb does before the run. It passes on the signals with which the simulator traps system calls and `rdtsc`.
-const SETUP: [&str; 9] = [
+const SETUP: [&str; 11] = [
     "set breakpoint pending on",
     "set print thread-events off",
     "handle SIGSYS nostop noprint pass",
     "handle SIGSEGV nostop noprint pass",
+    "set language c",
     "catch signal SIGSEGV",
     "condition $bpnum *(unsigned short *) $pc != 0x310f && *(unsigned short *) $pc != 0x010f",
+    "set language auto",
     "set environment STORMGLASS_DEBUGGER_PASSES_SIGNALS 1",
     "break stormglass_failure",
     "break rust_panic",
