@@ -257,7 +257,8 @@ mod tests {
         let directory = |name: &str| folder.path().join(name);
         let names = ["stormglass-worker-1", "stormglass-worker-2", "other"];
         let [dead, alive, other] = names.map(|name| lock(&directory(name), address).unwrap());
-        drop((dead, other));
+        // Closing would not release them while another test starts a process, which inherits the files.
+        [dead, other].iter().for_each(|file| file.unlock().unwrap());
         fs::write(directory("stormglass-worker-1").join("map-0-1.0"), "x").unwrap();
         remove_dead_directories(folder.path());
         assert_eq!(names.map(|name| directory(name).exists()), [false, true, true]);
