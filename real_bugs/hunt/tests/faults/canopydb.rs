@@ -15,7 +15,7 @@ async fn loses_commits_with_the_power(stage: Stage) {
 }
 
 /// Recovery takes any error of a read for the end of the log, and truncates the file there. Opening succeeds.
-#[stormglass::story(from = 11, seeds = 500)]
+#[stormglass::story(from = 17, seeds = 500)]
 #[should_panic(expected = "an acknowledged commit is missing")]
 async fn loses_commits_if_a_read_fails_in_recovery(stage: Stage) {
     one_fault::<Canopydb>(stage, 0, Strike::InRecovery(Fault::ReadError)).await;
@@ -24,7 +24,7 @@ async fn loses_commits_if_a_read_fails_in_recovery(stage: Stage) {
 /// A checkpoint records the pages that it has reserved, but the file only grows when a page of a tree is written, or after the
 /// checkpoint. After a crash in between, the file is shorter than its header says. The search also sees this after a
 /// checkpoint on drop, without a crash.
-#[stormglass::story(from = 1364, seeds = 10_000)]
+#[stormglass::story(from = 16_053, seeds = 30_000)]
 #[should_panic(expected = "Data file is smaller than expected")]
 async fn does_not_open_after_a_crash_in_a_checkpoint(stage: Stage) {
     one_fault::<Canopydb>(stage, 0, Strike::Crash).await;
