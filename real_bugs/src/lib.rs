@@ -71,7 +71,7 @@ pub fn in_parallel<T: Send>(threads: usize, each: impl Fn(usize) -> T + Sync) ->
     })
 }
 
-/// Panics with the message of another thread, since only a panic of the main thread is a finding.
+/// Re-raises the panic of a joined thread. Stormglass reports only panics of a process's main thread.
 fn repeat_panic(payload: &(dyn Any + Send)) -> ! {
     let message = payload.downcast_ref::<String>().map(String::as_str).or(payload.downcast_ref().copied());
     panic!("{}", message.unwrap_or("a thread has panicked"))

@@ -20,7 +20,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Returns the command that repeats the workload on this machine.
+    /// Returns the command of the stress loop, which runs the real server without the simulator. `None` if the story needs faults.
     pub(super) fn stress(&self) -> Option<Command> {
         let mut command = isolated(&self.story.with_file_name("stress.sh"));
         command.args(self.stress.as_ref()?).env("PATH", &self.path);

@@ -155,7 +155,7 @@ impl Ledger {
     }
 }
 
-/// Panics with the message of another thread, since only a panic of the main thread is a finding.
+/// Re-raises the panic of a joined thread. Stormglass reports only panics of a process's main thread.
 fn repeat_panic(payload: &(dyn std::any::Any + Send)) -> ! {
     let message = payload.downcast_ref::<String>().map(String::as_str).or(payload.downcast_ref().copied());
     panic!("{}", message.unwrap_or("a thread has panicked"))

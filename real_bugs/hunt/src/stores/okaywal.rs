@@ -51,7 +51,7 @@ impl Checkpoint {
     }
 }
 
-/// Applies an entry that is newer than the checkpoint. One that ends early is ignored, as the documentation asks.
+/// Applies a log entry to `rows`, unless the checkpoint already contains it. Skips a truncated entry, as okaywal's documentation asks.
 fn replay(entry: &mut Entry<'_>, checkpoint: EntryId, rows: &mut Rows) -> io::Result<()> {
     let chunks = match entry.read_all_chunks() {
         Err(error) if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData) => None,

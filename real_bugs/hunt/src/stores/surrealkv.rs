@@ -1,4 +1,4 @@
-//! surrealkv, with small memtables, compaction and, in some runs, a log of values.
+//! The [`Store`] adapter for surrealkv. It uses small memtables and compaction; some runs enable the value log.
 
 use surrealkv::{CompactRangeOptions, Durability, LSMIterator, Tree, TreeBuilder};
 use tokio::runtime::{Builder, Runtime};

@@ -1,4 +1,4 @@
-//! canopydb 0.2.5.
+//! The faults found in canopydb 0.2.5.
 
 use hunt::stores::canopydb::Canopydb;
 use stormglass::Stage;

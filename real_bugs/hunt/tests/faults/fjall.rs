@@ -1,4 +1,4 @@
-//! fjall 3.1.13, with lsm-tree 3.1.10.
+//! The faults found in fjall 3.1.13, with lsm-tree 3.1.10.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! jammdb 0.11.0. A damaged file fails in many ways, so the stories expect any panic of the store.
+//! The faults found in jammdb 0.11.0. A damaged file fails in many ways, so the stories expect any panic of the store.
 
 use hunt::stores::jammdb::Jammdb;
 use hunt::stores::{Faults, keeps_commits};

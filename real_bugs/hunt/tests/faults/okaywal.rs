@@ -1,4 +1,4 @@
-//! okaywal 0.3.1.
+//! The faults found in okaywal 0.3.1.
 
 use hunt::stores::okaywal::Okaywal;
 use hunt::stores::{Faults, keeps_commits};

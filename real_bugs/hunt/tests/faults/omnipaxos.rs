@@ -1,4 +1,4 @@
-//! omnipaxos 0.2.4.
+//! The faults found in omnipaxos 0.2.4.
 
 use hunt::consensus::omnipaxos::agrees;
 use stormglass::Stage;

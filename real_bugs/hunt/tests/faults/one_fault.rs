@@ -18,9 +18,9 @@ const COMMITS: u64 = 24;
 pub enum Strike {
     Crash,
     PowerLoss,
-    /// An operation fails while the thread commits. It tries again.
+    /// One disk operation fails during a commit. The writer then retries the commit.
     InCommit(Fault),
-    /// An operation fails while the store is opened after a crash, which follows one of the first commits.
+    /// The process crashes after one of its first commits, and one disk operation fails during the recovery.
     InRecovery(Fault),
 }
 

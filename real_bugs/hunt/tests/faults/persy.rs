@@ -1,4 +1,4 @@
-//! persy 1.8.1. Reading a wrong page fails in several ways, so two stories expect any panic of the store.
+//! The faults found in persy 1.8.1. Reading a wrong page fails in several ways, so two stories expect any panic of the store.
 
 use hunt::stores::persy::Persy;
 use hunt::stores::{Faults, keeps_commits};

@@ -1,4 +1,4 @@
-//! raft 0.7.0 (raft-rs).
+//! The faults found in raft 0.7.0 (raft-rs).
 
 use hunt::consensus::raft::{Feature, agrees};
 use stormglass::Stage;

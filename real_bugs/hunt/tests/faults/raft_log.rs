@@ -1,4 +1,4 @@
-//! raft-log 0.4.6, with chunked-wal 0.2.3.
+//! The faults found in raft-log 0.4.6 and its dependency chunked-wal 0.2.3.
 
 use hunt::stores::raft_log::RaftLog;
 use stormglass::Stage;

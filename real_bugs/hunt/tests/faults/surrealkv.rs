@@ -1,4 +1,4 @@
-//! surrealkv 1.2.0.
+//! The faults found in surrealkv 1.2.0.
 
 use hunt::stores::surrealkv::Surrealkv;
 use stormglass::Stage;

@@ -11,10 +11,10 @@ use crate::test_program::pass_arguments;
 /// newline.
 pub(super) const MARK: &str = "\u{1}stormglass ";
 
-/// The first message of a worker. A process that ends before it could not start.
+/// A worker sends this first. If it exits without having sent it, it has failed to start.
 pub(super) const READY: &str = "ready";
 
-/// Begins the message that a run exceeds its processor time. The index of its unit follows.
+/// A worker sends this, followed by the index of the unit, when a run exceeds its processor time.
 pub(super) const HUNG: &str = "hung ";
 
 /// Ends the line on stderr after which the output of the next run follows. It does not contain [`MARK`],

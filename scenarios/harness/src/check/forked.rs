@@ -1,4 +1,4 @@
-//! The seeds of a call of `check`, each in a fork of this program.
+//! Runs the seeds of a `check` call, each in its own fork of this program.
 
 use stormglass_sim::Seed;
 

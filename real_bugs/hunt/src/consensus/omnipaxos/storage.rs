@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Value<const SNAPSHOTS: bool>(pub u64);
 
-/// A snapshot. As in a key-value store, merging an entry twice does no harm.
+/// A snapshot of the log: the set of its values. Merging is idempotent, like repeating a put in a key-value store.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Values(pub BTreeSet<u64>);
 

@@ -48,8 +48,8 @@ struct Cluster {
     leaders: RefCell<BTreeMap<u64, u64>>,
 }
 
-/// Claims that a term has one leader, that all nodes apply the same entries, that a read sees all that were applied before it, and
-/// that the cluster recovers.
+/// Runs a raft-rs cluster under faults. Checks that each term has at most one leader, that all nodes apply the same entries, that
+/// no read is stale, and that the cluster recovers.
 pub async fn agrees(stage: Stage, feature: Feature) {
     let options = stage.world().stream("options");
     let size = 3 + 2 * options.below(2);
@@ -182,7 +182,7 @@ impl Cluster {
     }
 }
 
-/// Sends messages, and returns the receivers of snapshots.
+/// Sends the messages. Returns the ids of the nodes to which a snapshot was sent.
 async fn send(socket: &UdpSocket, messages: Vec<Message>) -> Result<Vec<u64>> {
     for message in &messages {
         socket.send_to(&message.write_to_bytes()?, address(message.to)).await?;
