@@ -1,11 +1,12 @@
 //! The parts of the harness that the front ends, the built-in systems and `#[stormglass::story]` use. Not a stable interface.
 
-pub use crate::campaign::{Limits, Workers, cores, seed_of};
+pub use crate::campaign::{Limits, Workers, cores, seed_of, write_atomically};
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
 pub use crate::cli::html::{run_with_trace, save, write_page};
 pub use crate::cli::output::{is_stdout, output_file, write_output};
 pub use crate::cli::progress::Progress;
 pub use crate::cli::run::{describe, run_one};
+pub use crate::cli::save_failure::{Saved, save_failure};
 pub use crate::cli::search::{Search, repeat, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::{Harness, USAGE, exit_code, parse, parse_words, test_command};

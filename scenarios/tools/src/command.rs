@@ -7,8 +7,8 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
 use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, FrontEnd, Harness, Hashes, Unit, exit_code, is_story_file, parse,
-    parse_words,
+    Catalog, CommandError, CommandResult, EXEC, FrontEnd, Harness, Hashes, Unit, exit_code, is_story_file,
+    parse, parse_words,
 };
 
 use crate::{cargo, check, exec, maelstrom, story_file};
@@ -33,6 +33,9 @@ struct Executables;
 
 impl FrontEnd for Executables {
     fn file(&self, path: &str) -> Result<&'static Story, String> {
+        if exec::saved::is_command(path) {
+            return Ok(Box::leak(Box::new(exec::saved::story_of(&Unit::new(path, 0, None))?)));
+        }
         story_file::story(path)
     }
 
@@ -43,10 +46,17 @@ impl FrontEnd for Executables {
     fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>> {
         if let Some(command) = &unit.command {
             let command = exec::story::Command::deserialize(command).map_err(|error| error.to_string());
-            return Some(command.map(|command| command.story(unit)));
+            return Some(command.map(|command| command.story(EXEC, unit)));
+        }
+        if exec::saved::is_command(&unit.story) {
+            return Some(exec::saved::story_of(unit));
         }
         is_story_file(&unit.story).then(|| story_file::story_of(unit))
     }
+}
+
+pub(crate) fn catalog(stories: Vec<Story>) -> Catalog {
+    Catalog::new(stories).with(&Executables)
 }
 
 /// Returns the definition of the command line.
@@ -57,7 +67,7 @@ pub fn command_line() -> clap::Command {
 /// Runs the subcommand that clap has parsed.
 pub fn execute(matches: &ArgMatches, stories: Vec<Story>) -> CommandResult {
     if !matches.subcommand_name().is_some_and(Command::has_subcommand) {
-        return Harness::execute(matches, &Catalog::new(stories).with(&Executables));
+        return Harness::execute(matches, &catalog(stories));
     }
     match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
         Command::Exec(exec) => exec.execute(),

@@ -27,7 +27,7 @@ pub(crate) mod exec;
 pub(crate) mod options;
 
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Usage};
-pub use exec::{Exit, Job, Program, Stream, check_tracing, write_cores_to};
+pub use exec::{Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to};
 pub(crate) use linked::stacks;
 pub use options::Options;
 

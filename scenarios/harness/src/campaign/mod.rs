@@ -79,7 +79,8 @@ pub(crate) use shard::{Shard, shard};
 use state::State;
 pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, StoryTally};
 pub(crate) use worker::serve;
-pub(crate) use write::write_atomically;
+#[doc(hidden)]
+pub use write::write_atomically;
 
 /// A campaign in progress. Its folder holds the findings, and the state with which it can continue after an
 /// interruption.

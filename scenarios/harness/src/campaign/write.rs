@@ -8,7 +8,7 @@ use std::path::Path;
 /// necessary.
 ///
 /// A link, a pipe or a device at this path is not replaced but written to.
-pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::create_dir_all(folder)?;
     if fs::symlink_metadata(path).is_ok_and(|there| !there.is_file()) {

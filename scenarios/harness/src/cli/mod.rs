@@ -19,6 +19,7 @@ pub(crate) mod progress;
 mod publish;
 mod replay;
 pub(crate) mod run;
+pub(crate) mod save_failure;
 pub(crate) mod search;
 pub(crate) mod second_run;
 mod select;

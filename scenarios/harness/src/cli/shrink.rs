@@ -64,6 +64,8 @@ struct Report<'a> {
 pub(super) fn effort(story: &str, workers: Workers) -> Effort {
     let effort = Effort { workers, budget: 5000, time: Duration::MAX, costly: None };
     match is_story_file(story) {
+        // A command of `exec` has only stalls, in many small streams.
+        true if story.ends_with(".exec.toml") => Effort { time: Duration::from_secs(60), ..effort },
         true => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
         false => effort,
     }

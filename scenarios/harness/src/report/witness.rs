@@ -9,6 +9,7 @@ const LONGEST: usize = 240;
 /// The most lines into which one is divided, and the most lines of all.
 const CLAUSES: usize = 5;
 const LINES: usize = 30;
+const LINES_OF_STACKS: usize = 200;
 
 /// Returns the lines of a witness, the most important one first.
 pub(crate) fn witness(violation: &Violation) -> Vec<String> {
@@ -24,7 +25,8 @@ pub(crate) fn witness(violation: &Violation) -> Vec<String> {
             lines.push(cut(&without_runs(line), 4 * LONGEST));
         }
     }
-    limit(lines, LINES)
+    let has_stacks = lines.iter().any(|line| line.starts_with("| thread "));
+    limit(lines, if has_stacks { LINES_OF_STACKS } else { LINES })
 }
 
 /// Divides a long line before a record that ends it, or at its semicolons.

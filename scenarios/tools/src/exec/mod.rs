@@ -1,25 +1,37 @@
 //! `stormglass exec`: one program under many seeds.
 
+mod build_tools;
+mod failed_tests;
+mod hang;
+mod input;
+mod keep;
+pub(crate) mod saved;
+mod seeds;
+pub(crate) mod stack;
 pub(crate) mod story;
 
-use std::collections::BTreeMap;
+use std::error::Error;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 use owo_colors::OwoColorize;
-use serde::Serialize;
 use stormglass_harness::internal::{
-    CommandError, CommandResult, Limits, Progress, Tested, Unit, Workers, absent_line, command_line, date,
-    duration, failure_details, failure_headline, parse_first_seed, parse_seed, print_json, print_line,
-    print_note, printable, repeats, shell_word, span,
+    CommandError, CommandResult, EXEC, Limits, Unit, Workers, absent_line, command_line, date, duration,
+    failure_details, failure_headline, parse_first_seed, parse_seed, print_json, print_note, printable,
+    shell_word, span, write_atomically,
 };
 use stormglass_harness::{Outcome, Verdict};
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
 
+use self::keep::Keep;
+use self::seeds::Report;
 use self::story::{Command, Variable};
 
+const MAX_STALL: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_secs(600);
+const OUT: &str = "findings";
 const DEADLINE: Duration = Duration::from_secs(3600);
 const PROCESSORS: u32 = 4;
 
@@ -45,6 +57,21 @@ pub(crate) struct Exec {
     /// Number of processors that the program sees. With 1 it runs faster, but its threads only switch at system calls
     #[arg(long, value_name = "N", default_value_t = PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64))]
     processors: u32,
+    /// Longest time for which a thread stalls or wakes up late; 0 for an idle machine [default: 500ms]
+    #[arg(long, value_name = "TIME", value_parser = duration_or_zero)]
+    max_stall: Option<Duration>,
+    /// The program's standard input; - waits for that of this command [default: what is redirected into this command]
+    #[arg(long, value_name = "FILE")]
+    stdin: Option<PathBuf>,
+    /// Keep what the program writes to a file or folder, in the first seed and in each that fails
+    #[arg(long, value_name = "PATH")]
+    keep: Vec<PathBuf>,
+    /// Folder for findings, pages and kept files. The program does not see it
+    #[arg(long, value_name = "DIR", default_value = OUT)]
+    out: PathBuf,
+    /// Real time for reducing each of the first three different failures; 0 only saves them
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration_or_zero)]
+    shrink_time: Duration,
     /// Virtual time in which the program must end [default: 1h]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     deadline: Option<Duration>,
@@ -65,18 +92,13 @@ pub(crate) struct Exec {
     json: bool,
     #[command(flatten)]
     workers: Workers,
-    /// The program and its arguments
+    /// The program and its arguments. `go test` and `cargo test` first build on this machine
     #[arg(value_name = "PROGRAM", required = true, trailing_var_arg = true)]
     command: Vec<String>,
 }
 
-/// The output of `--json`.
-#[derive(Serialize)]
-struct Report<'a> {
-    from: u64,
-    seeds: u64,
-    verdict: Verdict,
-    failures: Vec<&'a Outcome>,
+fn duration_or_zero(text: &str) -> Result<Duration, String> {
+    if matches!(text, "0" | "0s" | "0ms") { Ok(Duration::ZERO) } else { duration(text) }
 }
 
 fn variable(text: &str) -> Result<Variable, String> {
@@ -85,37 +107,99 @@ fn variable(text: &str) -> Result<Variable, String> {
     Ok(Variable { name: name.into(), value: value.into() })
 }
 
+impl Command {
+    fn unit(&self, seed: u64) -> Result<Unit, CommandError> {
+        let command = serde_json::to_value(self).map_err(|error| CommandError::usage(error.to_string()))?;
+        Ok(Unit { command: Some(command), ..Unit::new(EXEC, seed, None) })
+    }
+}
+
 impl Exec {
     pub(crate) fn execute(self) -> CommandResult {
-        let command = self.command().map_err(|why| CommandError::Usage(printable(&why)))?;
-        let command =
-            serde_json::to_value(command).map_err(|error| CommandError::usage(error.to_string()))?;
-        let unit = |seed| Unit { command: Some(command.clone()), ..Unit::new(Command::STORY, seed, None) };
-        match self.seed {
-            Some(seed) => self.one_seed(unit(seed)),
-            None => self.many_seeds(&unit),
+        let from = self.seed.or(self.from).unwrap_or_else(|| Seed::fresh().0);
+        let commands = self.commands(from).map_err(|why| CommandError::Usage(printable(&why.to_string())))?;
+        if self.seed.or(self.from).is_none() {
+            self.say(&format!("seeds from {from}"))?;
         }
+        let mut report = Report {
+            from,
+            seeds: self.seeds,
+            verdict: Verdict::Holds,
+            failures: Vec::new(),
+            kinds: Vec::new(),
+        };
+        for command in &commands {
+            if commands.len() > 1 {
+                let name = command.program.file_name().unwrap_or_default();
+                self.say(&format!(
+                    "\n{}",
+                    printable(&format!("{} in {}", name.display(), command.folder.display())).bold()
+                ))?;
+            }
+            match self.seed {
+                Some(seed) => report.verdict = report.verdict.max(self.one_seed(command, seed)?),
+                None => self.many_seeds(command, &mut report)?,
+            }
+        }
+        if self.json {
+            print_json(&report)?;
+        }
+        Ok(report.verdict.exit_code())
     }
 
-    fn command(&self) -> Result<Command, String> {
+    fn commands(&self, first_seed: u64) -> Result<Vec<Command>, Box<dyn Error>> {
         let program = Program::new(&self.command[0]).find()?;
         check_tracing()?;
         let find = |path| std::fs::canonicalize(path).map_err(|error| format!("--readable {path}: {error}"));
-        Ok(Command {
+        let input =
+            input::read(self.stdin.as_deref()).map_err(|error| format!("the standard input: {error}"))?;
+        let (folder, out) = (std::env::current_dir()?, std::path::absolute(&self.out)?);
+        if out.canonicalize().is_ok_and(|out| folder.starts_with(out)) {
+            return Err("--out needs a folder of its own, since the program does not see it".into());
+        }
+        let mut commands = build_tools::expand(Command {
             program,
             arguments: self.command[1..].to_vec(),
+            folder,
             environment: self.env.clone(),
             readable: self.readable.iter().map(find).collect::<Result<_, _>>()?,
+            hidden: out.clone(),
+            input: (!input.is_empty()).then(|| input.into_iter().map(char::from).collect()),
             processors: self.processors,
+            memory: self.workers.limits().memory,
             user: self.user,
             is_strict: self.strict,
             date: self.date.as_deref().map(date).transpose()?,
             deadline: self.deadline.unwrap_or(DEADLINE),
+            timeout: self.workers.limits().timeout(),
+            max_stall: self.max_stall.unwrap_or(MAX_STALL),
+            test: None,
+            keep: None,
+        })?;
+        if commands.len() > 1 && self.trace.is_some() {
+            return Err(
+                format!("--trace needs one test program, and the command has {}", commands.len()).into()
+            );
+        }
+        for command in &mut commands {
+            let (paths, profile) = (self.keep.clone(), build_tools::profile_of(command));
+            command.keep = Some(Keep { paths, folder: out.join(command.name()), first_seed, profile });
+        }
+        Ok(commands)
+    }
+
+    /// Returns the line that says where the files of `--keep` are.
+    fn kept(&self, command: &Command) -> Option<String> {
+        let folder = self.out.join(command.name());
+        (!self.keep.is_empty()).then(|| match folder.is_dir() {
+            true => format!("kept files, by seed: {}", folder.display()),
+            false => "--keep: the program has written no such file".to_owned(),
         })
     }
 
     /// Stdout is the program's alone.
-    fn one_seed(&self, unit: Unit) -> CommandResult {
+    fn one_seed(&self, command: &Command, seed: u64) -> Result<Verdict, CommandError> {
+        let unit = command.unit(seed)?;
         let trace = self.trace.as_deref().map(std::path::absolute).transpose()?;
         let mut pool = self.workers.one().with_streams();
         let outcomes = pool.run_all(vec![Unit { trace, shows_logs: true, ..unit }]);
@@ -126,85 +210,12 @@ impl Exec {
             Some(_) => format!("{}{digest}{}", headline(&outcome), failure_details(&outcome)),
             None => format!("seed {}  passed after {} (simulated){digest}", outcome.seed, span(outcome.at())),
         });
-        absent_line(&outcome.tested()).into_iter().for_each(print_note);
-        Ok(outcome.verdict.exit_code())
+        self.kept(command).into_iter().chain(absent_line(&outcome.tested())).for_each(print_note);
+        Ok(outcome.verdict)
     }
 
-    fn many_seeds(&self, unit: &dyn Fn(u64) -> Unit) -> CommandResult {
-        let from = self.from.unwrap_or_else(|| Seed::fresh().0);
-        if self.from.is_none() && !self.json {
-            print_line(&format!("seeds from {from}"))?;
-        }
-        let progress = Progress::new(Some(self.seeds));
-        let (mut first, mut failures, mut time) = (None, BTreeMap::new(), Duration::ZERO);
-        let mut units = (0..self.seeds).map(|n| unit(from.wrapping_add(n)));
-        let mut tested = Tested::default();
-        let is_printing = std::cell::Cell::new(true);
-        self.workers.pool().drive(
-            &mut || units.next().filter(|_| is_printing.get()),
-            &mut |_, outcome| {
-                progress.step();
-                tested.add(&outcome.tested());
-                time = time.saturating_add(outcome.at());
-                if outcome.seed == from {
-                    first = Some(outcome.clone());
-                }
-                if outcome.verdict.is_failure() {
-                    let text = self.failure(&outcome, &failures);
-                    is_printing.set(self.json || progress.aside(|| print_line(&text)).is_ok());
-                    failures.insert(outcome.seed, outcome);
-                }
-            },
-        )?;
-        drop(progress);
-        let mut verdict = failures.values().map(|outcome| outcome.verdict).max().unwrap_or(Verdict::Holds);
-        if !self.json {
-            absent_line(&tested).map_or(Ok(()), |line| print_line(&line))?;
-            print_line(&self.summary(&failures, time))?;
-        }
-        // A run whose process was ended has nothing to compare.
-        let sample = failures.values().chain(&first).find(|outcome| outcome.digest.is_some());
-        if let Some(outcome) = sample
-            && !repeats(self.workers, &unit(outcome.seed), outcome)?
-        {
-            verdict = Verdict::Broken;
-        }
-        if self.json {
-            print_json(&Report { from, seeds: self.seeds, verdict, failures: failures.values().collect() })?;
-        }
-        Ok(verdict.exit_code())
-    }
-
-    /// Returns the text of a failure; with its witness only if it is the first of its kind.
-    fn failure(&self, outcome: &Outcome, earlier: &BTreeMap<u64, Outcome>) -> String {
-        let is_new = earlier.values().all(|other| other.signature() != outcome.signature());
-        match outcome.fall.as_ref().filter(|_| is_new) {
-            Some(_) => format!(
-                "{}{}\n  repeat:  {}",
-                headline(outcome),
-                failure_details(outcome),
-                self.repeat(outcome.seed).cyan()
-            ),
-            None => headline(outcome),
-        }
-    }
-
-    fn summary(&self, failures: &BTreeMap<u64, Outcome>, time: Duration) -> String {
-        let runs = format!(
-            "{} {}, {} simulated",
-            self.seeds,
-            if self.seeds == 1 { "seed" } else { "seeds" },
-            span(time)
-        );
-        if failures.is_empty() {
-            return format!("{runs}: {}", "none failed".green());
-        }
-        let seeds: Vec<String> = failures.keys().map(u64::to_string).collect();
-        format!("{runs}: {}: {}", format!("{} failed", seeds.len()).red(), seeds.join(" "))
-    }
-
-    /// Returns the command line that repeats a seed.
-    fn repeat(&self, seed: u64) -> String {
+    /// Returns the command line that repeats a seed. Saves the standard input for it.
+    fn repeat(&self, command: &Command, seed: u64) -> String {
         let mut words = vec![format!("exec --seed {seed}")];
         let assignment = |it: &Variable| shell_word(&format!("{}={}", it.name, it.value));
         words.extend(self.env.iter().map(|it| format!("--env={}", assignment(it))));
@@ -216,6 +227,17 @@ impl Exec {
         words.extend(self.strict.then(|| "--strict".to_owned()));
         let memory = self.workers.limits().memory;
         words.extend((memory != Limits::default().memory).then(|| format!("--memory={memory}")));
+        words.extend(self.max_stall.map(|time| format!("--max-stall={}s", time.as_secs_f64())));
+        words.extend(
+            (command.timeout != TIMEOUT).then(|| format!("--timeout={}s", command.timeout.as_secs_f64())),
+        );
+        let option = |name: &str, path: &PathBuf| format!("--{name}={}", shell_word(&path.to_string_lossy()));
+        words.extend(self.keep.iter().map(|path| option("keep", path)));
+        words.extend((self.out.as_os_str() != OUT).then(|| option("out", &self.out)));
+        if let Some(input) = command.input_bytes() {
+            let path = self.out.join(command.name() + ".stdin");
+            words.push(option("stdin", &write_atomically(&path, &input).map_or("-".into(), |()| path)));
+        }
         words.push("--".to_owned());
         words.extend(self.command.iter().map(|word| shell_word(word)));
         command_line(&words.join(" "))

@@ -1,98 +1,165 @@
 //! The story of `stormglass exec`: one program, alone in a world.
 
+use std::cell::RefCell;
 use std::path::PathBuf;
 use std::pin::pin;
+use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
 use stormglass_harness::internal::{EXEC, Unit, seed_of, span};
-use stormglass_harness::{Stage, Story, Verdict, Violation};
+use stormglass_harness::{Outcome, Stage, Story, Verdict, Violation};
 use stormglass_sim::Config;
-use stormglass_sim::process::Program;
-use stormglass_sim::time::sleep;
+use stormglass_sim::process::{Exit, Program};
 
+use super::failed_tests::FailedTests;
+use super::hang::Watch;
+use super::keep::Keep;
+use super::stack;
 use crate::output::{self, has_failed};
 
-/// A program that runs in the current folder.
+const CLAIM: &str = "the program exits with 0";
+/// How the lines of a witness begin that name a failed test, and a long stall.
+const FAILED_TEST: &str = "failed test: ";
+const LONG_STALL: &str = "longest stall: ";
+/// A stall that a machine has only under load.
+const LONG: Duration = Duration::from_millis(16);
+/// In nanoseconds.
+const SECOND: u64 = 1_000_000_000;
+const DAY: u64 = 86_400 * SECOND;
+
+/// A program with all that decides its runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Command {
-    pub(crate) program: PathBuf,
-    pub(crate) arguments: Vec<String>,
-    pub(crate) environment: Vec<Variable>,
-    pub(crate) readable: Vec<PathBuf>,
-    pub(crate) processors: u32,
-    pub(crate) user: Option<u32>,
-    pub(crate) is_strict: bool,
+    pub(super) program: PathBuf,
+    pub(super) arguments: Vec<String>,
+    pub(super) folder: PathBuf,
+    pub(super) environment: Vec<Variable>,
+    pub(super) readable: Vec<PathBuf>,
+    /// The folder of the findings, which the program must not see change.
+    pub(super) hidden: PathBuf,
+    /// The standard input, with one character for each byte.
+    pub(super) input: Option<String>,
+    pub(super) processors: u32,
+    pub(super) memory: u64,
+    pub(super) user: Option<u32>,
+    pub(super) is_strict: bool,
     /// The wall clock at its start; by default a time of the first day of 2020 that depends on the seed.
-    pub(crate) date: Option<Duration>,
+    pub(super) date: Option<Duration>,
     /// The virtual time in which it must end.
-    pub(crate) deadline: Duration,
+    pub(super) deadline: Duration,
+    pub(super) timeout: Duration,
+    pub(super) max_stall: Duration,
+    /// The test whose failure is the run's, if several fail.
+    pub(super) test: Option<String>,
+    pub(super) keep: Option<Keep>,
 }
 
 /// An environment variable.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Variable {
-    pub(crate) name: String,
-    pub(crate) value: String,
+pub(super) struct Variable {
+    pub(super) name: String,
+    pub(super) value: String,
+}
+
+fn labelled<'a>(outcome: &'a Outcome, label: &'a str) -> impl Iterator<Item = &'a str> {
+    outcome.fall.iter().flat_map(|it| it.witness.lines()).filter_map(move |line| line.strip_prefix(label))
+}
+
+pub(super) fn failed_tests(outcome: &Outcome) -> impl Iterator<Item = &str> {
+    labelled(outcome, FAILED_TEST)
+}
+
+/// Returns the length of the longest stall of a failed run, if that is long.
+pub(super) fn long_stall(outcome: &Outcome) -> Option<&str> {
+    labelled(outcome, LONG_STALL).next()
+}
+
+/// Returns the time of day at which a seed starts. A quarter of the seeds start shortly before midnight, when a second, a
+/// minute and an hour end too: by half a millisecond to eight seconds.
+fn time_of_day(seed: u64) -> Duration {
+    let [time, kind, scale] = ["clock", "kind", "scale"].map(|what| seed_of(&format!("{what} {seed}")));
+    let least = 1 << (19 + scale % 14);
+    Duration::from_nanos(if kind % 4 == 0 { DAY - least - time % least } else { time % DAY })
 }
 
 impl Command {
-    /// The name of the story.
-    pub(crate) const STORY: &str = EXEC;
-
-    pub(crate) fn story(&self, unit: &Unit) -> Story {
-        let (shows_output, memory) = (unit.shows_logs, unit.memory);
-        let time_of_day = Duration::from_nanos(seed_of(&format!("clock {}", unit.seed)) % DAY);
-        let command = self.clone();
-        Story::new(Command::STORY, CLAIM, move |stage| command.clone().run(stage, shows_output, memory))
-            .epoch(self.date.unwrap_or(Config::default().epoch + time_of_day))
-            .limit(self.deadline.saturating_mul(2))
+    pub(crate) fn story(&self, name: &'static str, unit: &Unit) -> Story {
+        let (command, shows_output, seed) = (self.clone(), unit.shows_logs, unit.seed);
+        Story::new(EXEC, CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
+            .named(name)
+            .epoch(self.date.unwrap_or(Config::default().epoch + time_of_day(seed)))
+            .timeout(self.timeout)
+            .limit(self.deadline.saturating_add(Duration::from_secs(60)))
     }
 
-    async fn run(self, stage: Stage, shows_output: bool, memory: Option<u64>) {
-        let mut program =
-            Program::new(&self.program).args(&self.arguments).current_dir(".").processors(self.processors);
+    pub(super) fn input_bytes(&self) -> Option<Vec<u8>> {
+        self.input.as_ref().map(|input| input.chars().map(|byte| byte as u8).collect())
+    }
+
+    fn program(&self) -> Program {
+        let mut program = Program::new(&self.program)
+            .args(&self.arguments)
+            .current_dir(&self.folder)
+            .hidden(&self.hidden)
+            .processors(self.processors)
+            .memory(self.memory)
+            .strict(self.is_strict)
+            .max_stall(self.max_stall)
+            .locate_with(stack::locate);
         program = self.environment.iter().fold(program, |program, it| program.env(&it.name, &it.value));
         program = self.readable.iter().fold(program, Program::readable);
-        program = memory.into_iter().fold(program.strict(self.is_strict), Program::memory);
         program = self.user.into_iter().fold(program, Program::user);
-        let recent = output::Recent::default();
-        program = recent.listen(program);
-        let heard = recent.clone();
-        if shows_output {
-            program = output::with_output(program);
-        }
-        let (world, failed) = (stage.world(), stage.clone());
-        let observer = move |exit, lines: String| {
-            if has_failed(exit) {
-                let advice = if heard.doubts_certificate() {
-                    "\na certificate is not valid at the time of the program: --date sets that"
-                } else {
-                    ""
-                };
-                failed.fail(
-                    CLAIM,
-                    format!(
-                        "the program ended with {exit}{}{advice}",
-                        if shows_output { "" } else { &lines }
-                    ),
-                );
-            }
+        if self.input.is_some() { program.piped_stdin() } else { program }
+    }
+
+    async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
+        let (world, watch) = (stage.world(), Rc::<Watch>::default());
+        let (failed, last_lines) = (Rc::<RefCell<FailedTests>>::default(), Rc::<RefCell<String>>::default());
+        let (reader, tail) = (failed.clone(), last_lines.clone());
+        let program =
+            watch.listen(self.program(), world).on_line(move |_, line| reader.borrow_mut().read(line));
+        let program = match shows_output {
+            true => output::with_output(program),
+            false => output::on_end(program, move |_, lines| _ = tail.replace(lines)),
         };
-        let node = world.exec("host", output::on_end(program, observer));
-        if let Either::Right(_) = select(world.wait(node), pin!(sleep(self.deadline))).await {
-            let witness = format!(
-                "it still runs after {} (--deadline gives more time){}",
-                span(self.deadline),
-                recent.text("host")
-            );
-            stage.end(Verdict::Liveness, Violation::new("converges", "the program ends", witness));
+        let node = world.exec("host", program);
+        if let Some(input) = self.input_bytes() {
+            world.write_stdin(node, input);
+            world.close_stdin(node);
         }
+        let (verdict, violation) =
+            match select(world.wait(node), pin!(watch.until_hang(world, node, self.deadline))).await {
+                Either::Left((exit, _)) => (
+                    Verdict::Safety,
+                    has_failed(exit).then(|| self.violation(exit, failed.take().names, &last_lines.take())),
+                ),
+                Either::Right((hang, _)) => (Verdict::Liveness, Some(watch.report(world, node, hang).await)),
+            };
+        if let Some(Err(why)) =
+            self.keep.as_ref().map(|it| it.copy(world, node, &self.folder, seed, violation.is_some()))
+        {
+            return stage.end(Verdict::Broken, Violation::new("harness", "the files are kept", why));
+        }
+        let Some(mut violation) = violation else { return };
+        if watch.recent.doubts_certificate() {
+            violation.witness += "\na certificate is not valid at the time of the program: --date sets that";
+        }
+        if world.longest_stall(node) > LONG {
+            violation.witness += &format!("\n{LONG_STALL}{}", span(world.longest_stall(node)));
+        }
+        stage.end(verdict, violation);
+    }
+
+    fn violation(&self, exit: Exit, mut tests: Vec<String>, last_lines: &str) -> Violation {
+        tests.sort_by_key(|name| Some(name) != self.test.as_ref());
+        let claim = match (tests.first(), exit) {
+            (Some(name), _) => format!("{name} passes"),
+            (None, Exit::Signal(_)) => format!("the program does not end with {exit}"),
+            (None, _) => CLAIM.to_owned(),
+        };
+        let names = String::from_iter(tests.iter().flat_map(|name| ["\n", FAILED_TEST, name]));
+        Violation::new("claim", claim, format!("the program ended with {exit}{last_lines}{names}"))
     }
 }
-
-/// In nanoseconds.
-const DAY: u64 = 86_400_000_000_000;
-
-const CLAIM: &str = "the program exits with 0";

@@ -22,6 +22,7 @@ mod dying;
 mod executables;
 mod explaining;
 mod findings;
+mod flaky;
 mod fragile;
 mod old_names;
 mod parts;
@@ -76,6 +77,7 @@ fn main() -> ExitCode {
         commands::TESTS,
         dying::TESTS,
         executables::TESTS,
+        flaky::TESTS,
         phases::TESTS,
         tested::TESTS,
         findings::TESTS,

@@ -169,6 +169,7 @@ impl Process {
 
     /// Fails unless another process is of the same user, or this one has a capability.
     pub(super) fn check_control(&self, other: &Process, capability: Capability) -> Result<()> {
+        ensure(other.pid != super::programs::INIT || other.is_linked(), libc::EPERM)?;
         let (own, theirs) = (self.identity.get().uids, other.identity.get().uids);
         let is_same_user =
             [own.real, own.effective].iter().any(|id| [theirs.real, theirs.saved].contains(id));

@@ -86,6 +86,13 @@ impl Switch {
         }
     }
 
+    pub(crate) fn record(self, world: &mut WorldState, node: NodeId, tid: libc::pid_t) {
+        let nanos = self.nanos();
+        world.record(code::SWITCH, node, tid as u64, nanos, |line, _| {
+            line.field("thread", tid as u64).field("stall", nanos);
+        });
+    }
+
     /// Lets others run.
     pub(crate) async fn happen(self) {
         match self {
@@ -157,7 +164,7 @@ impl Pace {
             self.granted.set(self.distance.get().min(BUSY_POINTS));
             self.left.set(self.granted.get());
             if let Some(switch) = switch {
-                record(world, node, tid, switch);
+                switch.record(world, node, tid);
             }
             let is_stall = matches!(switch, Some(Switch::Stall(_)));
             let is_busy = self.points.reaches(BUSY_POINTS, passed, world.now) && !is_stall;
@@ -195,13 +202,6 @@ fn decide(world: &mut WorldState, stream: StreamId, policy: &Policy) -> Option<S
             Some(Switch::Stall(Duration::from_nanos(nanos)))
         }
     }
-}
-
-fn record(world: &mut WorldState, node: NodeId, tid: libc::pid_t, switch: Switch) {
-    let nanos = switch.nanos();
-    world.record(code::SWITCH, node, tid as u64, nanos, |line, _| {
-        line.field("thread", tid as u64).field("stall", nanos);
-    });
 }
 
 impl Caller<'_> {

@@ -15,7 +15,7 @@ use super::file::{File, Kind};
 use super::fs::{Device, FsContext};
 use super::limits::Limits;
 use super::preemption::Pace;
-use super::programs::Family;
+use super::programs::{Family, INIT};
 use super::signal::{Signals, ThreadSignals};
 use super::timer::Timers;
 use super::{Caller, Kernel, on_node};
@@ -197,6 +197,15 @@ impl Caller<'_> {
         if self.process.is_linked() { vec![self.process.clone()] } else { self.kernel.programs.all() }
     }
 
+    /// Returns a stand-in for the process with pid 1, which runs no program and cannot be changed.
+    pub(super) fn init(&self) -> Rc<Process> {
+        let init = Process::new(self.process.node, INIT, b"init\0".to_vec());
+        init.family.parent.set(0);
+        init.family.space.set(u64::MAX);
+        init.family.program.replace(b"init".to_vec());
+        Rc::new(init)
+    }
+
     pub(super) fn tasks(&self) -> Vec<Task> {
         let tasks_of = |process: Rc<Process>| {
             let threads = process.threads.borrow().clone();
@@ -208,7 +217,8 @@ impl Caller<'_> {
     /// Returns the thread with a tid; for 0 the caller.
     pub(super) fn task(&self, tid: pid_t) -> Result<Task> {
         let tid = if tid == 0 { self.thread.tid } else { tid };
-        let found = self.processes().into_iter().find_map(|process| {
+        let init = (tid == INIT && !self.process.is_linked()).then(|| self.init());
+        let found = self.processes().into_iter().chain(init).find_map(|process| {
             let thread =
                 process.threads.borrow().iter().find(|it| [it.tid, it.alias.get()].contains(&tid)).cloned();
             // A main thread that has ended keeps its tid until its process is waited for.

@@ -38,7 +38,7 @@ impl Caller<'_> {
         u64::MAX >> (64 - self.processors())
     }
 
-    pub(super) fn affinity(&self, thread: &Thread) -> u64 {
+    pub(crate) fn affinity(&self, thread: &Thread) -> u64 {
         self.all_processors() & !thread.avoided_processors.get()
     }
 

@@ -26,6 +26,7 @@ impl Thread {
         }
         self.kernel.signals.stack_pointer.set(self.registers.rsp);
         self.space.apply_limits(&self.process)?;
+        self.before_call(call.number).await;
         self.catch_up(call).await;
         let space = self.space.clone();
         let memory = Recorder::new(&space, call);
@@ -34,8 +35,13 @@ impl Thread {
             _ => self.answer(call, &memory).await,
         };
         memory.record(self.process.node, self.kernel.tid, call, &result);
-        self.note_call(call, &result);
+        let has_waited = self.note_call(call, &result);
         self.machine.deliver_output();
+        // Another thread must not take the signal that has interrupted the call.
+        if has_waited && !self.caller(&*space).has_signal() {
+            self.wake_up(call.number).await;
+        }
+        self.set_breakpoints();
         self.registers.rax = match result {
             _ if call.number == libc::SYS_exit => return Err(End::Thread(rdi as c_int & 0xff)),
             _ if call.number == libc::SYS_exit_group => {

@@ -9,6 +9,7 @@ use futures::channel::oneshot;
 use super::loader::{Command, Plan};
 use super::machine::Machine;
 use super::pace::Pace;
+use super::preemption::Preemption;
 use super::space::Space;
 use super::stack::{self, MAX_ARGUMENT, MAX_COMMAND};
 use super::thread::{Leftovers, Thread};
@@ -47,6 +48,7 @@ impl Thread {
             vectors: Rc::default(),
             leftovers: Leftovers::default(),
             pace: Pace::default(),
+            preemption: Preemption::default(),
         })
     }
 
@@ -120,6 +122,7 @@ impl Thread {
             vectors: Rc::new(RefCell::new(self.vectors.borrow().clone())),
             leftovers: Leftovers { tid_address, robust_list: 0, _lender: Some(lender) },
             pace: Pace::default(),
+            preemption: Preemption::default(),
         };
         child.kernel.inspection.registers.set(words(child.registers));
         self.machine.spawn(process, Box::pin(child.run()));
@@ -164,6 +167,9 @@ impl Thread {
     pub(super) async fn execute(&mut self, plan: Plan, space: Rc<Space>) -> Result {
         self.machine.end_other_threads(&self.process);
         self.release();
+        // The caller of `vfork` continues before the descriptors are closed.
+        self.wake_up(libc::SYS_execve).await;
+        self.preemption = Preemption::default();
         let Command { path, arguments, environment } = &plan.command;
         let program = kernel::Started { given: path, file: &plan.program.file, arguments, environment };
         self.kernel = self.machine.kernel.begin_program(&self.process, &self.kernel, space.number, &program);

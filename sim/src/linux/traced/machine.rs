@@ -17,6 +17,7 @@ use super::jobs::{Job, NewSession};
 use super::launcher::Launcher;
 use super::loader::{Command, plan};
 use super::pace::Load;
+use super::preemption::{Sightings, Stalls};
 use super::space::Space;
 use super::streams::Streams;
 use super::thread::{End, Thread};
@@ -40,6 +41,8 @@ pub(super) struct Machine {
     /// The vector registers with which programs and handlers start.
     pub(super) initial_vectors: RefCell<Vec<u8>>,
     pub(super) load: Load,
+    pub(super) stalls: Option<Stalls>,
+    pub(super) sightings: Sightings,
     /// The absent features that each process has met, or a child of it that has failed.
     absent: RefCell<BTreeMap<libc::pid_t, BTreeSet<String>>>,
     spaces: RefCell<Vec<Weak<Space>>>,
@@ -145,6 +148,7 @@ impl Machine {
             folder: program.folder(),
             programs: &[std::slice::from_ref(&handle.path), &program.other_programs].concat(),
             readable: &program.readable,
+            hidden: program.hidden.as_deref(),
         })?;
         let machine = Rc::new(Machine {
             node,
@@ -156,6 +160,8 @@ impl Machine {
             initial_vectors: RefCell::default(),
             streams: Streams::new(&first, handle.clone()),
             load: Load::default(),
+            stalls: Stalls::new(node, program),
+            sightings: Sightings::default(),
             absent: RefCell::default(),
             spaces: RefCell::default(),
             first: first.clone(),
@@ -165,6 +171,7 @@ impl Machine {
             last_space: Cell::new(0),
             is_down: Cell::new(false),
         });
+        handle.machine.replace(Some(Rc::<Machine>::downgrade(&machine)));
         let thread = Thread::first(&machine, first.clone())?;
         thread.space.tracee.get_vectors(&mut machine.initial_vectors.borrow_mut())?;
         machine.spawn(first, Box::pin(run_first(thread, handle.clone())));
@@ -184,11 +191,6 @@ impl Machine {
         Rc::ptr_eq(process, &self.first)
     }
 
-    /// Returns whether threads are preempted before atomic instructions.
-    pub(super) fn preempts(&self) -> bool {
-        self.handle.program.processors > 1
-    }
-
     pub(super) fn next_space(&self) -> u64 {
         self.last_space.update(|last| last + 1);
         self.last_space.get()
@@ -199,6 +201,7 @@ impl Machine {
     }
 
     pub(super) fn add_space(&self, space: Space) -> Rc<Space> {
+        space.code.borrow_mut().is_tracked = self.stalls.is_some() || self.handle.program.max_stall.is_some();
         let (space, mut all) = (Rc::new(space), self.spaces.borrow_mut());
         all.retain(|other| other.strong_count() > 0);
         all.push(Rc::downgrade(&space));

@@ -4,11 +4,11 @@
 //! | --- | --- |
 //! | [`launcher`], [`tracee`], [`image`], [`pinning`], [`meter`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
-//! | [`thread`], [`calls`], [`pace`], [`life`], [`frame`], [`spin`], [`breakpoints`], [`clock`], [`record`] | simulated threads, which take turns in them |
+//! | [`thread`], [`calls`], [`pace`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which take turns in them |
+//! | [`preemption`] | stalls of threads, between instructions and at calls |
 //! | [`processor`] | the instructions whose results depend on the host |
 //! | [`machine`], [`streams`], [`cores`] | one start of a node |
 
-mod breakpoints;
 mod calls;
 mod clock;
 mod cores;
@@ -23,6 +23,7 @@ mod machine;
 mod meter;
 mod pace;
 mod pinning;
+mod preemption;
 mod processor;
 mod raw;
 mod record;

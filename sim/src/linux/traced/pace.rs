@@ -36,8 +36,6 @@ const DOUBLINGS: u64 = 11;
 const REST: u64 = 20_000;
 /// The bytes from which a transfer counts as I/O.
 const BULK: i64 = 512;
-/// The nanoseconds for which a preempted thread waits, doubled up to six times. Waking another thread may take 50 µs.
-const PREEMPTION: u64 = 16_000;
 /// A thread in an [endless loop](crate::process::EndlessLoop) pauses after this many rounds.
 const ROUNDS: u32 = 64;
 
@@ -120,8 +118,8 @@ fn is_fruitless(call: Call, result: &Result) -> bool {
 }
 
 impl Thread {
-    /// Notes that a system call has returned.
-    pub(super) fn note_call(&mut self, call: Call, result: &Result) {
+    /// Notes that a system call has returned. Returns whether it has waited.
+    pub(super) fn note_call(&mut self, call: Call, result: &Result) -> bool {
         self.pace = Pace { refills: 0, rounds: 0, paused: Duration::ZERO, ..self.pace };
         let (pace, hand_overs) = (&mut self.pace, &self.machine.load.hand_overs);
         let has_waited = std::mem::replace(&mut pace.waits, self.kernel.waits.get()) != pace.waits;
@@ -143,6 +141,7 @@ impl Thread {
             hand_overs.update(|count| (count + 1).min(DOUBLINGS * HAND_OVERS));
             pace.owed += (CALL << (hand_overs.get() / HAND_OVERS)) - CALL;
         }
+        has_waited
     }
 
     /// Charges the time of a stop, and ends the turn after as many as the seed decides.
@@ -151,7 +150,8 @@ impl Thread {
         load.note_rest(now);
         pace.without_wait += 1;
         load.paid_until.update(|until| until.max(now) + SUSTAINED);
-        pace.owed += CALL << (pace.without_wait / POLLING).min(DOUBLINGS);
+        let slowdown = self.machine.stalls.as_ref().map_or(1, |stalls| stalls.slowdown);
+        pace.owed += CALL * slowdown.max(1 << (pace.without_wait / POLLING).min(DOUBLINGS));
         pace.calls_left = pace.calls_left.checked_sub(1).unwrap_or_else(|| rand::below(MAX_CALLS));
         let due = pace.owed.max((load.paid_until.get() - now).saturating_sub(BURST * SUSTAINED));
         let lead = self.machine.clock.lead();
@@ -162,12 +162,12 @@ impl Thread {
         }
     }
 
-    /// Lets others run before an atomic instruction.
-    pub(super) async fn preempt(&self) {
-        let (time, now) = (PREEMPTION << rand::below(7), self.machine.now());
+    /// Lets others run. This time is no rest.
+    pub(super) async fn preempt(&self, time: Duration) {
+        let now = self.machine.now();
         self.machine.load.note_rest(now);
-        self.machine.load.busy_until.update(|until| until.max(now + time));
-        pass(Duration::from_nanos(time)).await;
+        self.machine.load.busy_until.update(|until| until.max(now.saturating_add(time.as_nanos() as u64)));
+        pass(time).await;
     }
 
     /// Lets time pass in a loop without calls: as much as so far, from 16 µs to 4 ms.

@@ -5,9 +5,9 @@ use std::ffi::{c_int, c_long};
 use std::ops::Range;
 use std::rc::Rc;
 
-use super::breakpoints::Breakpoints;
 use super::layout::{self, Layout};
 use super::meter::Meter;
+use super::preemption::Code;
 use super::tracee::Tracee;
 use super::{PAGE, image, processor};
 use crate::linux::kernel::{
@@ -28,7 +28,7 @@ pub(super) struct Space {
     pub(super) layout: RefCell<Layout>,
     /// The auxiliary vector of the program.
     pub(super) auxiliary: RefCell<Vec<u8>>,
-    pub(super) breakpoints: RefCell<Breakpoints>,
+    pub(super) code: RefCell<Code>,
     pub(super) meter: Meter,
     /// The values of [`LIMITS`] that the real process has.
     limits: Cell<[u64; 2]>,
@@ -54,13 +54,13 @@ fn pages(address: u64, length: u64) -> Result<Range<u64>> {
 
 impl Space {
     pub(super) fn new(number: u64, tracee: Tracee) -> Space {
-        let (auxiliary, breakpoints, loaded, anonymous) = Default::default();
+        let (auxiliary, code, loaded, anonymous) = Default::default();
         Space {
             number,
             tracee,
             layout: Layout::new().into(),
             auxiliary,
-            breakpoints,
+            code,
             loaded,
             anonymous,
             meter: Meter::default(),
@@ -73,7 +73,7 @@ impl Space {
         Ok(Space {
             layout: self.layout.clone(),
             auxiliary: self.auxiliary.clone(),
-            breakpoints: self.breakpoints.clone(),
+            code: self.code.clone(),
             limits: self.limits.clone(),
             ..copy
         })
@@ -129,6 +129,7 @@ impl Space {
         ensure(length > 0 && flags & 0xf != 0 && flags & 0xc == 0, libc::EINVAL)?;
         known_flags("mmap", flags, KEPT | PLACING | HINTS)?;
         let range = self.place(hint, length, flags)?;
+        self.forget_code(&range);
         let real = (flags & KEPT | libc::MAP_FIXED | libc::MAP_NORESERVE) as u64;
         let arguments = [range.start, length, access, real, file, offset];
         if has(libc::MAP_ANONYMOUS) {
@@ -140,17 +141,19 @@ impl Space {
             has(libc::MAP_SHARED).then_some(Key { space: 1 << 62 | self.number << 32 | count, address: 0 })
         } else {
             self.tracee.map_file(arguments)?;
-            if access as c_int & libc::PROT_EXEC != 0 {
-                self.breakpoints.borrow_mut().add_code(range.clone());
-                if !has(libc::MAP_SHARED) {
-                    processor::patch(&self.tracee, file as c_int, offset, &range)?;
-                }
+            if access as c_int & libc::PROT_EXEC != 0 && !has(libc::MAP_SHARED) {
+                processor::patch(&self.tracee, file as c_int, offset, &range)?;
             }
             has(libc::MAP_SHARED)
                 .then(|| Key { space: 1 << 63 | memory_file_number(file as c_int), address: offset })
         };
         self.layout.borrow_mut().occupy(range.clone(), first);
+        self.code.borrow_mut().add(range.clone(), arguments)?;
         Ok(range.start as i64)
+    }
+
+    fn forget_code(&self, range: &Range<u64>) {
+        self.code.borrow_mut().forget(&self.tracee, range);
     }
 
     /// Chooses the addresses of a new mapping.
@@ -172,6 +175,7 @@ impl Space {
 
     fn munmap(&self, address: u64, length: u64) -> Result {
         let range = pages(address, length)?;
+        self.forget_code(&range);
         self.tracee.call(libc::SYS_munmap, [address, length, 0, 0, 0, 0])?;
         self.layout.borrow_mut().release(range);
         Ok(0)
@@ -189,6 +193,8 @@ impl Space {
             None if flags == 0 => return errno(libc::ENOMEM),
             None => (self.place(0, new_length, 0)?, MOVES),
         };
+        self.forget_code(&old);
+        self.forget_code(&new);
         self.tracee.call(libc::SYS_mremap, [address, length, new_length, real as u64, new.start, 0])?;
         let mut layout = self.layout.borrow_mut();
         let first = layout.shared(address);
@@ -302,7 +308,11 @@ impl Memory for Space {
             libc::SYS_madvise => self.madvise(arguments),
             libc::SYS_mprotect => {
                 processor::note_generated(&self.tracee, c);
-                pages(a, b).and_then(|_| self.tracee.call(number, arguments))
+                let range = pages(a, b)?;
+                if c as c_int & libc::PROT_WRITE != 0 {
+                    self.forget_code(&range);
+                }
+                self.tracee.call(number, arguments)
             }
             libc::SYS_msync => self.check_mapped(a, b),
             // No page is ever swapped out.
@@ -316,7 +326,10 @@ impl Memory for Space {
             // One thread runs at a time, so each barrier holds. The first command asks for all commands.
             libc::SYS_membarrier => match a as u32 {
                 0 => Ok(0x7f),
-                command => ensure(command.is_power_of_two() && command < 0x7f, libc::EINVAL).map(|()| 0),
+                command => {
+                    self.code.borrow_mut().barriers += 1;
+                    ensure(command.is_power_of_two() && command < 0x7f, libc::EINVAL).map(|()| 0)
+                }
             },
             _ => refuse(format!("the system call {number}: it is not simulated for executables")),
         }

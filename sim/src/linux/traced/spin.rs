@@ -29,6 +29,8 @@ const MAX_STEPS: usize = 1 << 15;
 /// How a turn of a thread has ended.
 pub(super) enum Halt {
     Stopped(Stop),
+    /// It has made the steps of a walk.
+    Walked,
     /// It is at the start of a loop of this many instructions.
     Spins(usize),
     /// It has gone round the loop in which it was parked.
@@ -73,6 +75,11 @@ pub(super) fn run(
         }
     }
     locate_loop(tracee)
+}
+
+/// Runs a number of instructions.
+pub(super) fn walk(tracee: &Tracee, count: usize) -> Result<Halt> {
+    Ok(steps(tracee, count)?.map_or(Halt::Walked, Halt::Stopped))
 }
 
 /// Finds the least address that the program reaches in each of several stretches. Rare branches of a loop are left out

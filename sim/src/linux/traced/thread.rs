@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use futures::channel::oneshot;
 
-use super::breakpoints::NOWHERE;
 use super::cores::Stopped;
 use super::describe;
 use super::machine::Machine;
 use super::pace::Pace;
+use super::preemption::Preemption;
 use super::space::{Space, Vectors};
 use super::spin::{self, Halt};
 use super::tracee::{BREAKPOINTS, Registers, Stop, words};
@@ -34,6 +34,7 @@ pub(super) struct Thread {
     pub(super) vectors: Vectors,
     pub(super) leftovers: Leftovers,
     pub(super) pace: Pace,
+    pub(super) preemption: Preemption,
 }
 
 /// What is released when a thread ends or executes another program.
@@ -72,6 +73,8 @@ impl Thread {
     }
 
     pub(super) async fn run(mut self) -> End {
+        self.wake_up(libc::SYS_clone).await;
+        self.set_breakpoints();
         loop {
             let Err(end) = self.run_once().await else { continue };
             let (cores, tid) = (&self.machine.cores, self.kernel.tid);
@@ -105,27 +108,19 @@ impl Thread {
     /// Runs the program until it stops.
     fn resume(&mut self, loops: &[u64]) -> Result<Halt> {
         let is_parked = std::mem::take(&mut self.pace.is_parked);
+        let steps = std::mem::take(&mut self.preemption.steps);
         let (space, machine) = (&self.space, &self.machine);
         space.load(&self.vectors)?;
-        let preempts = machine.preempts() && self.process.has_several_threads();
-        if preempts {
-            space.breakpoints.borrow_mut().shuffle(&space.tracee)?;
-        }
-        if space.tracee.has_breakpoints() || !loops.is_empty() {
-            let others = if preempts && space.tracee.has_breakpoints() {
-                space.tracee.breakpoints()
-            } else {
-                [NOWHERE; BREAKPOINTS]
-            };
-            space
-                .tracee
-                .set_breakpoints(std::array::from_fn(|index| *loops.get(index).unwrap_or(&others[index])))?;
-        }
+        let mut addresses = loops.iter().copied().chain(self.preemption.target);
+        space.tracee.set_breakpoints(std::array::from_fn(|_| addresses.next().unwrap_or(0)))?;
         super::processor::note_stop(&space.tracee);
         space.tracee.set_registers(&self.registers)?;
         let page = machine.launcher.page();
         page.processor.store(self.kernel.processor().into(), Relaxed);
-        let run = || spin::run(&space.tracee, self.pace.last_loop, is_parked, || self.measure());
+        let run = || match steps {
+            0 => spin::run(&space.tracee, self.pace.last_loop, is_parked, || self.measure()),
+            _ => spin::walk(&space.tracee, steps),
+        };
         let halt = machine.clock.during(page, self.pace.tick(), run)?;
         self.registers = space.tracee.registers()?;
         self.kernel.inspection.registers.set(words(self.registers));
@@ -144,6 +139,10 @@ impl Thread {
     async fn run_once(&mut self) -> Next {
         let (loops, mut interrupted) = (self.known_loops(), None);
         match self.resume(&loops)? {
+            Halt::Stopped(Stop::Fault(libc::SIGTRAP)) if self.is_at_breakpoint() => {
+                self.reach_breakpoint().await?;
+                return self.deliver(None).await;
+            }
             Halt::Stopped(Stop::Fault(signal)) => self.fault(signal)?,
             Halt::Stopped(Stop::Breakpoint) if loops.contains(&self.registers.rip) => {
                 if !self.pace.count_round() {
@@ -154,9 +153,9 @@ impl Thread {
                 }
                 self.pause().await;
             }
-            Halt::Stopped(Stop::Breakpoint) => {
-                self.space.breakpoints.borrow_mut().note_reached(self.registers.rip);
-                self.preempt().await;
+            Halt::Stopped(Stop::Breakpoint) | Halt::Walked => {
+                self.arrive().await?;
+                return self.deliver(None).await;
             }
             Halt::Stopped(_) => interrupted = self.system_call().await?,
             Halt::Spins(length) => {

@@ -24,9 +24,8 @@ const TRAP_FLAG: u64 = 0x100;
 const RESUME_FLAG: u64 = 0x1_0000;
 /// The number of the processor's breakpoints.
 pub(super) const BREAKPOINTS: usize = 4;
-/// The debug register that enables them, and its value if all stop before an instruction.
+/// The debug register that enables them, with two bits for each.
 const CONTROL: usize = 7;
-const ALL_ENABLED: u64 = 0x55;
 
 pub(super) struct Tracee {
     pub(super) pid: pid_t,
@@ -37,7 +36,7 @@ pub(super) struct Tracee {
     has_ended: Cell<bool>,
     /// The number of its stops for which `cpuid` still faults; `None` before it has generated code.
     pub(super) cpuid_faults_for: Cell<Option<u32>>,
-    /// The addresses of its breakpoints; zeros until they are set.
+    /// The addresses of its breakpoints; 0 for one that is not set.
     breakpoints: Cell<[u64; BREAKPOINTS]>,
 }
 
@@ -165,13 +164,17 @@ impl Tracee {
         self.breakpoints()[0] != 0
     }
 
-    /// Makes the process stop before the instructions at these addresses, none of which is 0.
+    /// Makes the process stop before the instructions at these addresses. Zeros at the end stand for none.
     pub(super) fn set_breakpoints(&self, addresses: [u64; BREAKPOINTS]) -> Result<()> {
-        let (is_enabled, before) = (self.has_breakpoints(), self.breakpoints.replace(addresses));
-        for index in (0..BREAKPOINTS).filter(|index| before[*index] != addresses[*index]) {
-            self.set_debug_register(index, addresses[index])?;
+        let before = self.breakpoints.replace(addresses);
+        let mut control = 0;
+        for index in (0..BREAKPOINTS).filter(|index| addresses[*index] != 0) {
+            control |= 1 << (2 * index);
+            if before[index] != addresses[index] {
+                self.set_debug_register(index, addresses[index])?;
+            }
         }
-        if is_enabled { Ok(()) } else { self.set_debug_register(CONTROL, ALL_ENABLED) }
+        if before == addresses { Ok(()) } else { self.set_debug_register(CONTROL, control) }
     }
 
     fn set_debug_register(&self, index: usize, value: u64) -> Result<()> {
@@ -262,14 +265,14 @@ impl Tracee {
         Ok(())
     }
 
-    /// Replaces a byte of a private mapping, even one that the program may not write.
-    pub(super) fn patch(&self, address: u64, byte: u8) -> Result<()> {
+    /// Replaces a byte of a private mapping, even one that the program may not write. Returns the old one.
+    pub(super) fn patch(&self, address: u64, byte: u8) -> Result<u8> {
         let mut word = [0; 8];
         // SAFETY: the first request writes one word to `word`, and the second only has numbers.
         unsafe {
             self.request(libc::PTRACE_PEEKTEXT as u64, address & !7, word.as_mut_ptr() as u64)?;
-            word[address as usize % 8] = byte;
-            self.request(libc::PTRACE_POKETEXT as u64, address & !7, u64::from_le_bytes(word))
+            let old = std::mem::replace(&mut word[address as usize % 8], byte);
+            self.request(libc::PTRACE_POKETEXT as u64, address & !7, u64::from_le_bytes(word)).map(|()| old)
         }
     }
 

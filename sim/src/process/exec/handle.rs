@@ -4,10 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker};
 
-use super::{Exit, Program};
+use super::{Exit, Inspect, Program};
 use crate::guard;
 use crate::model::disk::Disk;
 use crate::model::network::Waiters;
@@ -31,6 +31,9 @@ pub(crate) struct Handle {
     pub(crate) main: Cell<Option<Waker>>,
     /// Whether it is a job that is to be killed.
     pub(crate) is_killed: Cell<bool>,
+    /// Its latest start.
+    pub(crate) machine: RefCell<Option<Weak<dyn Inspect>>>,
+    pub(crate) longest_stall: Cell<std::time::Duration>,
 }
 
 /// The standard input that is not in its pipe yet.
@@ -77,6 +80,8 @@ impl Handle {
             jobs: RefCell::default(),
             main: Cell::default(),
             is_killed: Cell::default(),
+            machine: RefCell::default(),
+            longest_stall: Cell::default(),
         })
     }
 

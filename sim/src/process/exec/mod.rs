@@ -2,10 +2,12 @@
 
 mod exit;
 mod handle;
+mod inspection;
 mod job;
 mod program;
 
 pub use exit::Exit;
+pub use inspection::{MappedCode, ThreadState};
 pub use job::Job;
 pub use program::{Program, Stream};
 
@@ -15,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 pub(crate) use handle::Handle;
+pub(crate) use inspection::Inspect;
 
 use crate::engine::{with_shared_world, with_world};
 use crate::linux::traced;

@@ -4,8 +4,10 @@ use std::ffi::OsStr;
 use std::fmt;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
+use std::time::Duration;
 
 use super::Exit;
+use super::inspection::Locate;
 use crate::guard;
 use crate::process::Options;
 
@@ -38,10 +40,13 @@ pub struct Program {
     pub(crate) files: Vec<File>,
     folder: Option<PathBuf>,
     pub(crate) readable: Vec<PathBuf>,
+    pub(crate) hidden: Option<PathBuf>,
     /// Further programs that its node may start.
     pub(crate) other_programs: Vec<PathBuf>,
     pub(crate) user: u32,
     pub(crate) processors: u32,
+    pub(crate) max_stall: Option<Duration>,
+    pub(crate) locate: Option<Locate>,
     pub(crate) memory: u64,
     pub(crate) is_strict: bool,
     pub(crate) has_input: bool,
@@ -66,9 +71,12 @@ impl Program {
             files: Vec::new(),
             folder: None,
             readable: Vec::new(),
+            hidden: None,
             other_programs: Vec::new(),
             user: USER,
             processors: 1,
+            max_stall: None,
+            locate: None,
             memory: 4 << 30,
             is_strict: false,
             has_input: false,
@@ -136,9 +144,15 @@ impl Program {
         self
     }
 
+    /// Hides a folder of this machine, in which the test writes its results.
+    #[doc(hidden)]
+    pub fn hidden(self, folder: &Path) -> Program {
+        Program { hidden: Some(on_machine(folder)), ..self }
+    }
+
     /// Sets the number of processors that the program sees, which is 1 by default. Its threads still take turns. With more
-    /// than one they are also preempted before atomic instructions that the seed chooses, which finds races between
-    /// critical sections. Runs are then slower.
+    /// than one they are also preempted at accesses to memory that the seed chooses, for up to 16 ms, which finds
+    /// races. Runs are then slower.
     ///
     /// # Panics
     /// Unless it is from 1 to 64.
@@ -146,6 +160,18 @@ impl Program {
     pub fn processors(self, processors: u32) -> Program {
         assert!((1..=64).contains(&processors), "a node has from 1 to 64 processors, not {processors}");
         Program { processors, ..self }
+    }
+
+    /// Makes the node a busy machine: the seed draws its speed, and its threads stall or wake up late, by at most this time.
+    /// It also bounds the preemptions of a node with several [processors](Program::processors).
+    pub fn max_stall(self, longest: Duration) -> Program {
+        Program { max_stall: Some(longest), ..self }
+    }
+
+    /// Sets the function that names the places of stalls in the trace.
+    #[doc(hidden)]
+    pub fn locate_with(self, locate: Locate) -> Program {
+        Program { locate: Some(locate), ..self }
     }
 
     /// Sets the number of the user and of the group, which is 1000 by default. Permissions are checked for the

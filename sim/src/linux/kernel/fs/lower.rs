@@ -24,6 +24,8 @@ pub(super) struct Lower {
     pub(super) given: RefCell<Vec<String>>,
     /// The installation of the node's program.
     pub(super) installed: RefCell<Vec<String>>,
+    /// A directory that the node does not see. Its parent has a fixed time, so that its creation does not show either.
+    pub(super) hidden: RefCell<Option<String>>,
     /// The user of an executable's node.
     pub(super) user: Cell<Option<u32>>,
     /// What is known about installed files. The test may change the others while the node runs.
@@ -97,6 +99,10 @@ impl Lower {
     }
 
     fn status_in(&self, path: &str, region: Region) -> Option<Status> {
+        let hidden = self.hidden.borrow();
+        if hidden.as_deref() == Some(path) {
+            return None;
+        }
         let own =
             |mode, text: &str| Metadata { mode, size: text.len() as u64, modified: Timestamp::default() };
         let Metadata { mut mode, size, modified } = match self.setting(path) {
@@ -109,7 +115,8 @@ impl Lower {
             mode = libc::S_IFDIR | 0o755;
         }
         let is_given = region == Region::Given;
-        let time = Some(shown_time(is_given.then_some(modified), with_world(|world| world.epoch).into()));
+        let has_own_time = is_given && hidden.as_deref().map(parent) != Some(path);
+        let time = Some(shown_time(has_own_time.then_some(modified), with_world(|world| world.epoch).into()));
         let uid = self.user.get().filter(|_| is_given).unwrap_or(0);
         let mut status = Status { size, ..Status::new(Mount::Root, ino_of_path(path), mode) };
         status.attributes = Attributes {

@@ -68,6 +68,7 @@ impl Files {
         for (tops, all) in [(&self.lower.given, given), (&self.lower.installed, installed)] {
             tops.replace(all.into_iter().filter(|top| top != "/").collect());
         }
+        self.lower.hidden.replace(boot.hidden.map(encoded));
         self.lower.user.set(Some(boot.user));
         let is_first_start = with_disk(|disk| disk.copy_of("/run/lock"))?.is_none();
         if is_first_start {

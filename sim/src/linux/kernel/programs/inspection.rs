@@ -9,7 +9,7 @@ use crate::linux::kernel::credentials::Capability;
 use crate::linux::kernel::failure::{Result, absent, ensure};
 use crate::linux::kernel::memory::Buffer;
 use crate::linux::kernel::process::Task;
-use crate::linux::kernel::{Caller, Process};
+use crate::linux::kernel::{Caller, Kernel, Process, Signal, Thread};
 
 const GETREGS: u64 = 12;
 const ATTACH: u64 = 16;
@@ -24,6 +24,26 @@ pub(crate) struct Inspection {
     is_unreported: Cell<bool>,
     /// The general-purpose registers at its last stop.
     pub(crate) registers: Cell<[u64; 27]>,
+}
+
+impl Kernel {
+    pub(crate) fn for_each_thread(&self, mut each: impl FnMut(&Process, &Thread)) {
+        for process in self.programs.all() {
+            process.threads.borrow().iter().for_each(|thread| each(&process, thread));
+        }
+    }
+
+    /// Returns whether another thread is outside of a wait.
+    pub(crate) fn runs_other_than(&self, thread: &Thread) -> bool {
+        let runs = |other: &std::rc::Rc<Thread>| other.tid != thread.tid && !other.is_waiting.get();
+        self.programs.all().iter().any(|process| process.threads.borrow().iter().any(runs))
+    }
+
+    /// Sends a signal to a process if that has a handler for it. Returns whether it has.
+    pub(crate) fn call_handler(&self, pid: pid_t, signal: i32) -> bool {
+        let process = self.programs.get(pid).filter(|it| it.signals.caught() >> (signal - 1) & 1 == 1);
+        process.inspect(|process| process.send(Signal::of_kernel(signal), None)).is_some()
+    }
 }
 
 impl Process {

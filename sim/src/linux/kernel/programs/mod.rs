@@ -59,6 +59,7 @@ pub(crate) struct Boot<'a> {
     pub(crate) folder: &'a Path,
     /// The files and folders of this machine that it sees besides the system's.
     pub(crate) readable: &'a [PathBuf],
+    pub(crate) hidden: Option<&'a Path>,
 }
 
 /// A program that a process executes.

@@ -12,6 +12,8 @@ use crate::linux::kernel::file::File;
 
 const INET_HEAD: &str =
     "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
+const DEVICE_HEAD: &str = "Inter-|   Receive                                                |  Transmit\n \
+    face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed\n";
 const LOCAL_HEAD: &str = "Num       RefCount Protocol Flags    Type St Inode Path\n";
 /// The states that a UDP socket borrows from TCP.
 const CONNECTED: u8 = 1;
@@ -28,6 +30,7 @@ impl Caller<'_> {
             "tcp" | "udp" => (INET_HEAD, libc::AF_INET),
             "tcp6" | "udp6" => (INET_HEAD, libc::AF_INET6),
             "unix" => (LOCAL_HEAD, libc::AF_UNIX),
+            "dev" => return Some(self.traffic()),
             "if_inet6" => return Some(self.addresses_of_ipv6()),
             _ => return None,
         };
@@ -47,6 +50,25 @@ impl Caller<'_> {
         }
         let numbered = lines.values().enumerate().map(|(index, line)| format!("{index:4}: {line}\n"));
         Some([head.to_owned()].into_iter().chain(numbered).collect())
+    }
+
+    /// Counts the payload of the messages that were sent to and from the node.
+    fn traffic(&self) -> String {
+        let (links, node) = (crate::engine::with_world(|world| world.counters()).links, self.host_name());
+        let mut text = DEVICE_HEAD.to_owned();
+        for interface in interfaces(self) {
+            text += &format!("{:>6}:", interface.name);
+            for receives in [true, false] {
+                let own = links.iter().filter(|((from, to), _)| {
+                    node == *if receives { to } else { from } && (from == to) == (interface.name == "lo")
+                });
+                let [bytes, packets] =
+                    own.fold([0, 0], |[bytes, packets], (_, it)| [bytes + it.bytes, packets + it.messages]);
+                text += &format!(" {bytes:7} {packets:7}{}", "    0".repeat(6));
+            }
+            text.push('\n');
+        }
+        text
     }
 
     fn addresses_of_ipv6(&self) -> String {

@@ -4,7 +4,7 @@
 //! The rest stays, so the fault can be answered without a table.
 
 pub(super) mod cpuid;
-mod length;
+pub(super) mod decoder;
 mod sites;
 
 use std::ffi::c_int;
@@ -63,7 +63,7 @@ fn decode(code: &[u8]) -> Option<(Instruction, usize)> {
 }
 
 /// Returns a register by its number in an instruction.
-fn general(registers: &mut Registers, number: u8) -> &mut u64 {
+pub(super) fn general(registers: &mut Registers, number: u8) -> &mut u64 {
     let Registers { rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15, .. } =
         registers;
     [rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15][usize::from(number)]
@@ -73,7 +73,9 @@ fn general(registers: &mut Registers, number: u8) -> &mut u64 {
 pub(super) fn patch(tracee: &Tracee, fd: c_int, offset: u64, mapping: &Range<u64>) -> Result<()> {
     let addresses =
         sites::of(fd).into_iter().filter_map(|site| Some(mapping.start + site.checked_sub(offset)?));
-    addresses.filter(|address| mapping.contains(address)).try_for_each(|address| tracee.patch(address, HLT))
+    addresses
+        .filter(|address| mapping.contains(address))
+        .try_for_each(|address| tracee.patch(address, HLT).map(drop))
 }
 
 /// Notes that memory gets this access. Code that a program generates cannot be patched, so `cpuid` faults for a while, if the

@@ -21,7 +21,7 @@ use object::elf::{FileHeader64, PF_X, SHF_EXECINSTR};
 use object::read::elf::{FileHeader, ProgramHeader, SectionHeader};
 use object::{LittleEndian as LE, ReadCache};
 
-use super::{ESCAPE, decode, length};
+use super::{ESCAPE, decode, decoder};
 
 /// The bytes on each side of a match that are decoded, and the valid instructions in a row that prove code.
 const WINDOW: usize = 512;
@@ -93,7 +93,7 @@ fn in_code(code: &[u8]) -> impl Iterator<Item = usize> {
 fn is_instruction(code: &[u8], opcode: usize) -> bool {
     let (mut at, mut run, mut is_all_valid) = (opcode.saturating_sub(WINDOW), 0, true);
     while at < code.len().min(opcode + WINDOW) && (at <= opcode || run < PROOF) {
-        match length::of(&code[at..]) {
+        match decoder::length(&code[at..]) {
             None if at >= opcode => return false,
             None => (at, run, is_all_valid) = (at + 1, 0, false),
             Some(length) if (at..at + length).contains(&opcode) && decode(&code[at..]).is_none() => {

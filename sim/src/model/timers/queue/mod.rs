@@ -104,6 +104,13 @@ impl Queue {
         }
     }
 
+    /// Returns all entries, in any order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Planned> {
+        let heaps = self.late.iter().chain(&self.far).map(|Reverse(entry)| entry);
+        let pages = self.pages.iter().flat_map(|pages| pages.iter().flatten());
+        self.sorted.iter().chain(heaps).chain(pages).map(|entry| entry.planned)
+    }
+
     fn len(&self) -> usize {
         (self.sequence - self.removed) as usize
     }

@@ -10,7 +10,7 @@ use crate::linux::kernel::fs::host;
 use crate::linux::kernel::process::{Process, Thread};
 use crate::linux::kernel::programs::INIT;
 
-const NET: [&str; 6] = ["if_inet6", "tcp", "tcp6", "udp", "udp6", "unix"];
+const NET: [&str; 7] = ["dev", "if_inet6", "tcp", "tcp6", "udp", "udp6", "unix"];
 /// Each node has one namespace of each kind.
 const NAMESPACES: [&str; 7] = ["cgroup", "ipc", "mnt", "net", "pid", "user", "uts"];
 
@@ -83,11 +83,7 @@ impl Caller<'_> {
     pub(super) fn named_task(&self, name: &str) -> Option<Task> {
         let id: libc::pid_t = name.parse().ok().filter(|_| !name.starts_with(['0', '+']))?;
         if id == INIT {
-            let init = Process::new(self.process.node, id, b"init\0".to_vec());
-            init.family.parent.set(0);
-            init.family.space.set(u64::MAX);
-            init.family.program.replace(b"init".to_vec());
-            return Some(Task::of(Rc::new(init)));
+            return Some(Task::of(self.init()));
         }
         let mut all = self.processes().into_iter().map(Task::of);
         all.find_map(|task| if task.process.pid == id { Some(task) } else { task.sibling(id) })
@@ -110,7 +106,7 @@ impl Caller<'_> {
         Some(match *path {
             [] => Pseudo::directory(FILES.iter().map(|(name, _)| name))
                 .with(["auxv", "cmdline", "comm", "coredump_filter", "cwd", "environ", "exe", "fd", "fdinfo"])
-                .with(["maps", "net", "ns", "oom_score_adj", "root", "task"]),
+                .with(["maps", "net", "ns", "oom_score_adj", "root", "smaps", "task"]),
             ["cwd"] => link(self.kernel.files.refreshed(&process.fs.cwd.borrow())),
             ["root"] => link(self.kernel.files.refreshed(&process.fs.root.borrow())),
             ["exe"] => link(self.program_of(process)),
@@ -160,6 +156,7 @@ fn text_file(task: &Task, name: &str) -> Option<Pseudo> {
     Some(match name {
         "auxv" => Pseudo::Text(task.reader(|_, task| task.describe_space("auxv"))),
         "maps" => Pseudo::Text(task.reader(|_, task| task.describe_space("maps"))),
+        "smaps" => Pseudo::Text(task.reader(|_, task| text::smaps(task, &task.describe_space("maps")))),
         "cmdline" => Pseudo::Text(task.reader(|_, Task { process, .. }| {
             if process.has_ended.get() { Vec::new() } else { process.command_line.borrow().clone() }
         })),

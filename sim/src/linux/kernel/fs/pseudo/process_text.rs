@@ -197,3 +197,24 @@ fn status(caller: &Caller<'_>, task: &Task) -> String {
     ];
     lines.iter().flat_map(|(name, value)| [name, ":\t", value, "\n"]).collect()
 }
+
+/// Adds sizes to the lines of `maps`. Which pages are resident depends on this machine, so the first writable ones count.
+pub(super) fn smaps(task: &Task, maps: &[u8]) -> String {
+    let mut left = task.process.memory_use().resident;
+    let with_sizes = |line: &str| {
+        let mut fields = line.split(['-', ' ']);
+        let mut address = || u64::from_str_radix(fields.next()?, 16).ok();
+        let size = address()?.abs_diff(address()?);
+        let resident = if fields.next()?.starts_with("rw") { size.min(left) } else { 0 };
+        left -= resident;
+        let sizes = [
+            kilobytes(&[("Size", size), ("KernelPageSize", PAGE), ("MMUPageSize", PAGE)]),
+            kilobytes(&["Rss", "Pss"].map(|name| (name, resident))),
+            kilobytes(&["Shared_Clean", "Shared_Dirty", "Private_Clean"].map(|name| (name, 0))),
+            kilobytes(&["Private_Dirty", "Referenced", "Anonymous"].map(|name| (name, resident))),
+            kilobytes(&["AnonHugePages", "Swap", "Locked"].map(|name| (name, 0))),
+        ];
+        Some(format!("{line}\n{}", sizes.concat()))
+    };
+    String::from_utf8_lossy(maps).lines().filter_map(with_sizes).collect()
+}

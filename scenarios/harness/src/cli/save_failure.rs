@@ -1,0 +1,83 @@
+//! A failure that a front end has found outside of a campaign: its finding, the reduced one, and a page.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use stormglass_sim::chance::Overrides;
+
+use super::html::{link, page_html, repeat_with_trace};
+use super::shrink::effort;
+use crate::campaign::{Finding, Unit, Workers, write_atomically};
+use crate::outcome::Outcome;
+use crate::page::Page;
+use crate::run::catalog::Catalog;
+use crate::shrink::{Effort, shrink};
+use crate::support::error::CommandError;
+use crate::support::shell::shell_word;
+use crate::support::terminal::print_note;
+
+#[doc(hidden)]
+pub struct Saved {
+    /// The smallest finding.
+    pub path: PathBuf,
+    pub reduced: Option<Reduced>,
+}
+
+#[doc(hidden)]
+pub struct Reduced {
+    pub outcome: Outcome,
+    /// Whether it needs each of its faults and preemptions.
+    pub is_minimal: bool,
+    /// The lines that say what it consists of, and where its page is.
+    pub text: String,
+}
+
+/// Repeats a failed run with its story file, and saves it as `NAME-SEED.json`. Then reduces it for `time`, unless that is zero.
+pub fn save_failure(
+    stories: &Catalog,
+    mut outcome: Outcome,
+    folder: &Path,
+    name: &str,
+    workers: Workers,
+    time: Duration,
+) -> Result<Saved, CommandError> {
+    let unit = Unit::new(&outcome.story, outcome.seed, None);
+    let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
+    if is_repeatable {
+        let again = workers.one().run_all(vec![unit.clone()])?.remove(0);
+        if again.verdict == outcome.verdict {
+            outcome = again;
+        }
+    }
+    let write = |path: &Path, finding: &Finding| {
+        write_atomically(path, &finding.text(stories.hashes(&finding.story))?)
+    };
+    let path = folder.join(format!("{name}-{}.json", unit.seed));
+    write(&path, &Finding::new(outcome, Overrides::default()))?;
+    if time.is_zero() || !is_repeatable {
+        return Ok(Saved { path, reduced: None });
+    }
+    let effort = Effort { time, ..effort(&unit.story, workers) };
+    let shrunk = match shrink(unit, &effort, &mut |_| {}) {
+        Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
+            print_note(format!("{} is not reduced: {why}", path.display()));
+            return Ok(Saved { path, reduced: None });
+        }
+        shrunk => shrunk?,
+    };
+    let is_minimal = shrunk.environment_finished;
+    let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
+    let (html, path) = (path.with_extension("html"), path.with_extension("min.json"));
+    write(&path, &finding)?;
+    let (outcome, trace) = repeat_with_trace(finding.unit(), workers.limits(), None)?;
+    let trace = &trace.unwrap_or_default();
+    let page =
+        Page { trace, outcome: Some(&outcome), summary: finding.summary.as_deref(), ..Page::default() };
+    let mut text =
+        format!("  reduced: {}{}", shrunk.after, if is_minimal { "" } else { "; `shrink` may remove more" });
+    text.extend(page.cause().map_err(CommandError::Internal)?.lines().flat_map(|line| ["\n    ", line]));
+    let replay = shell_word(&path.display().to_string());
+    write_atomically(&html, page_html(stories, &replay, trace, page)?.as_bytes())?;
+    text += &format!("\n  page:    {}", link(&html)?);
+    Ok(Saved { path, reduced: Some(Reduced { outcome, is_minimal, text }) })
+}

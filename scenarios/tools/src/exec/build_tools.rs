@@ -1,0 +1,179 @@
+//! Commands that compile before they test.
+//!
+//! `go test` and `cargo test` run once on this machine, with a hook that only records how each test program is called. These
+//! programs then run under the seeds.
+
+use std::ffi::OsStr;
+use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{self, Stdio};
+use std::{env, fs};
+
+use stormglass_harness::internal::{command_line, hash_text, print_note, shell_word, write_atomically};
+
+use super::story::{Command, Variable};
+
+/// Go removes a test program as soon as it has run.
+const RECORDER: &str = r#"set -e
+call=$(mktemp -d "$(dirname "$0")/calls/XXXXXX")
+printf '%s\0' "$(pwd -P)" "$@" >"$call/words"
+env -0 >"$call/environment"
+case $1 in */go-build*) cp "$1" "$call/program" ;; esac
+"#;
+/// How the variables begin that cargo sets for a test.
+const OF_CARGO: [&str; 5] =
+    ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_BIN_EXE_", "OUT_DIR=", "LD_LIBRARY_PATH="];
+/// How cargo's options begin that select targets.
+const TARGETS: [&str; 6] = ["--lib", "--bin", "--test", "--example", "--bench", "--all-targets"];
+
+/// Returns the programs that a typed command stands for.
+pub(super) fn expand(mut typed: Command) -> io::Result<Vec<Command>> {
+    let subcommand = typed.arguments.iter().position(|word| !word.starts_with(['+', '-']));
+    let after = subcommand.map_or(0, |index| index + 1);
+    match (
+        typed.program.file_name().and_then(OsStr::to_str),
+        subcommand.map(|index| &*typed.arguments[index]),
+    ) {
+        (Some("go"), Some("test")) => return go_test(&typed, after),
+        (Some("cargo"), Some("test" | "t")) => return cargo_test(&typed, after),
+        (Some("cargo"), Some("nextest")) => {
+            return Err(io::Error::other("write `cargo test` for `cargo nextest run`"));
+        }
+        (Some("make"), _) => print_note("each seed builds what is out of date: build the tests first"),
+        (Some("mvn" | "mvnw"), _) => {
+            print_note("each seed compiles what is out of date: run `mvn test-compile` first");
+            if let Some(home) = env::home_dir().filter(|home| home.join(".m2").is_dir()) {
+                typed.readable.push(home.join(".m2"));
+                let value = format!("-Duser.home={}", home.display());
+                typed.environment.insert(0, Variable { name: "MAVEN_OPTS".into(), value });
+            }
+        }
+        // This command is the hook of `go test -exec`.
+        _ if is_of_go(&typed.program) => typed.program = preserve(&typed.program, &typed)?,
+        _ => {}
+    }
+    Ok(vec![typed])
+}
+
+fn is_of_go(program: &Path) -> bool {
+    program.to_string_lossy().contains("/go-build")
+}
+
+/// Returns the file in which `go test` expects the coverage of a test program.
+pub(super) fn profile_of(command: &Command) -> Option<PathBuf> {
+    let path = command.arguments.iter().find_map(|word| word.strip_prefix("-test.coverprofile="));
+    path.map(PathBuf::from).filter(|path| is_of_go(path))
+}
+
+fn go_test(typed: &Command, after: usize) -> io::Result<Vec<Command>> {
+    let has = |flag: &str| {
+        typed.arguments.iter().any(|it| it.starts_with('-') && it.trim_start_matches('-').starts_with(flag))
+    };
+    if has("exec") {
+        return Err(io::Error::other("leave out -exec: this command needs that hook"));
+    }
+    if has("cover") || has("json") {
+        let rest = Vec::from_iter(typed.arguments[after..].iter().map(|word| shell_word(word))).join(" ");
+        let hook = shell_word(&command_line("exec --seed 1 --"));
+        return Err(io::Error::other(format!(
+            "go must see the run to report on it: go test -exec {hook} {rest}"
+        )));
+    }
+    record(typed, "go.mod", |tool, hook| {
+        // Without these flags the programs have no symbols and no source lines.
+        let flags = [&format!("-exec=sh '{}'", hook.display()), "-ldflags=-s=false -w=false"];
+        tool.args(&typed.arguments[..after]).args(flags).args(&typed.arguments[after..]);
+    })
+}
+
+fn cargo_test(typed: &Command, after: usize) -> io::Result<Vec<Command>> {
+    let has = |flag: &str| typed.arguments.iter().take_while(|it| *it != "--").any(|it| it.starts_with(flag));
+    if has("--doc") {
+        return Err(io::Error::other("doctests cannot run under seeds: move the code into a test"));
+    }
+    let targets =
+        (!TARGETS.into_iter().any(has)).then_some("--tests").inspect(|_| print_note("doctests are left out"));
+    record(typed, "Cargo.toml", |tool, hook| {
+        for libc in ["GNU", "MUSL"] {
+            tool.env(
+                format!("CARGO_TARGET_X86_64_UNKNOWN_LINUX_{libc}_RUNNER"),
+                format!("sh {}", hook.display()),
+            );
+        }
+        tool.args(&typed.arguments[..after]).args(targets).args(&typed.arguments[after..]);
+    })
+}
+
+/// Runs a tool with the recorder as its hook. The tests may read the outermost folder around them that has a `manifest`.
+fn record(
+    typed: &Command,
+    manifest: &str,
+    prepare: impl Fn(&mut process::Command, &Path),
+) -> io::Result<Vec<Command>> {
+    let folder = tempfile::tempdir()?;
+    let (hook, calls) = (folder.path().join("hook"), folder.path().join("calls"));
+    fs::write(&hook, RECORDER)?;
+    fs::create_dir(&calls)?;
+    let mut tool = process::Command::new(&typed.program);
+    prepare(&mut tool, &hook);
+    // Its output says that the tests have passed.
+    let built = tool.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?;
+    if !built.status.success() {
+        io::stderr().write_all(&built.stdout)?;
+        return Err(io::Error::other(format!("the tests were not built ({})", built.status)));
+    }
+    let calls = fs::read_dir(calls)?.map(|call| recorded(typed, manifest, &call?.path()));
+    let mut commands = calls.collect::<io::Result<Vec<_>>>()?;
+    commands.sort_by_key(|it| [it.folder.clone(), it.program.clone()]);
+    if commands.is_empty() { Err(io::Error::other("the command has no test programs")) } else { Ok(commands) }
+}
+
+fn recorded(typed: &Command, manifest: &str, call: &Path) -> io::Result<Command> {
+    let read = |name| {
+        let bytes = fs::read(call.join(name))?;
+        io::Result::Ok(Vec::from_iter(
+            String::from_utf8_lossy(&bytes).split_terminator('\0').map(str::to_owned),
+        ))
+    };
+    let words = read("words")?;
+    let [folder, program, arguments @ ..] = &words[..] else {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    };
+    let folder = Path::new(folder);
+    let mut command = Command {
+        program: folder.join(program),
+        arguments: arguments.into(),
+        folder: folder.into(),
+        ..typed.clone()
+    };
+    command
+        .readable
+        .extend(folder.ancestors().filter(|it| it.join(manifest).is_file()).last().map(Path::to_owned));
+    if is_of_go(&command.program) {
+        command.program = preserve(&call.join("program"), &command)?;
+    } else {
+        let mut variables = read("environment")?;
+        variables.retain(|variable| OF_CARGO.iter().any(|start| variable.starts_with(start)));
+        variables.sort();
+        command.environment.splice(..0, variables.iter().flat_map(|it| super::variable(it)));
+        // The binaries that integration tests start are in the folder above `deps`.
+        command.readable.extend(command.program.ancestors().nth(2).map(Path::to_owned));
+    }
+    Ok(command)
+}
+
+/// Copies a temporary program into the user's cache. Its path is part of each run, and findings need it later.
+fn preserve(program: &Path, command: &Command) -> io::Result<PathBuf> {
+    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    let cache =
+        cache.or_else(|| Some(env::home_dir()?.join(".cache"))).ok_or(io::Error::other("HOME is not set"))?;
+    let package = hash_text(command.folder.as_os_str().as_encoded_bytes());
+    let path =
+        cache.join("stormglass/tests").join(package).join(command.program.file_name().unwrap_or_default());
+    let content = fs::read(program)?;
+    if fs::read(&path).ok().as_ref() != Some(&content) {
+        write_atomically(&path, &content)?;
+    }
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).map(|()| path)
+}

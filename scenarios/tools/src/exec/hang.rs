@@ -1,0 +1,134 @@
+//! A program that does not end: whether it is in a deadlock, and where its threads are.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_harness::Violation;
+use stormglass_harness::internal::span;
+use stormglass_sim::process::{Program, ThreadState};
+use stormglass_sim::time::sleep;
+use stormglass_sim::{NodeId, World, guard};
+
+use super::stack::{self, Frame};
+use crate::output::{Recent, shown};
+
+const FIRST_LOOK: Duration = Duration::from_millis(10);
+/// A JVM has timers, and so is never at rest. After this time without output it is asked for its deadlocks.
+const SILENCE: Duration = Duration::from_secs(30);
+const JAVA_DEADLOCK: &str = "Found one Java-level deadlock";
+/// The time that a runtime gets to print its stacks, and the most lines of them.
+const ANSWER: Duration = Duration::from_secs(2);
+const LINES: usize = 5000;
+/// The frames that are shown of a thread, and the lines of a runtime's answer.
+const SHOWN_FRAMES: usize = 8;
+const SHOWN_LINES: usize = 100;
+/// Go and the JVM print their stacks at the first, Python's `faulthandler` at the second.
+const SIGQUIT: i32 = 3;
+const SIGABRT: i32 = 6;
+
+/// Watches a program and its output.
+#[derive(Default)]
+pub(super) struct Watch {
+    pub(super) recent: Recent,
+    last_output: Cell<Duration>,
+    /// The output since a runtime was asked for its stacks.
+    answer: RefCell<Option<Vec<String>>>,
+}
+
+/// Why a program is given up.
+#[derive(Clone, Copy)]
+pub(super) enum Hang {
+    Deadlock,
+    Deadline,
+}
+
+impl Watch {
+    pub(super) fn listen(self: &Rc<Watch>, program: Program, world: World) -> Program {
+        let watch = self.clone();
+        self.recent.listen(program).on_line(move |_, line| {
+            watch.last_output.set(world.now());
+            if let Some(lines) =
+                watch.answer.borrow_mut().as_mut().filter(|it| it.len() < LINES && !line.is_empty())
+            {
+                lines.push(shown(line));
+            }
+        })
+    }
+
+    /// Waits until the program cannot continue, or its time is over. No timer but this one's may belong to the test.
+    pub(super) async fn until_hang(&self, world: World, node: NodeId, deadline: Duration) -> Hang {
+        while world.now() < deadline {
+            sleep((world.now() / 2).max(FIRST_LOOK).min(deadline - world.now())).await;
+            if world.is_at_rest() {
+                return Hang::Deadlock;
+            }
+            if world.now() >= self.last_output.get() + SILENCE {
+                let mut threads = world.threads_of(node);
+                threads.retain(|thread| thread.name == "VM Thread");
+                if self
+                    .ask(world, node, &threads, &[SIGQUIT])
+                    .await
+                    .first()
+                    .is_some_and(|it| it.contains(JAVA_DEADLOCK))
+                {
+                    return Hang::Deadlock;
+                }
+            }
+        }
+        Hang::Deadline
+    }
+
+    /// Sends the processes of some threads the first signal that they handle, and returns what they print.
+    async fn ask(&self, world: World, node: NodeId, threads: &[ThreadState], signals: &[i32]) -> Vec<String> {
+        let mut pids = BTreeSet::from_iter(threads.iter().map(|thread| thread.pid));
+        pids.retain(|pid| signals.iter().any(|signal| world.call_handler(node, *pid, *signal)));
+        if !pids.is_empty() {
+            self.answer.replace(Some(Vec::new()));
+            sleep(ANSWER).await;
+        }
+        let mut lines = self.answer.take().unwrap_or_default();
+        lines.split_off(lines.iter().position(|line| line.contains(JAVA_DEADLOCK)).unwrap_or(0))
+    }
+
+    pub(super) async fn report(&self, world: World, node: NodeId, hang: Hang) -> Violation {
+        let (oracle, mut text) = match hang {
+            Hang::Deadlock => ("deadlock", "its threads wait, and nothing can wake them".to_owned()),
+            Hang::Deadline => (
+                "converges",
+                format!("it still runs after {} (--deadline gives more time)", span(world.now())),
+            ),
+        };
+        text += &self.recent.text("host");
+        let threads = world.threads_of(node);
+        let answer = self.ask(world, node, &threads, &[SIGQUIT, SIGABRT]).await;
+        let stacks = guard::suspend(|| stacks(&threads));
+        text.extend(answer.iter().take(SHOWN_LINES).chain(&stacks).map(|line| format!("\n| {line}")));
+        Violation::new(oracle, "the program ends", text)
+    }
+}
+
+/// Returns the lines of the stacks. Threads at the same place share theirs.
+fn stacks(threads: &[ThreadState]) -> Vec<String> {
+    let mut groups: BTreeMap<Vec<String>, Vec<&ThreadState>> = BTreeMap::new();
+    for thread in threads {
+        let frames = stack::frames(thread);
+        // Of the libraries, only the function that the program has called matters.
+        let first = frames.iter().position(Frame::is_own).map_or(0, |own| own.saturating_sub(1));
+        let end = frames.iter().rposition(Frame::is_own).map_or(frames.len(), |own| own + 1);
+        let lines = frames[first..end].iter().take(SHOWN_FRAMES).map(|frame| format!("    {frame}"));
+        groups.entry(lines.collect()).or_default().push(thread);
+    }
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_by_key(|(_, threads)| threads[0].tid);
+    let mut all = Vec::new();
+    for (lines, threads) in groups {
+        let head = |it: &&ThreadState| {
+            format!("thread {} ({}) in {}", it.tid, it.name, it.call.unwrap_or("its own code"))
+        };
+        all.push(Vec::from_iter(threads.iter().map(head)).join(", "));
+        all.extend(lines);
+    }
+    all
+}

@@ -1,0 +1,62 @@
+//! A command as a story file, `NAME.exec.toml`, to which its findings refer.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use stormglass_harness::Story;
+use stormglass_harness::internal::{Unit, hash_text, printable, write_atomically};
+
+use super::story::Command;
+
+const FORMAT: u32 = 1;
+const ENDING: &str = ".exec.toml";
+
+#[derive(Serialize, Deserialize)]
+struct Stored<C> {
+    format: u32,
+    command: C,
+}
+
+pub(crate) fn is_command(story: &str) -> bool {
+    story.ends_with(ENDING)
+}
+
+/// Returns the story that a worker runs for a unit.
+pub(crate) fn story_of(unit: &Unit) -> Result<Story, String> {
+    let command = read(&unit.story).map_err(|why| printable(&format!("{}: {why}", unit.story)))?;
+    Ok(command.story(unit.story.clone().leak(), unit))
+}
+
+fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
+    let Stored::<toml::Table> { format, command } = toml::from_str(&fs::read_to_string(path)?)?;
+    if format != FORMAT {
+        return Err(format!("format {format}, this version reads format {FORMAT}").into());
+    }
+    // A file from elsewhere must not write to this machine.
+    let command = Command { keep: None, ..command.try_into()? };
+    stormglass_sim::process::Program::new(&command.program).find()?;
+    Ok(command)
+}
+
+impl Command {
+    /// Returns a name for its files: that of the test or the program, and a hash of all settings.
+    pub(super) fn name(&self) -> String {
+        let program = self.program.file_name().unwrap_or_default().to_string_lossy();
+        let name =
+            self.test.as_deref().unwrap_or(&program).replace(|it: char| !it.is_ascii_alphanumeric(), "_");
+        format!(
+            "{name:.40}-{:.6}",
+            hash_text(format!("{:?}", Command { keep: None, ..self.clone() }).as_bytes())
+        )
+    }
+
+    /// Writes the story file, and returns the name of its story.
+    pub(super) fn save(&self, folder: &Path) -> io::Result<String> {
+        let stored = Stored { format: FORMAT, command: Command { keep: None, ..self.clone() } };
+        let path = folder.join(self.name() + ENDING);
+        write_atomically(&path, toml::to_string(&stored).map_err(io::Error::other)?.as_bytes())?;
+        Ok(path.display().to_string())
+    }
+}

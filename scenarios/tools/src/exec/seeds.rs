@@ -1,0 +1,181 @@
+//! Many seeds of one program: its different failures, their rates and their findings.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use owo_colors::OwoColorize;
+use serde::Serialize;
+use stormglass_harness::internal::{
+    CommandError, Progress, Saved, Tested, Unit, absent_line, command_line, failure_details,
+    failure_headline, print_line, print_note, printable, repeats, save_failure, shell_word, span,
+};
+use stormglass_harness::{Outcome, Verdict};
+
+use super::story::{Command, failed_tests, long_stall};
+use super::{Exec, headline};
+use crate::command::catalog;
+
+/// The most failures of a program that are saved, and that are reduced. Each takes further runs.
+const SAVED: usize = 10;
+const REDUCED: usize = 3;
+
+/// The output of `--json`.
+#[derive(Serialize)]
+pub(super) struct Report {
+    pub(super) from: u64,
+    pub(super) seeds: u64,
+    pub(super) verdict: Verdict,
+    pub(super) failures: Vec<Outcome>,
+    pub(super) kinds: Vec<Kind>,
+}
+
+/// A failing test, or another way in which the program fails.
+#[derive(Default, Serialize)]
+pub(super) struct Kind {
+    program: PathBuf,
+    name: String,
+    is_test: bool,
+    seeds: Vec<u64>,
+    finding: Option<PathBuf>,
+}
+
+/// Counts a failure. Returns whether it is the first of a kind.
+fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &Outcome) -> bool {
+    let (before, mut names) = (kinds.len(), Vec::from_iter(failed_tests(outcome).map(str::to_owned)));
+    let is_test = !names.is_empty();
+    if !is_test {
+        // Without a digest, the headline has no time.
+        names.push(failure_headline(&Outcome { digest: None, ..outcome.clone() }));
+    }
+    for name in names {
+        match kinds.iter_mut().find(|kind| kind.name == name) {
+            Some(kind) => kind.seeds.push(outcome.seed),
+            None => kinds.push(Kind {
+                program: command.program.clone(),
+                name,
+                is_test,
+                seeds: vec![outcome.seed],
+                finding: None,
+            }),
+        }
+    }
+    kinds.len() > before
+}
+
+impl Exec {
+    pub(super) fn say(&self, line: &str) -> std::io::Result<()> {
+        if self.json { Ok(()) } else { print_line(line) }
+    }
+
+    /// Runs the seeds of a report, and adds their results to it.
+    pub(super) fn many_seeds(&self, command: &Command, report: &mut Report) -> Result<(), CommandError> {
+        let (from, first_unit) = (report.from, command.unit(report.from)?);
+        let unit = |seed| Unit { seed, ..first_unit.clone() };
+        let progress = Progress::new(Some(self.seeds));
+        let (mut first, mut failures, mut time) = (None, BTreeMap::new(), Duration::ZERO);
+        let mut units = (0..self.seeds).map(|n| unit(from.wrapping_add(n)));
+        let (mut tested, mut kinds) = (Tested::default(), Vec::new());
+        let is_printing = std::cell::Cell::new(true);
+        self.workers.pool().drive(
+            &mut || units.next().filter(|_| is_printing.get()),
+            &mut |_, outcome| {
+                progress.step();
+                tested.add(&outcome.tested());
+                time = time.saturating_add(outcome.at());
+                if outcome.seed == from {
+                    first = Some(outcome.clone());
+                }
+                if outcome.verdict.is_failure() {
+                    let mut text = headline(&outcome);
+                    if count(&mut kinds, command, &outcome) {
+                        text += &format!(
+                            "{}\n  repeat:  {}",
+                            failure_details(&outcome),
+                            self.repeat(command, outcome.seed).cyan()
+                        );
+                    }
+                    is_printing.set(progress.aside(|| self.say(&text)).is_ok());
+                    failures.insert(outcome.seed, outcome);
+                }
+            },
+        )?;
+        drop(progress);
+        // A run whose process was ended has nothing to compare.
+        let sample = failures.values().chain(&first).find(|outcome| outcome.digest.is_some());
+        if !sample.map_or(Ok(true), |outcome| repeats(self.workers, &unit(outcome.seed), outcome))? {
+            report.verdict = Verdict::Broken;
+        }
+        kinds.iter_mut().for_each(|kind| kind.seeds.sort_unstable());
+        // A test that always fails is not the flaky one.
+        kinds.sort_by_key(|kind| (kind.seeds.len() as u64 == self.seeds, kind.seeds[0], kind.name.clone()));
+        for (index, kind) in kinds.iter_mut().enumerate() {
+            self.say(&format!(
+                "\n{} of {} seeds  {}",
+                kind.seeds.len(),
+                self.seeds,
+                printable(&kind.name).bold()
+            ))?;
+            let outcomes = kind.seeds.iter().map(|seed| &failures[seed]);
+            let mildest = outcomes.min_by_key(|outcome| (long_stall(outcome).is_some(), outcome.events));
+            if let Some(outcome) = mildest.filter(|_| index < SAVED) {
+                let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
+                kind.finding =
+                    self.save(&command, outcome, index < REDUCED && report.verdict != Verdict::Broken)?;
+            }
+        }
+        self.kept(command).into_iter().chain(absent_line(&tested)).try_for_each(|line| self.say(&line))?;
+        self.say(&self.summary(&failures, time))?;
+        report.verdict = failures.values().map(|outcome| outcome.verdict).fold(report.verdict, Verdict::max);
+        report.failures.extend(failures.into_values());
+        report.kinds.extend(kinds);
+        Ok(())
+    }
+
+    /// Saves a failure, and prints what it needs. If that is impossible, the result of the seeds still stands.
+    fn save(
+        &self,
+        command: &Command,
+        outcome: &Outcome,
+        reduces: bool,
+    ) -> Result<Option<PathBuf>, CommandError> {
+        let time = if reduces { self.shrink_time } else { Duration::ZERO };
+        let saved = command.save(&self.out).map_err(CommandError::from).and_then(|story| {
+            let outcome = Outcome { story, ..outcome.clone() };
+            save_failure(&catalog(Vec::new()), outcome, &self.out, &command.name(), self.workers, time)
+        });
+        let Saved { path, reduced } = match saved {
+            Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
+                print_note(format!("no finding is saved in {}: {why}", self.out.display()));
+                return Ok(None);
+            }
+            saved => saved?,
+        };
+        if let Some(reduced) = reduced {
+            self.say(&reduced.text)?;
+            if let Some(stall) = long_stall(&reduced.outcome) {
+                let verb = if reduced.is_minimal { "needs" } else { "may need" };
+                self.say(&format!(
+                    "  it {verb} a long stall (here {stall}), as on a busy machine; --max-stall bounds them"
+                ))?;
+            }
+        }
+        let replay = command_line(&format!("replay {}", shell_word(&path.display().to_string())));
+        self.say(&format!("  replay:  {}", replay.cyan()))?;
+        Ok(Some(path))
+    }
+
+    fn summary(&self, failures: &BTreeMap<u64, Outcome>, time: Duration) -> String {
+        let runs = format!(
+            "{} {}, {} simulated",
+            self.seeds,
+            if self.seeds == 1 { "seed" } else { "seeds" },
+            span(time)
+        );
+        if failures.is_empty() {
+            return format!("{runs}: {}", "none failed".green());
+        }
+        let seeds: Vec<String> = failures.keys().map(u64::to_string).collect();
+        format!("{runs}: {}: {}", format!("{} failed", seeds.len()).red(), seeds.join(" "))
+    }
+}

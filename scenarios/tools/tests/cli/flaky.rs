@@ -1,0 +1,132 @@
+//! `exec` on flaky programs. They are compiled by `cc`, with which Rust links.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::Test;
+use crate::executables::story;
+use crate::shell::{call, command, finish};
+
+pub(crate) const TESTS: &[Test] = &[
+    (
+        "flaky::a_race_within_an_instruction_is_reduced_to_its_line",
+        a_race_within_an_instruction_is_reduced_to_its_line,
+    ),
+    ("flaky::a_deadlock_has_the_stacks", a_deadlock_has_the_stacks),
+    ("flaky::time_varies_within_its_bound", time_varies_within_its_bound),
+    ("flaky::each_test_has_its_rate_and_finding", each_test_has_its_rate_and_finding),
+    ("flaky::input_arrives_and_files_are_kept", input_arrives_and_files_are_kept),
+    ("flaky::cargo_builds_once_on_this_machine", cargo_builds_once_on_this_machine),
+    ("flaky::a_stored_command_opens", a_stored_command_opens),
+    ("flaky::procfs_has_mappings_traffic_and_init", procfs_has_mappings_traffic_and_init),
+];
+
+fn compiled() -> Option<TempDir> {
+    let folder = story("", "")?;
+    fs::write(folder.path().join("flaky.c"), include_str!("flaky.c")).unwrap();
+    finish(Command::new("cc").args(["-g", "-pthread", "flaky.c"]).current_dir(&folder)).code(0);
+    Some(folder)
+}
+
+fn a_race_within_an_instruction_is_reduced_to_its_line() {
+    let Some(folder) = compiled() else { return };
+    let folder = folder.path();
+    call(folder, "exec --from 1 --seeds 50 -- ./a.out atomic").code(0);
+    call(folder, "exec --from 1 --seeds 20 --processors 1 -- ./a.out plain").code(0);
+    assert!(!folder.join("findings").exists());
+    let found = call(folder, "exec --from 1 --shrink-time 5m -- ./a.out plain")
+        .code(1)
+        .stdout(" in work (flaky.c:14)");
+    let finding = found.out.lines().find_map(|line| line.strip_prefix("  replay:  rough replay ")).unwrap();
+    call(folder, &format!("replay {finding}")).code(1).stdout("is preempted for");
+    assert!(
+        fs::read_to_string(folder.join(finding.replace("min.json", "html"))).unwrap().contains("flaky.c:14")
+    );
+}
+
+fn a_deadlock_has_the_stacks() {
+    let Some(folder) = compiled() else { return };
+    let found = call(folder.path(), "exec --from 1 --shrink-time 0 -- ./a.out deadlock")
+        .code(2)
+        .stdout("DEADLOCK after");
+    assert_eq!(found.stdout("main (flaky.c:39)").out.matches("work (flaky.c:19)").count(), 2);
+}
+
+fn time_varies_within_its_bound() {
+    let Some(folder) = compiled() else { return };
+    let folder = folder.path();
+    call(folder, "exec --from 1 --shrink-time 5m -- ./a.out slow").code(1).stdout("it needs a long stall");
+    call(folder, "exec --from 1 --seeds 50 --max-stall 1ms -- ./a.out slow").code(0);
+    call(folder, "exec --from 1 --shrink-time 0 --max-stall 0 -- ./a.out midnight")
+        .code(1)
+        .stdout("--max-stall=0s");
+}
+
+fn each_test_has_its_rate_and_finding() {
+    let script = "ls; echo 'not ok 1 - broken'; [ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] || echo 'not ok 2 - coin'; exit 1";
+    let Some(folder) = story("", script) else { return };
+    let found = call(folder.path(), "exec --from 1 --seeds 16 --shrink-time 0 --json -- sh c.sh").code(1);
+    let kinds = &serde_json::from_str::<Value>(&found.out).unwrap()["kinds"];
+    let rate = |index: usize| kinds[index]["seeds"].as_array().unwrap().len();
+    assert!(
+        kinds[0]["name"] == "coin" && rate(0) < 16 && kinds[1]["name"] == "broken" && rate(1) == 16,
+        "{kinds}"
+    );
+    let replayed = call(folder.path(), &format!("replay --json {}", kinds[0]["finding"].as_str().unwrap()));
+    assert!(!replayed.code(1).stdout("coin passes").out.contains("| findings"));
+}
+
+fn input_arrives_and_files_are_kept() {
+    let Some(folder) = story("", "mkdir logs; cat >logs/copy; exit 1") else { return };
+    let (folder, bytes) = (folder.path(), Vec::from_iter(0..=255));
+    fs::write(folder.join("input"), &bytes).unwrap();
+    let mut exec = command(folder, "exec --from 7 --seeds 1 --shrink-time 0 --keep logs -- sh c.sh");
+    let out = finish(exec.stdin(fs::File::open(folder.join("input")).unwrap())).code(1).out;
+    let after = |label| out.lines().find_map(|line| line.strip_prefix(label)).unwrap();
+    let kept = folder.join(after("kept files, by seed: ")).join("7/logs/copy");
+    fs::remove_file(&kept).unwrap();
+    call(folder, after("  repeat:  rough ")).code(1);
+    assert_eq!(fs::read(kept).unwrap(), bytes);
+    assert!(!folder.join("logs").exists());
+}
+
+fn cargo_builds_once_on_this_machine() {
+    let Some(folder) = story("", "") else { return };
+    let folder = folder.path();
+    fs::write(folder.join("Cargo.toml"), "package.name = 'shop'\nlib.path = 'lib.rs'\n[workspace]").unwrap();
+    let exec = |source: &str| {
+        fs::write(folder.join("lib.rs"), source).unwrap();
+        let mut exec = command(folder, "exec --seeds 2 --shrink-time 0 --");
+        finish(exec.args([env!("CARGO"), "test"]).env_remove("CARGO_TARGET_DIR").env_remove("RUSTC_WRAPPER"))
+    };
+    exec("fn").code(64).stderr("the tests were not built");
+    let source = r#"#[test] fn named() { panic!("{:?}", std::env::var("CARGO_PKG_NAME")) }"#;
+    exec(source).code(1).stdout(r#"Ok("shop")"#).stdout("2 of 2 seeds  named");
+}
+
+fn a_stored_command_opens() {
+    let stored = "format = 1\n[command]\nprogram = '/bin/sh'\narguments = ['-c', 'read a; exit $a$B']\nfolder = '/'\n\
+        environment = [{ name = 'B', value = '2' }]\nreadable = []\nhidden = '/findings'\ninput = '4'\nprocessors = 4\n\
+        memory = 4294967296\nis_strict = false\ndeadline = { secs = 9, nanos = 0 }\ntimeout = { secs = 600, nanos = 0 }\n\
+        max_stall = { secs = 0, nanos = 0 }";
+    let Some(folder) = story("", "") else { return };
+    let run = |text: &str| {
+        fs::write(folder.path().join("a.exec.toml"), text).unwrap();
+        call(folder.path(), "run a.exec.toml --seed 1")
+    };
+    run(stored).code(1).stdout("exit code 42");
+    run(&stored.replace("format = 1", "format = 9")).code(64).stderr("format 9");
+}
+
+fn procfs_has_mappings_traffic_and_init() {
+    let script = "grep -A1 stack /proc/$$/smaps; cat /proc/net/dev; taskset -p 1; ! taskset -p 1 1";
+    let Some(folder) = story("", script) else { return };
+    call(folder.path(), "exec --seed 1 -- sh c.sh")
+        .code(0)
+        .stdout("[stack]\nSize:")
+        .stdout("eth0:")
+        .stdout("mask: f");
+}

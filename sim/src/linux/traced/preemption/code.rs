@@ -1,0 +1,235 @@
+//! The code of an address space, and the breakpoints in it.
+//!
+//! A breakpoint is an `int3` that is removed when a thread reaches it. So a site that runs once has the same chance as one in
+//! a hot loop, and no loop becomes slow.
+#![expect(unsafe_code, reason = "borrows a descriptor")]
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::ffi::c_int;
+use std::fs::File;
+use std::ops::Range;
+use std::os::fd::BorrowedFd;
+use std::os::unix::fs::MetadataExt;
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+
+use super::sites::{Owner, Sites};
+use crate::linux::kernel::{Arguments, Result};
+use crate::linux::traced::tracee::Tracee;
+use crate::process::MappedCode;
+use crate::schedule::strategy::Dice;
+
+const INT3: u8 = 0xcc;
+/// The most sites between one that was reached and a neighbour that gets a breakpoint.
+const NEIGHBOURS: u64 = 24;
+
+/// A file of code. All its mappings share one descriptor.
+struct CodeFile {
+    file: Rc<File>,
+    sites: OnceCell<Arc<Sites>>,
+}
+
+#[derive(Clone)]
+struct Region {
+    addresses: Range<u64>,
+    offset: u64,
+    file: Rc<CodeFile>,
+    /// Whether its first breakpoints were set.
+    is_seeded: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Breakpoint {
+    replaced: u8,
+    owner: Owner,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Code {
+    /// Whether mappings are recorded.
+    pub(crate) is_tracked: bool,
+    /// The program comes first.
+    regions: Vec<Region>,
+    /// The executable memory without a file: the end of each range, by its start.
+    generated: BTreeMap<u64, u64>,
+    breakpoints: BTreeMap<u64, Breakpoint>,
+    /// The addresses at which threads have stopped, for each owner.
+    reached: [Vec<u64>; 2],
+    pub(super) shares_memory: bool,
+    /// The number of calls of `membarrier`.
+    pub(crate) barriers: u64,
+}
+
+impl CodeFile {
+    fn open(fd: c_int) -> Result<Rc<CodeFile>> {
+        thread_local! {
+            static OPEN: RefCell<BTreeMap<[u64; 2], Weak<CodeFile>>> = const { RefCell::new(BTreeMap::new()) };
+        }
+        // SAFETY: the kernel keeps a file open while it is being mapped.
+        let file = File::from(unsafe { BorrowedFd::borrow_raw(fd) }.try_clone_to_owned()?);
+        let status = file.metadata()?;
+        OPEN.with_borrow_mut(|open| {
+            let known = open.entry([status.dev(), status.ino()]).or_default();
+            let shared = known
+                .upgrade()
+                .unwrap_or_else(|| Rc::new(CodeFile { file: file.into(), sites: OnceCell::new() }));
+            *known = Rc::downgrade(&shared);
+            Ok(shared)
+        })
+    }
+}
+
+impl Region {
+    fn sites(&self) -> &Sites {
+        self.file.sites.get_or_init(|| Sites::of(&self.file.file))
+    }
+
+    fn address_of(&self, site: u32) -> Option<u64> {
+        Some(self.addresses.start + u64::from(site).checked_sub(self.offset)?)
+            .filter(|it| *it < self.addresses.end)
+    }
+}
+
+fn any<'a, T>(items: &'a [T], dice: &mut Dice) -> Option<&'a T> {
+    items.get(dice.below(items.len().max(1) as u64) as usize)
+}
+
+impl Code {
+    /// Records a call of `mmap`.
+    pub(crate) fn add(
+        &mut self,
+        addresses: Range<u64>,
+        [_, _, access, flags, fd, offset]: Arguments,
+    ) -> Result<()> {
+        let has = |flag: c_int| flags as c_int & flag != 0;
+        let allows = |right: c_int| access as c_int & right != 0;
+        self.shares_memory |= has(libc::MAP_SHARED) && allows(libc::PROT_WRITE);
+        if !self.is_tracked || !allows(libc::PROT_EXEC) {
+            return Ok(());
+        }
+        if has(libc::MAP_ANONYMOUS | libc::MAP_SHARED) || allows(libc::PROT_WRITE) {
+            self.generated.insert(addresses.start, addresses.end);
+        } else {
+            self.regions.push(Region {
+                addresses,
+                offset,
+                file: CodeFile::open(fd as c_int)?,
+                is_seeded: false,
+            });
+        }
+        Ok(())
+    }
+
+    /// Restores the code in a range that is about to be unmapped or made writable, and sets no more breakpoints there.
+    pub(crate) fn forget(&mut self, tracee: &Tracee, range: &Range<u64>) {
+        let overlaps = |it: &mut Region| it.addresses.start < range.end && range.start < it.addresses.end;
+        for cut in self.regions.extract_if(.., overlaps).collect::<Vec<_>>() {
+            let sides = [cut.addresses.start..range.start, range.end..cut.addresses.end];
+            self.regions.extend(sides.into_iter().filter(|side| !side.is_empty()).map(|addresses| Region {
+                offset: cut.offset + addresses.start - cut.addresses.start,
+                addresses,
+                ..cut.clone()
+            }));
+        }
+        while let Some((&address, _)) = self.breakpoints.range(range.clone()).next() {
+            self.remove(tracee, address);
+        }
+    }
+
+    pub(super) fn mappings(&self) -> Vec<MappedCode> {
+        let mapping = |it: &Region| MappedCode {
+            addresses: it.addresses.clone(),
+            offset: it.offset,
+            file: it.file.file.clone(),
+        };
+        self.regions.iter().map(mapping).collect()
+    }
+
+    pub(super) fn has_generated(&self) -> bool {
+        !self.generated.is_empty()
+    }
+
+    pub(super) fn is_generated(&self, address: u64) -> bool {
+        self.generated.range(..=address).next_back().is_some_and(|(_, end)| address < *end)
+    }
+
+    fn region(&self, address: u64) -> Option<&Region> {
+        self.regions.iter().find(|region| region.addresses.contains(&address))
+    }
+
+    pub(super) fn has_global_lock(&self, address: u64) -> bool {
+        self.region(address).is_some_and(|region| region.sites().has_global_lock)
+    }
+
+    pub(super) fn has_breakpoint(&self, address: u64) -> bool {
+        self.breakpoints.contains_key(&address)
+    }
+
+    fn insert(&mut self, tracee: &Tracee, address: Option<u64>, owner: Owner) {
+        // The file may have been truncated.
+        if let Some(address) = address.filter(|address| !self.has_breakpoint(*address))
+            && let Ok(replaced) = tracee.patch(address, INT3)
+        {
+            self.breakpoints.insert(address, Breakpoint { replaced, owner });
+        }
+    }
+
+    /// Removes the breakpoint at an address, if there is one.
+    pub(super) fn remove(&mut self, tracee: &Tracee, address: u64) -> Option<Owner> {
+        let Breakpoint { replaced, owner } = self.breakpoints.remove(&address)?;
+        tracee.patch(address, replaced).ok().map(|_| owner)
+    }
+
+    pub(super) fn note_reached(&mut self, address: u64, owner: Owner) {
+        self.reached[owner as usize].push(address);
+    }
+
+    /// Sets the first breakpoints in new code: up to `count` in the program's own, and fewer elsewhere.
+    pub(super) fn seed(&mut self, tracee: &Tracee, key: u64, count: usize) {
+        while let Some(index) = self.regions.iter().position(|region| !region.is_seeded) {
+            self.regions[index].is_seeded = true;
+            let region = self.regions[index].clone();
+            let mut dice = Dice::new(key ^ region.addresses.start);
+            let own = if index == 0 || region.sites().is_runtime { count } else { count / 8 };
+            for (owner, count) in [(Owner::Program, own), (Owner::Runtime, count / 32)] {
+                let offsets = region.sites().owned_by(owner);
+                for sites in [&offsets.all, &offsets.updates] {
+                    for _ in 0..count.min(2 * sites.len()) {
+                        self.insert(
+                            tracee,
+                            any(sites, &mut dice).and_then(|it| region.address_of(*it)),
+                            owner,
+                        );
+                    }
+                }
+            }
+        }
+    }
+
+    /// Sets a breakpoint at a site, or `distance` sites from it.
+    pub(super) fn insert_near(&mut self, tracee: &Tracee, address: u64, owner: Owner, distance: isize) {
+        let near = self.region(address).and_then(|region| {
+            let sites = &region.sites().owned_by(owner).all;
+            let index =
+                sites.binary_search(&((address - region.addresses.start + region.offset) as u32)).ok()?;
+            region.address_of(*sites.get(index.checked_add_signed(distance)?)?)
+        });
+        self.insert(tracee, near, owner);
+    }
+
+    /// Sets a breakpoint anywhere, and one in code that has run, since most code never does.
+    pub(super) fn insert_more(&mut self, tracee: &Tracee, dice: &mut Dice) {
+        let owner = if dice.below(4) == 0 { Owner::Runtime } else { Owner::Program };
+        let region = if dice.below(2) == 0 { self.regions.first() } else { any(&self.regions, dice) };
+        let address = region.and_then(|region| {
+            let offsets = region.sites().owned_by(owner);
+            region.address_of(*any(if dice.below(4) == 0 { &offsets.updates } else { &offsets.all }, dice)?)
+        });
+        self.insert(tracee, address, owner);
+        if let Some(&address) = any(&self.reached[owner as usize], dice) {
+            let distance = dice.below(2 * NEIGHBOURS + 1) as isize - NEIGHBOURS as isize;
+            self.insert_near(tracee, address, owner, distance * dice.below(2) as isize);
+        }
+    }
+}

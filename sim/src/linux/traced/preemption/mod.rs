@@ -1,0 +1,225 @@
+//! The preemption of unmodified programs.
+//!
+//! [`sites`] finds the instructions of a file that may [`access`] shared memory, [`code`] sets breakpoints at some, and
+//! [`stalls`] decides what happens to a thread there and at its system calls. [`stacks`] tells the test where threads are.
+//!
+//! Generated code has no sites. A thread gets there by a hardware breakpoint at a return address, and then *walks*: it makes
+//! a random number of single steps.
+
+mod access;
+mod code;
+mod sites;
+mod stacks;
+mod stalls;
+
+pub(super) use code::Code;
+pub(super) use stacks::Sightings;
+pub(super) use stalls::Stalls;
+
+use std::time::Duration;
+
+use iced_x86::Instruction;
+
+use self::access::Access;
+use self::sites::Owner;
+use self::stalls::{Interest, Place, Visit};
+use super::image;
+use super::processor::decoder;
+use super::thread::Thread;
+use crate::engine::{CONTEXT, with_world};
+use crate::linux::kernel::{Result, Switch};
+use crate::model::random::mix;
+use crate::schedule::strategy::Dice;
+
+/// The calls of a thread after which it sets breakpoints less often, so that long runs stay cheap.
+const DENSE_CALLS: u64 = 1024;
+/// How often a new thread sets more breakpoints. Its creator may have used up those of the code that they share.
+const AT_START: usize = 32;
+/// The steps that a new thread may make in generated code. It earns more with its calls.
+const FIRST_STEPS: u64 = 768;
+/// The bytes of a stack that are searched for a return into generated code.
+const SEARCHED_STACK: usize = 4096;
+
+/// What a thread keeps for its preemption.
+#[derive(Default)]
+pub(super) struct Preemption {
+    calls: u64,
+    /// Its steps in generated code.
+    walked: u64,
+    /// The single steps that it makes when it continues.
+    pub(super) steps: usize,
+    /// The address in generated code at which it stops.
+    pub(super) target: Option<u64>,
+}
+
+impl Thread {
+    /// Returns the node's stalls, if another thread may use this one's memory at the same time.
+    fn parallel_stalls(&self) -> Option<&Stalls> {
+        self.machine.stalls.as_ref().filter(|_| {
+            self.machine.handle.program.processors > 1
+                && (self.process.has_several_threads() || self.space.code.borrow().shares_memory)
+        })
+    }
+
+    /// Sets the first breakpoints in new code, and sometimes more.
+    pub(super) fn set_breakpoints(&mut self) {
+        let Some(policy) = self.parallel_stalls().map(Stalls::policy) else { return };
+        let (mut code, calls) = (self.space.code.borrow_mut(), self.preemption.calls);
+        self.preemption.calls += 1;
+        code.seed(&self.space.tracee, policy.key, policy.breakpoints);
+        let mut dice = Dice::new(policy.key ^ mix(mix(self.kernel.tid as u64) ^ calls));
+        let is_due = dice.below(policy.more_one_in * (1 + calls / DENSE_CALLS).min(8)) == 0;
+        for _ in 0..if calls == 0 { AT_START } else { is_due.into() } {
+            code.insert_more(&self.space.tracee, &mut dice);
+        }
+        drop(code);
+        if is_due {
+            self.aim_at_generated_code();
+        }
+    }
+
+    /// Perhaps stalls before a system call.
+    pub(super) async fn before_call(&self, number: i64) {
+        self.visit_call(Place::Call { tid: self.kernel.tid, number }).await;
+    }
+
+    /// Perhaps stalls a thread that has become ready in a system call, as if it had to wait for a processor.
+    pub(super) async fn wake_up(&self, number: i64) {
+        self.visit_call(Place::WakeUp { tid: self.kernel.tid, number }).await;
+    }
+
+    async fn visit_call(&self, place: Place) {
+        let Some(stalls) = &self.machine.stalls else { return };
+        // While a new program still has the old descriptors, its parent must have the time to start another one.
+        let must_last = matches!(place, Place::WakeUp { number: libc::SYS_execve, .. });
+        let visit = stalls.visit(place, self.interest(matches!(place, Place::WakeUp { .. }), must_last));
+        self.trace_continuation();
+        if let Some(time) = visit.stall {
+            self.stall(time, place).await;
+        }
+    }
+
+    async fn stall(&self, time: Duration, place: Place) {
+        with_world(|world| Switch::Stall(time).record(world, self.process.node, self.kernel.tid));
+        self.machine.handle.longest_stall.update(|longest| longest.max(time));
+        self.trace_stall(time, place);
+        self.preempt(time).await;
+    }
+
+    /// Returns whether the `SIGTRAP` at which the thread has stopped comes from a breakpoint of the simulator.
+    pub(super) fn is_at_breakpoint(&self) -> bool {
+        self.space.code.borrow().has_breakpoint(self.registers.rip.wrapping_sub(1))
+    }
+
+    pub(super) async fn reach_breakpoint(&mut self) -> Result<()> {
+        self.registers.rip -= 1;
+        let (space, address) = (self.space.clone(), self.registers.rip);
+        let Some(owner) = space.code.borrow_mut().remove(&space.tracee, address) else { return Ok(()) };
+        let must_last = owner == Owner::Program && space.code.borrow().has_global_lock(address);
+        let interest = self.interest(owner == Owner::Program, must_last);
+        let Some(Visit { index, mut dice, .. }) = self.visit_instruction(interest).await? else {
+            return Ok(());
+        };
+        if index == 0 {
+            space.code.borrow_mut().note_reached(address, owner);
+        }
+        // Some breakpoints stay, for later rounds of a loop and for other threads.
+        if owner == Owner::Program && dice.below(4) < if (1..16).contains(&index) { 3 } else { 1 } {
+            if self.registers.rip == address {
+                self.step()?;
+            }
+            space.code.borrow_mut().insert_near(&space.tracee, address, owner, 0);
+        }
+        if space.code.borrow().has_generated() {
+            self.aim_at_generated_code();
+        } else if owner == Owner::Program && dice.below(32) == 0 {
+            self.preemption.steps = dice.power(1, 6) as usize;
+        }
+        Ok(())
+    }
+
+    /// Chooses a word on the stack that looks like a return into generated code. If it is none, it is just never reached.
+    fn aim_at_generated_code(&mut self) {
+        if !self.space.code.borrow().has_generated() || !self.may_walk() {
+            return;
+        }
+        let (stack, code) =
+            (self.space.readable(self.registers.rsp, SEARCHED_STACK), self.space.code.borrow());
+        let mut words = stack.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
+        self.preemption.target = words.find(|word| code.is_generated(*word));
+    }
+
+    /// Ends a walk, or the way to a [target](Preemption::target), and perhaps walks on.
+    pub(super) async fn arrive(&mut self) -> Result<()> {
+        self.preemption.target = None;
+        let (address, interest) = (self.registers.rip, self.interest(true, false));
+        // A reading of the clock is not interrupted.
+        if image::ADDRESSES.contains(&address) {
+            return Ok(());
+        }
+        let Some(Visit { mut dice, .. }) = self.visit_instruction(interest).await? else { return Ok(()) };
+        if !self.space.code.borrow().is_generated(address) {
+            self.aim_at_generated_code();
+        } else if self.may_walk() && dice.below(12) != 0 {
+            self.preemption.steps = dice.power(2, 6) as usize;
+            self.preemption.walked += self.preemption.steps as u64;
+        }
+        Ok(())
+    }
+
+    /// Steps are slow, and find nothing while the thread is alone.
+    fn may_walk(&self) -> bool {
+        self.preemption.walked < FIRST_STEPS + self.preemption.calls / 2 && self.has_rival()
+    }
+
+    fn has_rival(&self) -> bool {
+        // A thread that has just been woken still counts as waiting.
+        CONTEXT.with(|context| context.executor.borrow().ready() > 0 || !context.woken.borrow().is_empty())
+            || self.machine.kernel.runs_other_than(&self.kernel)
+    }
+
+    fn interest(&self, is_high: bool, must_last: bool) -> Interest {
+        // The rival of an interpreter's thread waits for the lock.
+        Interest { is_high, must_last, has_rival: must_last || self.has_rival() }
+    }
+
+    fn next_instruction(&self) -> Option<Instruction> {
+        let code = self.space.readable(self.registers.rip, decoder::LONGEST);
+        decoder::instructions(&code, self.registers.rip).next()
+    }
+
+    /// Perhaps stalls before the next instruction. An [`Access::Update`] is split: it loads before the stall and stores after it.
+    async fn visit_instruction(&mut self, interest: Interest) -> Result<Option<Visit>> {
+        let place = Place::Instruction { pid: self.process.pid, address: self.registers.rip };
+        let Some(visit) = self.parallel_stalls().map(|it| it.visit(place, interest)) else { return Ok(None) };
+        self.trace_continuation();
+        let Some(time) = visit.stall else { return Ok(Some(visit)) };
+        // On one processor an instruction is indivisible.
+        let is_pinned = self.caller(&*self.space).affinity(&self.kernel).is_power_of_two();
+        let update =
+            self.next_instruction().filter(|it| !is_pinned && Access::of(it, false) == Some(Access::Update));
+        let target = update.and_then(|it| access::updated(&it, self.registers)).unwrap_or_default();
+        let loaded = self.space.readable(target.start, (target.end - target.start) as usize);
+        let barriers = self.space.code.borrow().barriers;
+        self.stall(time, place).await;
+        self.space.code.borrow_mut().remove(&self.space.tracee, self.registers.rip);
+        // The instruction runs on the value that it would have loaded. A `membarrier` would have waited for its end.
+        if !loaded.is_empty()
+            && self.space.code.borrow().barriers == barriers
+            && self.next_instruction() == update
+            && self.space.tracee.write(target.start, &loaded).is_ok()
+        {
+            self.step()?;
+        }
+        Ok(Some(visit))
+    }
+
+    /// Runs the next instruction, which is no system call. If it faults, it does so again when the thread continues.
+    fn step(&mut self) -> Result<()> {
+        let tracee = &self.space.tracee;
+        self.space.code.borrow_mut().remove(tracee, self.registers.rip);
+        self.space.load(&self.vectors)?;
+        tracee.set_registers(&self.registers)?;
+        tracee.step(&mut self.registers).map(drop)
+    }
+}
