@@ -55,10 +55,6 @@ impl FrontEnd for Executables {
     }
 }
 
-pub(crate) fn catalog(stories: Vec<Story>) -> Catalog {
-    Catalog::new(stories).with(&Executables)
-}
-
 /// Returns the definition of the command line.
 pub fn command_line() -> clap::Command {
     Command::augment_subcommands(Harness::command())
@@ -67,10 +63,10 @@ pub fn command_line() -> clap::Command {
 /// Runs the subcommand that clap has parsed.
 pub fn execute(matches: &ArgMatches, stories: Vec<Story>) -> CommandResult {
     if !matches.subcommand_name().is_some_and(Command::has_subcommand) {
-        return Harness::execute(matches, &catalog(stories));
+        return Harness::execute(matches, &Catalog::new(stories).with(&Executables));
     }
     match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
-        Command::Exec(exec) => exec.execute(),
+        Command::Exec(exec) => exec.execute(&Catalog::new(stories).with(&Executables)),
         Command::Check(check) => check.execute(),
         Command::Maelstrom(maelstrom) => maelstrom.execute(),
         Command::Cargo(cargo) => cargo.execute(),

@@ -68,7 +68,7 @@ fn name_in(line: &str) -> Option<&str> {
         .split_once(" - ")
         .filter(|(number, _)| number.parse::<u32>().is_ok())
         .map_or(name, |(_, rest)| rest);
-    let is_other = name.starts_with('(') || name.contains("# TODO") || name == "Console";
+    let is_other = name.starts_with('(') || name.to_lowercase().contains("# todo") || name == "Console";
     (!is_other).then(|| name.trim_end_matches(" - should panic"))
 }
 
@@ -80,7 +80,7 @@ mod tests {
     fn each_test_is_named_once_and_no_summary_is() {
         let output = "--- FAIL: TestA (0.01s)\n    --- FAIL: TestA/part (0.00s)\nFAIL\ntest b::c ... FAILED\n\
             ---- b::c stdout ----\nFAILED t.py::d - assert 1 - 1\nERROR: test_e (m.T)\nERROR: no disk\nFAILED (errors=1)\n\
-            [  FAILED  ] S.f (0 ms)\n[  FAILED  ] 1 test, listed below:\nnot ok 3 - g h\r\nnot ok 4 - i # TODO\n\
+            [  FAILED  ] S.f (0 ms)\n[  FAILED  ] 1 test, listed below:\nnot ok 3 - g h\r\nnot ok 4 - i # todo\n\
             [\x1b[1;31mERROR\x1b[m] j(T)  Time elapsed: 0.1 s  <<< FAILURE!\n[ERROR] Tests run: 1, Time elapsed: 1 s";
         let mut failed = FailedTests::default();
         output.split('\n').for_each(|line| failed.read(line.as_bytes()));

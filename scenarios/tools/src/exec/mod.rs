@@ -17,9 +17,9 @@ use std::time::Duration;
 use clap::Args;
 use owo_colors::OwoColorize;
 use stormglass_harness::internal::{
-    CommandError, CommandResult, EXEC, Limits, Unit, Workers, absent_line, command_line, date, duration,
-    failure_details, failure_headline, parse_first_seed, parse_seed, print_json, print_note, printable,
-    shell_word, span, write_atomically,
+    Catalog, CommandError, CommandResult, EXEC, Limits, Unit, Workers, absent_line, command_line, date,
+    duration, failure_details, failure_headline, parse_first_seed, parse_seed, print_json, print_note,
+    printable, shell_word, span, write_atomically,
 };
 use stormglass_harness::{Outcome, Verdict};
 use stormglass_sim::Seed;
@@ -115,7 +115,7 @@ impl Command {
 }
 
 impl Exec {
-    pub(crate) fn execute(self) -> CommandResult {
+    pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let from = self.seed.or(self.from).unwrap_or_else(|| Seed::fresh().0);
         let commands = self.commands(from).map_err(|why| CommandError::Usage(printable(&why.to_string())))?;
         if self.seed.or(self.from).is_none() {
@@ -138,7 +138,7 @@ impl Exec {
             }
             match self.seed {
                 Some(seed) => report.verdict = report.verdict.max(self.one_seed(command, seed)?),
-                None => self.many_seeds(command, &mut report)?,
+                None => self.many_seeds(stories, command, &mut report)?,
             }
         }
         if self.json {

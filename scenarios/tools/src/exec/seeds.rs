@@ -7,14 +7,13 @@ use std::time::Duration;
 use owo_colors::OwoColorize;
 use serde::Serialize;
 use stormglass_harness::internal::{
-    CommandError, Progress, Saved, Tested, Unit, absent_line, command_line, failure_details,
+    Catalog, CommandError, Progress, Saved, Tested, Unit, absent_line, command_line, failure_details,
     failure_headline, print_line, print_note, printable, repeats, save_failure, shell_word, span,
 };
 use stormglass_harness::{Outcome, Verdict};
 
 use super::story::{Command, failed_tests, long_stall};
 use super::{Exec, headline};
-use crate::command::catalog;
 
 /// The most failures of a program that are saved, and that are reduced. Each takes further runs.
 const SAVED: usize = 10;
@@ -69,7 +68,12 @@ impl Exec {
     }
 
     /// Runs the seeds of a report, and adds their results to it.
-    pub(super) fn many_seeds(&self, command: &Command, report: &mut Report) -> Result<(), CommandError> {
+    pub(super) fn many_seeds(
+        &self,
+        stories: &Catalog,
+        command: &Command,
+        report: &mut Report,
+    ) -> Result<(), CommandError> {
         let (from, first_unit) = (report.from, command.unit(report.from)?);
         let unit = |seed| Unit { seed, ..first_unit.clone() };
         let progress = Progress::new(Some(self.seeds));
@@ -120,8 +124,12 @@ impl Exec {
             let mildest = outcomes.min_by_key(|outcome| (long_stall(outcome).is_some(), outcome.events));
             if let Some(outcome) = mildest.filter(|_| index < SAVED) {
                 let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
-                kind.finding =
-                    self.save(&command, outcome, index < REDUCED && report.verdict != Verdict::Broken)?;
+                kind.finding = self.save(
+                    stories,
+                    &command,
+                    outcome,
+                    index < REDUCED && report.verdict != Verdict::Broken,
+                )?;
             }
         }
         self.kept(command).into_iter().chain(absent_line(&tested)).try_for_each(|line| self.say(&line))?;
@@ -135,6 +143,7 @@ impl Exec {
     /// Saves a failure, and prints what it needs. If that is impossible, the result of the seeds still stands.
     fn save(
         &self,
+        stories: &Catalog,
         command: &Command,
         outcome: &Outcome,
         reduces: bool,
@@ -142,7 +151,7 @@ impl Exec {
         let time = if reduces { self.shrink_time } else { Duration::ZERO };
         let saved = command.save(&self.out).map_err(CommandError::from).and_then(|story| {
             let outcome = Outcome { story, ..outcome.clone() };
-            save_failure(&catalog(Vec::new()), outcome, &self.out, &command.name(), self.workers, time)
+            save_failure(stories, outcome, &self.out, &command.name(), self.workers, time)
         });
         let Saved { path, reduced } = match saved {
             Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
