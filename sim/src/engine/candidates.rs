@@ -4,7 +4,7 @@ use super::context::ThreadContext;
 use super::executor::{Executor, TaskKey};
 use super::state::WorldState;
 use crate::NodeId;
-use crate::model::random::{DecisionKind, SCHEDULE, StreamId, StreamName, mix, scale};
+use crate::model::random::{DecisionKind, StreamId, mix, scale};
 use crate::model::timers::clock::NEVER;
 use crate::model::timers::{self, Planned};
 use crate::schedule::strategy::{Dice, Event, Kind, Lateness, Strategy};
@@ -50,7 +50,7 @@ impl Candidates {
     }
 
     pub(crate) fn new(world: &mut WorldState, strategy: Box<dyn Strategy>) -> Candidates {
-        let stream = world.chance.open(SCHEDULE, || StreamName::Schedule);
+        let stream = world.schedule_stream();
         let lateness = match strategy.lateness() {
             Lateness::Any => None,
             Lateness::AtMost(nanos) => Some(nanos),
@@ -254,6 +254,18 @@ pub(crate) fn pick(context: &ThreadContext) -> Option<Option<TaskKey>> {
 /// Takes the chosen planned event and its time.
 pub(crate) fn take(context: &ThreadContext) -> Option<(u64, Planned)> {
     context.candidates.borrow_mut().as_mut()?.chosen.take()
+}
+
+/// Changes to the schedule for which the last step has stopped the main loop. Returns whether there is one.
+pub(crate) fn begin_next_schedule(context: &ThreadContext) -> bool {
+    let world = &mut *context.world.borrow_mut();
+    let Some(schedule) = world.executables.next_schedule.take() else { return false };
+    world.schedule = schedule;
+    let candidates = schedule.strategy().map(|strategy| Candidates::new(world, strategy));
+    context.has_strategy.set(candidates.is_some());
+    context.candidates.replace(candidates);
+    context.stop.set(!world.findings.is_empty());
+    true
 }
 
 /// Hands over to the default schedule: from now on events happen at their times, in the default order.

@@ -73,11 +73,27 @@ pub(crate) struct Accounts {
     pub(crate) own_time: Option<Duration>,
     /// The loops in which threads pause.
     pub(crate) loops: Vec<EndlessLoop>,
+    /// Called before each turn of a thread, when a snapshot can be taken.
+    pub(crate) before_turn: Option<fn()>,
+    pub(crate) is_branch: bool,
+    /// By how much the shortest sleeps end late.
+    pub(crate) nap_delay: Duration,
+    /// The schedule that takes over after the running step.
+    pub(crate) next_schedule: Option<crate::Schedule>,
 }
 
 impl Accounts {
     pub(crate) const fn new() -> Accounts {
         let report = Report { exceeded: None, absent: Vec::new(), usage: Vec::new(), endless_loop: None };
-        Accounts { report, time_limit: None, own_time: None, loops: Vec::new() }
+        Accounts {
+            report,
+            time_limit: None,
+            own_time: None,
+            loops: Vec::new(),
+            before_turn: None,
+            is_branch: false,
+            nap_delay: Duration::ZERO,
+            next_schedule: None,
+        }
     }
 }

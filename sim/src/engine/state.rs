@@ -274,12 +274,18 @@ impl WorldState {
             _ if ready < 2 => 0,
             // `Random`, or a strategy that has handed over.
             _ => {
-                if self.schedule_stream == StreamId::NONE {
-                    self.schedule_stream = self.chance.open(SCHEDULE, || StreamName::Schedule);
-                }
-                self.chance.below(self.schedule_stream, DecisionKind::Task, ready as u64) as usize
+                let stream = self.schedule_stream();
+                self.chance.below(stream, DecisionKind::Task, ready as u64) as usize
             }
         }
+    }
+
+    #[inline(always)]
+    pub(crate) fn schedule_stream(&mut self) -> StreamId {
+        if self.schedule_stream == StreamId::NONE {
+            self.schedule_stream = self.chance.open(SCHEDULE, || StreamName::Schedule);
+        }
+        self.schedule_stream
     }
 
     /// Continues the stream `world/schedule` after the end of a strategy's control.

@@ -23,6 +23,8 @@
 //!
 //! A call or a flag that is not simulated is refused with a finding that names it.
 
+#[doc(hidden)]
+pub mod branch;
 pub(crate) mod exec;
 pub(crate) mod options;
 

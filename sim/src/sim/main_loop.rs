@@ -17,8 +17,12 @@ use crate::{NodeId, guard, world};
 /// Runs the world until `main` completes or the run must stop. Panics unwind to here, so that no poll pays for
 /// catching them. `main` has no type parameter, so that this module is compiled only once.
 pub(super) fn drive(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, limits: Limits) {
-    while let Err(payload) = catch_unwind(AssertUnwindSafe(|| turn(context, main.as_mut(), limits))) {
-        panicked(context, payload);
+    loop {
+        match catch_unwind(AssertUnwindSafe(|| turn(context, main.as_mut(), limits))) {
+            Ok(()) if candidates::begin_next_schedule(context) => {}
+            Ok(()) => return,
+            Err(payload) => panicked(context, payload),
+        }
         if context.stop.get() {
             return;
         }

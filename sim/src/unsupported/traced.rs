@@ -18,3 +18,27 @@ pub(crate) fn check() -> Result<(), String> {
 pub(crate) fn start(_: NodeId, _: &Rc<Handle>) -> Pin<Box<dyn Runnable>> {
     Box::pin(futures::future::maybe_done(async { found(FindingKind::Refused, WHY.to_owned(), None) }))
 }
+
+/// A stopped world from which branches continue. There is none on this platform.
+pub enum Snapshot {}
+
+#[doc(hidden)]
+impl Snapshot {
+    pub fn take() -> std::io::Result<Snapshot> {
+        Err(std::io::Error::other(WHY))
+    }
+
+    pub fn processor_time(&self) -> std::time::Duration {
+        match *self {}
+    }
+
+    pub fn fork(&self) -> std::io::Result<Option<i32>> {
+        match *self {}
+    }
+
+    pub fn reap(&self, _: Option<i32>) {}
+
+    pub fn exit_branch() -> ! {
+        unreachable!("{WHY}")
+    }
+}

@@ -66,6 +66,12 @@ impl World {
         CONTEXT.with(|context| context.candidates.borrow_mut().iter_mut().for_each(|it| it.shorten_delays()));
     }
 
+    /// Lets the shortest sleeps of executables last up to this much longer while their node waits for work.
+    #[doc(hidden)]
+    pub fn prolong_naps(self, delay: Duration) {
+        with_world(|world| world.executables.nap_delay = delay);
+    }
+
     /// Spawns a task on a node, as the node's own code would. Does nothing if the node is down.
     #[track_caller]
     pub fn spawn_on<F>(self, node: NodeId, future: F) -> JoinHandle<F::Output>

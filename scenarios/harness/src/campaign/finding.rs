@@ -14,8 +14,8 @@ use crate::outcome::{Outcome, is_default};
 use crate::support::inputs::{self, Hashes};
 use crate::support::streams::STYLE;
 
-/// The format of findings. In format 1 no storm had episodes; the keys are the same.
-const FORMAT: u32 = 2;
+/// The format of findings. In format 1 no storm had episodes, and until format 2 each seed had its own start.
+const FORMAT: u32 = 3;
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -101,6 +101,9 @@ impl Finding {
         let mut overrides = self.overrides.clone();
         if self.format == 1 {
             overrides.calm(STYLE.to_string());
+        }
+        if self.format < 3 && crate::run::catalog::is_story_file(&self.story) {
+            overrides.calm(crate::run::start::SHARED_START);
         }
         Unit { overrides, until_ns: self.until_ns, ..unit }
     }

@@ -26,6 +26,7 @@
 //! | `campaign/state.rs` | marks the run as done |
 
 mod batch;
+mod blocks;
 mod corpus;
 mod exit_status;
 mod finding;
@@ -236,18 +237,22 @@ impl Campaign {
     /// Runs every seed of the plan that is not done, until the plan's time is over.
     pub(crate) fn run(&mut self, pool: &mut Pool, report: Report<'_>) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
-        let mut open = self.state.open_runs();
+        let starts = Vec::from_iter(find_stories(&plan, &self.stories)?.iter().map(|it| it.seeds_per_start));
+        let open = self.state.open_runs().map_while(|n| {
+            let (story, seed) = plan.run(n)?;
+            let unit =
+                Unit::new(&plan.stories[story], seed, plan.bug.as_deref()).under(plan.schedule.of(seed));
+            Some(Unit { tag: usize::try_from(n).ok()?, may_branch: starts[story].is_some(), ..unit })
+        });
+        let mut blocks = blocks::Blocks::new(open, starts.iter().flatten().copied().max().unwrap_or(1));
         let clock = CpuClock::start(pool, self.state.cpu_ms);
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
-        let mut next = || {
+        let mut next = |worker| {
             let is_over = plan.is_over(campaign.borrow().state.elapsed());
             if is_over || failed.borrow().is_some() {
                 return None;
             }
-            let n = open.next()?;
-            let (story, seed) = plan.run(n)?;
-            let unit = Unit::new(&plan.stories[story], seed, plan.bug.as_deref());
-            Some(Unit { tag: usize::try_from(n).ok()?, ..unit.under(plan.schedule.of(seed)) })
+            blocks.next(worker)
         };
         let mut done = |unit: &Unit, outcome: Outcome| {
             // After an error nothing is counted: when the campaign is resumed, it repeats these runs.
@@ -260,7 +265,7 @@ impl Campaign {
                 *failed.borrow_mut() = Some(error);
             }
         };
-        pool.drive(&mut next, &mut done)?;
+        pool.drive_by_worker(&mut next, &mut done)?;
         failed.into_inner().map_or(Ok(()), Err)
     }
 

@@ -14,6 +14,7 @@ use super::process::{EXIT_TIMEOUT, Event, Worker};
 use super::program;
 use crate::outcome::{Outcome, Verdict};
 use crate::run::Unit;
+use crate::run::costs::Costs;
 use crate::support::terminal::print_note;
 use crate::support::wall::Stopwatch;
 
@@ -96,12 +97,28 @@ impl Pool {
         self.cpu_seconds.clone()
     }
 
+    /// Returns what executables have cost in the present workers.
+    pub(crate) fn costs(&self) -> Costs {
+        let mut costs = Costs::default();
+        self.workers.values().for_each(|worker| costs.add(&worker.costs));
+        costs
+    }
+
     /// Runs the units that `next` returns, until it returns `None` and every unit has an outcome.
     ///
     /// `next` is called again after each outcome, so it may return another unit after `None`.
     pub fn drive(
         &mut self,
         next: &mut dyn FnMut() -> Option<Unit>,
+        done: &mut dyn FnMut(&Unit, Outcome),
+    ) -> io::Result<()> {
+        self.drive_by_worker(&mut |_| next(), done)
+    }
+
+    /// Like [`drive`](Pool::drive), but `next` gets the id of the worker that will run the unit.
+    pub(super) fn drive_by_worker(
+        &mut self,
+        next: &mut dyn FnMut(u64) -> Option<Unit>,
         done: &mut dyn FnMut(&Unit, Outcome),
     ) -> io::Result<()> {
         loop {
@@ -125,7 +142,7 @@ impl Pool {
     }
 
     /// Gives units to the workers that hold the fewest. Starts another worker before a unit has to wait.
-    fn assign(&mut self, next: &mut dyn FnMut() -> Option<Unit>) -> io::Result<()> {
+    fn assign(&mut self, next: &mut dyn FnMut(u64) -> Option<Unit>) -> io::Result<()> {
         if self.retrying.is_some() || !self.to_retry.is_empty() {
             return self.assign_retry();
         }
@@ -138,7 +155,8 @@ impl Pool {
                 Some((units, id)) if units < UNITS_PER_WORKER => Some(id),
                 _ => return Ok(()),
             };
-            let Some(unit) = self.returned.pop_front().or_else(&mut *next) else { return Ok(()) };
+            let id = chosen.unwrap_or(self.started + 1);
+            let Some(unit) = self.returned.pop_front().or_else(|| next(id)) else { return Ok(()) };
             let chosen = chosen.map_or_else(|| self.start_worker(), Ok)?;
             if let Some(worker) = self.workers.get_mut(&chosen) {
                 worker.give(unit)?;

@@ -20,6 +20,9 @@ pub(super) const HUNG: &str = "hung ";
 /// A worker sends this, followed by milliseconds, when the run in progress has another timeout than its [`Limits`].
 pub(super) const TIMEOUT: &str = "timeout ";
 
+/// A worker sends this, followed by JSON, before the outcome of a campaign's run of executables.
+pub(super) const COSTS: &str = "costs ";
+
 /// Ends the line on stderr after which the output of the next run follows. It does not contain [`MARK`],
 /// since the code under test may redirect both streams into one pipe.
 pub(super) const RUN_BEGINS: &str = "\u{2}stormglass begins";

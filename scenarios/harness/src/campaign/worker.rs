@@ -14,9 +14,10 @@ use stormglass_sim::chance::DecisionListener;
 use stormglass_sim::{guard, mutant};
 
 use super::limits::Limits;
-use super::protocol::{HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
+use super::protocol::{COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use super::relay::Relay;
 use crate::outcome::{Outcome, Verdict, Violation};
+use crate::run::branch::Trunks;
 use crate::run::catalog::Catalog;
 use crate::run::fork::{self, Forks};
 use crate::run::way::{self, Attempt, Way};
@@ -48,10 +49,12 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     let stories = stories.clone();
     let begun = Arc::new(InProgress::default());
     let checked = begun.clone();
+    let trunks = Arc::new(Mutex::new(Trunks::default()));
+    let used = trunks.clone();
     let thread = |name: &str| std::thread::Builder::new().name(name.into());
     let started = thread("timeout")
         .spawn(move || check_time(&checked))
-        .and_then(|_| thread("runner").spawn(move || work(&stories, &queue, &begun, limits)));
+        .and_then(|_| thread("runner").spawn(move || work(&stories, &queue, &begun, &used, limits)));
     if let Err(error) = started {
         return Err(CommandError::Internal(format!("a worker could not start its thread: {error}")));
     }
@@ -69,6 +72,8 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
             }
         }
     }
+    // Their processes would end anyway, but their time would count for no parent.
+    drop(trunks.try_lock().map(|mut trunks| std::mem::take(&mut *trunks)));
     std::process::exit(0)
 }
 
@@ -88,11 +93,18 @@ fn check_time(in_progress: &InProgress) -> ! {
     }
 }
 
-fn work(stories: &Catalog, queue: &Receiver<Unit>, in_progress: &InProgress, limits: Limits) {
+fn work(
+    stories: &Catalog,
+    queue: &Receiver<Unit>,
+    in_progress: &InProgress,
+    trunks: &Mutex<Trunks>,
+    limits: Limits,
+) {
     let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
     let mut state = State { limits, has_run_worlds: false, relay: None, relayed_seconds: 0.0 };
     for (nth, unit) in (0..).zip(queue) {
-        let (before, of_children) = (cpu_time(), guard::processor_time_of_children());
+        let mut trunks = trunks.lock().unwrap_or_else(PoisonError::into_inner);
+        let (before, of_children) = (cpu_time(), guard::processor_time_of_children() + trunks.held_time());
         let timeout =
             limits.timeout.or_else(|| stories.story_of(&unit).ok()?.timeout).unwrap_or(limits.timeout());
         if timeout != limits.timeout() {
@@ -107,6 +119,11 @@ fn work(stories: &Catalog, queue: &Receiver<Unit>, in_progress: &InProgress, lim
             _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
         }
         let answer = catch_unwind(AssertUnwindSafe(|| {
+            let story = unit.may_branch.then(|| stories.story_of(&unit).ok()).flatten();
+            if let Some(attempt) = story.and_then(|story| trunks.run(&story, &unit)) {
+                state.has_run_worlds = true;
+                return send_costs(&unit, attempt).outcome;
+            }
             run(stories, &unit, Some(&mut state).filter(|_| !limits.any_addresses))
         }))
         .unwrap_or_else(|panic| {
@@ -114,7 +131,9 @@ fn work(stories: &Catalog, queue: &Receiver<Unit>, in_progress: &InProgress, lim
             unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
         });
         set(None);
-        let seconds = (cpu_time() - before + guard::processor_time_of_children() - of_children).as_secs_f64()
+        let after = cpu_time() + guard::processor_time_of_children() + trunks.held_time();
+        drop(trunks);
+        let seconds = after.saturating_sub(before + of_children).as_secs_f64()
             + std::mem::take(&mut state.relayed_seconds);
         let text = serde_json::to_string(&(seconds, answer))
             .unwrap_or_else(|error| format!("{{\"unwritable\":\"{error}\"}}"));
@@ -239,7 +258,16 @@ fn attempt(story: &Story, unit: &Unit, way: Way) -> Attempt {
     {
         return cannot_write("the trace is written", path, &error);
     }
-    ran.attempt
+    send_costs(unit, ran.attempt)
+}
+
+/// Tells the parent which programs have taken the time of one run among many.
+fn send_costs(unit: &Unit, attempt: Attempt) -> Attempt {
+    if unit.may_branch && !attempt.costs.is_empty() {
+        // If the parent is gone, the reading thread ends the process.
+        _ = serde_json::to_string(&attempt.costs).map(|costs| send(&format!("{COSTS}{costs}")));
+    }
+    attempt
 }
 
 /// Writes the processor time of this process, which made only one run, and the mutants that the run reached.

@@ -69,7 +69,9 @@ impl Determinism {
             self.try_out(program, &units)?;
         }
         let progress = Progress::new(Some(((1 + others.len()) * units.len()) as u64));
-        let first = self.pass(None, &units, &progress)?;
+        // Only the first pass branches, as a campaign does.
+        let branches = Vec::from_iter(units.iter().map(|unit| Unit { may_branch: true, ..unit.clone() }));
+        let first = self.pass(None, &branches, &progress)?;
         // In reverse order and in new processes: this also shows state that a process keeps from one seed to
         // the next.
         units.reverse();

@@ -185,5 +185,8 @@ fn run(campaign: &mut Campaign, pool: &mut Pool) -> Result<(), CommandError> {
             progress.step_and(|| report::standing(tallies, Some(elapsed)));
             Ok(())
         }
-    })
+    })?;
+    drop(progress);
+    pool.costs().describe().into_iter().for_each(print_note);
+    Ok(())
 }

@@ -34,12 +34,13 @@ pub fn repeats(workers: Workers, unit: &Unit, first: &Outcome) -> Result<bool, C
     Ok(false)
 }
 
-/// Runs the first seed of each story file of a campaign twice. Returns whether all have repeated.
+/// Runs the first seed of each story file of a campaign as a branch and alone. Returns whether all have repeated.
 pub(super) fn story_files_repeat(workers: Workers, plan: &Plan) -> Result<bool, CommandError> {
     let mut all = true;
     for story in plan.stories.iter().filter(|story| is_story_file(story)) {
         let unit = Unit::new(story, plan.from, None);
-        all &= repeats(workers, &unit, &workers.one().run_all(vec![unit.clone()])?[0])?;
+        let branch = workers.one().run_all(vec![Unit { may_branch: true, ..unit.clone() }])?.remove(0);
+        all &= repeats(workers, &unit, &branch)?;
     }
     Ok(all)
 }

@@ -194,7 +194,7 @@ impl Estimator<'_> {
                     let mut overrides = self.unit.overrides.clone();
                     overrides.redraws.retain(|redraw| redraw.after < kept);
                     overrides.redraws.push(Redraw { after: kept, salt });
-                    Unit { overrides, ..self.unit.clone() }
+                    Unit { overrides, may_branch: true, ..self.unit.clone() }
                 })
                 .collect();
             let outcomes = self.pool.run_all(units.clone())?;

@@ -46,7 +46,7 @@ impl Forks<'_> {
     ///
     /// Such a panic differs from others only by its text, so an experiment decides. The run is repeated with a runtime that never
     /// runs, and without. Nothing else differs between these two, so if only one has the panic, the code has asked for the runtime.
-    pub(crate) fn examine(self, Attempt { outcome, may_need_runtime }: Attempt) -> Outcome {
+    pub(crate) fn examine(self, Attempt { outcome, may_need_runtime, .. }: Attempt) -> Outcome {
         if !may_need_runtime {
             return outcome;
         }

@@ -1,9 +1,12 @@
 //! Runs one story with one seed, and determines the [`Outcome`].
 
+pub(crate) mod branch;
 mod caller;
 pub(crate) mod catalog;
+pub(crate) mod costs;
 pub(crate) mod fork;
 mod limits;
+pub(crate) mod start;
 pub(crate) mod waits;
 pub(crate) mod way;
 
@@ -22,6 +25,7 @@ use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
+use self::start::Course;
 use self::way::{Attempt, Way};
 use crate::outcome::{Outcome, Tested, Verdict, Violation};
 use crate::story::Story;
@@ -76,6 +80,9 @@ pub struct Unit {
     /// Whether a run that turns out to need threads ends there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_first_attempt: bool,
+    /// Whether similar units follow, so that a snapshot pays.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_branch: bool,
     /// The fork that the run needs, if another worker has found that out and passes it on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<Fork>,
@@ -157,10 +164,11 @@ pub(crate) fn on_fresh_thread(
 ) -> Completed {
     let (story, unit) = (story.clone(), unit.clone());
     let is_traced = unit.trace.is_some();
+    let seed = Course::shared(&story, &unit).map_or(unit.seed, |start| start.seed);
     let run = move || {
-        guard::on_fresh_thread(unit.seed, STACK, move || {
+        guard::on_fresh_thread(seed, STACK, move || {
             perform(&story, &unit, &way, |config| {
-                Sim::with(Seed(unit.seed), Config { witness: listener, ..config })
+                Sim::with(Seed(seed), Config { witness: listener, ..config })
             })
         })
     };
@@ -181,10 +189,11 @@ pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (Outcome, Ru
 
 fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -> Sim) -> Completed {
     guard::refuse_files();
-    let record = Rc::new(RefCell::new(Record::default()));
-    let schedule = story.schedule(unit.schedule);
+    let own = Course::of(story, unit);
+    let start = Course::shared(story, unit);
+    let record = Rc::new(RefCell::new(Record::new(own, start.is_some())));
     let config = Config {
-        schedule,
+        schedule: start.unwrap_or(own).schedule,
         overrides: unit.overrides.clone(),
         trace: unit.trace.is_some(),
         max_time: Some(story.time_limit()),
@@ -195,7 +204,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
-    let (seed, bug, shared) = (unit.seed, unit.bug.clone(), record.clone());
+    let (bug, shared) = (unit.bug.clone(), record.clone());
     let mut sim = new_sim(config);
     sim.without_backtraces();
     if unit.traces_packets {
@@ -207,7 +216,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     if let Some(folder) = &unit.cores {
         process::write_cores_to(folder);
     }
-    let mut ran = way.run(&mut sim, |world| story.run(Stage::new(world, Seed(seed), bug, shared)));
+    let mut ran = way.run(&mut sim, |world| story.run(Stage::new(world, bug, shared)));
     let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
     let executables = sim.executables();
     let mut tested = Tested::of(&sim.activity());
@@ -216,10 +225,12 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     waits::add(&sim, &mut ran, is_stalled, unit.trace.is_some());
     drop(sim);
     let record_of_checks = record.clone();
-    let record = std::mem::take(&mut *record.borrow_mut());
+    let course = record.borrow().course;
+    let mut record = record.replace(Record::new(course, false));
+    record.final_checks.retain(|_| !branch::is_abandoned());
 
-    let mut outcome = outcome(story.name(), unit.seed, unit.bug.clone(), &ran);
-    outcome.schedule = schedule;
+    let mut outcome = outcome(story.name(), course.seed, unit.bug.clone(), &ran);
+    outcome.schedule = course.schedule;
     // The world notices the cut-off only at its next event, which is later.
     outcome.at_ns = outcome.at_ns.min(unit.until_ns.unwrap_or(u64::MAX));
     outcome.weather = record.weather;
@@ -247,7 +258,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
         trace.extend(order_line(&found, outcome.at_ns).bytes());
     }
     Completed {
-        attempt: Attempt::new(outcome, way),
+        attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, way) },
         trace: ran.trace,
         endless_loop: executables.endless_loop,
     }

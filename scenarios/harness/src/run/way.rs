@@ -58,6 +58,7 @@ pub(crate) struct Attempt {
     pub(crate) outcome: Outcome,
     /// Whether it has ended by a panic on the thread of the world, which may be that of tokio without a runtime.
     pub(crate) may_need_runtime: bool,
+    pub(crate) costs: super::costs::Costs,
 }
 
 impl Attempt {
@@ -77,13 +78,13 @@ impl Attempt {
         if needs.kernel && is_refused {
             return ask_for_threads(outcome).into();
         }
-        Attempt { outcome, may_need_runtime: needs.has_panicked && is_panic }
+        Attempt { may_need_runtime: needs.has_panicked && is_panic, ..outcome.into() }
     }
 }
 
 impl From<Outcome> for Attempt {
     fn from(outcome: Outcome) -> Attempt {
-        Attempt { outcome, may_need_runtime: false }
+        Attempt { outcome, may_need_runtime: false, costs: Default::default() }
     }
 }
 

@@ -174,7 +174,7 @@ impl WorkerCandidates {
     }
 
     fn unit(&self, overrides: &Overrides) -> Unit {
-        Unit { overrides: overrides.clone(), ..self.unit.clone() }
+        Unit { overrides: overrides.clone(), may_branch: self.locate.is_some(), ..self.unit.clone() }
     }
 
     /// Runs a unit with a record of its decisions, unless that has just been done.

@@ -209,6 +209,9 @@ impl<'a> Search<'a> {
             return Ok(true);
         }
         let mut overrides = Overrides::default();
+        overrides
+            .calm_streams
+            .extend(self.overrides.calm_streams.get(crate::run::start::SHARED_START).cloned());
         for decision in &self.decisions {
             overrides.calm(decision.stream.clone());
             if decision.value != decision.calm {

@@ -40,6 +40,8 @@ pub struct Story {
     threads: Threads,
     /// The processor time of a run, unless `--timeout` gives another.
     pub(crate) timeout: Option<Duration>,
+    /// The number of consecutive seeds with one start; `None` if the world cannot be branched.
+    pub(crate) seeds_per_start: Option<u64>,
     run: Run,
 }
 
@@ -88,6 +90,7 @@ impl Story {
             epoch: Config::default().epoch,
             threads: Threads::AsNeeded,
             timeout: None,
+            seeds_per_start: None,
             run,
         }
     }
@@ -135,6 +138,13 @@ impl Story {
     /// Sets the processor time after which a run is ended, unless `--timeout` gives another.
     pub fn timeout(self, timeout: Duration) -> Story {
         Story { timeout: Some(timeout), ..self }
+    }
+
+    /// Declares that all nodes are executables, so that runs may branch. This many consecutive seeds have the same run until
+    /// [`Stage::end_shared_start`].
+    #[doc(hidden)]
+    pub fn branches(self, seeds_per_start: u64) -> Story {
+        Story { seeds_per_start: Some(seeds_per_start), ..self }
     }
 
     pub(crate) fn with_threads(self, threads: Threads) -> Story {

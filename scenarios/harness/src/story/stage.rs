@@ -6,9 +6,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
+use serde::{Deserialize, Serialize};
 use stormglass_checker::{Counterexample, Model};
 use stormglass_sim::task::JoinHandle;
-use stormglass_sim::{NodeId, Seed, World};
+use stormglass_sim::{NodeId, Schedule, Seed, World};
 
 use crate::outcome::{EventCounts, Verdict, Violation};
 use crate::story::history::History;
@@ -28,9 +29,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The number of lies that the outcome of a run lists.
 const MAX_LISTED_LIES: usize = 20;
 
+/// What decides a run, or its start, besides overrides.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Course {
+    pub(crate) seed: u64,
+    pub(crate) schedule: Schedule,
+}
+
 /// What a story has recorded, for the outcome of the run.
 #[derive(Default)]
 pub(crate) struct Record {
+    pub(crate) course: Course,
+    /// Whether other seeds have had the same run so far.
+    pub(crate) shares_start: bool,
     pub(crate) violation: Option<(Verdict, Violation)>,
     /// Why the run is inconclusive, if it is.
     pub(crate) inconclusive: Option<String>,
@@ -51,6 +62,12 @@ pub(crate) struct Record {
     describe_wait: Vec<DescribeWait>,
 }
 
+impl Record {
+    pub(crate) fn new(course: Course, shares_start: bool) -> Record {
+        Record { course, shares_start, ..Record::default() }
+    }
+}
+
 struct Client {
     name: String,
     task: JoinHandle<()>,
@@ -61,14 +78,13 @@ struct Client {
 #[derive(Clone)]
 pub struct Stage {
     world: World,
-    seed: Seed,
     bug: Option<Rc<str>>,
-    pub(super) record: Rc<RefCell<Record>>,
+    pub(crate) record: Rc<RefCell<Record>>,
 }
 
 impl Stage {
-    pub(crate) fn new(world: World, seed: Seed, bug: Option<String>, record: Rc<RefCell<Record>>) -> Stage {
-        Stage { world, seed, bug: bug.map(Into::into), record }
+    pub(crate) fn new(world: World, bug: Option<String>, record: Rc<RefCell<Record>>) -> Stage {
+        Stage { world, bug: bug.map(Into::into), record }
     }
 
     /// Returns the world: nodes, links, faults, time.
@@ -79,7 +95,7 @@ impl Stage {
     /// Returns the seed of this run, for messages. A story makes its random decisions with the streams of the
     /// world.
     pub fn seed(&self) -> Seed {
-        self.seed
+        Seed(self.record.borrow().course.seed)
     }
 
     /// Returns the name of the planted bug, which the system switches on.

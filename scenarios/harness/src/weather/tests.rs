@@ -41,7 +41,7 @@ fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen
         .max_down(max_down);
     let outcome = Sim::new(Seed(seed)).run(|world| async move {
         let record = Rc::new(RefCell::new(Record::default()));
-        let stage = Stage::new(world, Seed(seed), None, record.clone());
+        let stage = Stage::new(world, None, record.clone());
         let servers = ["a", "b", "c"].map(|name| world.node(name, move || serve(name == "b")));
         let client = stage.client("client", async {});
         for server in servers {

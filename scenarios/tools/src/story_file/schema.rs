@@ -23,6 +23,8 @@ pub(super) struct File {
     pub(super) deadline: Option<Time>,
     /// The processor time of a run.
     pub(super) timeout: Option<Time>,
+    /// The number of consecutive seeds that have the same run until the cluster is ready.
+    pub(super) seeds_per_start: Option<std::num::NonZeroU16>,
     pub(super) date: Option<Spanned<toml::Value>>,
     /// Whether a feature of Linux that is not simulated ends the run.
     #[serde(default)]

@@ -6,6 +6,7 @@
 
 extern crate stormglass_harness as stormglass;
 
+mod branches;
 mod campaigns;
 mod causes;
 mod check_answers;
@@ -78,6 +79,7 @@ fn main() -> ExitCode {
         dying::TESTS,
         executables::TESTS,
         flaky::TESTS,
+        branches::TESTS,
         phases::TESTS,
         tested::TESTS,
         findings::TESTS,

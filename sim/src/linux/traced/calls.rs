@@ -28,6 +28,12 @@ impl Thread {
         self.space.apply_limits(&self.process)?;
         self.before_call(call.number).await;
         self.catch_up(call).await;
+        // The time so far is that of the program that is replaced.
+        if call.number == libc::SYS_execve
+            && let Some(limit) = self.measure()
+        {
+            return Err(End::Exceeds(limit));
+        }
         let space = self.space.clone();
         let memory = Recorder::new(&space, call);
         let result = match call.number {
@@ -137,10 +143,15 @@ impl Thread {
                 memory.put(b, &self.leftovers.robust_list)?;
                 memory.put(c, &size_of::<[u64; 3]>()).map(|()| 0)
             }
-            _ => match self.caller(memory).call(call).await {
-                Err(Failure::Native) => memory.change(call.number, call.arguments),
-                result => result,
-            },
+            _ => {
+                let _working = self.machine.naps.begin(call);
+                let value = match self.caller(memory).call(call).await {
+                    Err(Failure::Native) => memory.change(call.number, call.arguments),
+                    result => result,
+                }?;
+                self.prolong_nap(call).await;
+                Ok(value)
+            }
         }
     }
 

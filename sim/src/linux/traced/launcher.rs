@@ -48,7 +48,7 @@ fn unavailable<T>(why: &str, failure: Failure) -> Result<T> {
     refuse(format!("this host cannot run executables as nodes: {why} ({})", describe(failure)))
 }
 
-fn memory_file(name: &CStr) -> Result<File> {
+pub(super) fn memory_file(name: &CStr) -> Result<File> {
     // SAFETY: a valid name. Nothing else owns the new descriptor.
     unsafe {
         let number = call(libc::SYS_memfd_create, [name.as_ptr() as u64, libc::MFD_CLOEXEC.into()])?;

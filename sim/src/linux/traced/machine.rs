@@ -16,6 +16,7 @@ use super::describe;
 use super::jobs::{Job, NewSession};
 use super::launcher::Launcher;
 use super::loader::{Command, plan};
+use super::naps::Naps;
 use super::pace::Load;
 use super::preemption::{Sightings, Stalls};
 use super::space::Space;
@@ -43,6 +44,7 @@ pub(super) struct Machine {
     pub(super) load: Load,
     pub(super) stalls: Option<Stalls>,
     pub(super) sightings: Sightings,
+    pub(super) naps: Naps,
     /// The absent features that each process has met, or a child of it that has failed.
     absent: RefCell<BTreeMap<libc::pid_t, BTreeSet<String>>>,
     spaces: RefCell<Vec<Weak<Space>>>,
@@ -162,6 +164,7 @@ impl Machine {
             load: Load::default(),
             stalls: Stalls::new(node, program),
             sightings: Sightings::default(),
+            naps: Naps::default(),
             absent: RefCell::default(),
             spaces: RefCell::default(),
             first: first.clone(),
@@ -172,6 +175,7 @@ impl Machine {
             is_down: Cell::new(false),
         });
         handle.machine.replace(Some(Rc::<Machine>::downgrade(&machine)));
+        super::snapshot::register(&machine);
         let thread = Thread::first(&machine, first.clone())?;
         thread.space.tracee.get_vectors(&mut machine.initial_vectors.borrow_mut())?;
         machine.spawn(first, Box::pin(run_first(thread, handle.clone())));
@@ -246,6 +250,7 @@ impl Machine {
     }
 
     fn poll(&self, task: &Rc<Task>, cx: &mut Context<'_>) -> Poll<()> {
+        with_world(|world| world.executables.before_turn).inspect(|hook| hook());
         task.waker.get_or_init(|| cx.waker().clone());
         let mut slot = task.future.borrow_mut();
         let Some(future) = &mut *slot else { return Poll::Ready(()) };
@@ -259,6 +264,7 @@ impl Machine {
             self.tasks.borrow_mut().retain(|other| !Rc::ptr_eq(other, task));
         }
         drop(slot);
+        self.naps.end_turn();
         // A write may be waiting for room.
         self.deliver_output();
         match std::task::ready!(poll) {

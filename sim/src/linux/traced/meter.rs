@@ -40,9 +40,14 @@ fn read_clock(clock: libc::clockid_t) -> Duration {
     Duration::new(time[0], time[1] as u32)
 }
 
+pub(super) fn processor_time(tracee: &Tracee) -> Duration {
+    // The id of the clock of a process.
+    read_clock(!tracee.pid() << 3 | 2)
+}
+
 /// Returns the sum of some sizes in a file of the real `/proc`, in bytes; `None` if one is missing.
 fn sizes(tracee: &Tracee, file: &str, labels: &[&str]) -> Option<u64> {
-    let text = std::fs::read_to_string(format!("/proc/{}/{file}", tracee.pid)).ok()?;
+    let text = std::fs::read_to_string(format!("/proc/{}/{file}", tracee.pid())).ok()?;
     let size = |label: &&str| {
         text.lines().find_map(|line| line.strip_prefix(label)?.strip_suffix("kB")?.trim().parse::<u64>().ok())
     };
@@ -50,6 +55,12 @@ fn sizes(tracee: &Tracee, file: &str, labels: &[&str]) -> Option<u64> {
 }
 
 impl Meter {
+    /// Continues with a copy of the process, whose processor time begins at zero.
+    pub(super) fn restart(&self) {
+        self.time.take();
+        self.memory_read_at.take();
+    }
+
     /// Makes the next sample read the memory.
     pub(super) fn expire(&self) {
         self.memory.set(0);
@@ -73,8 +84,7 @@ impl Thread {
     /// Charges the time since the last sample to this thread's program. Describes a limit that is exceeded.
     pub(super) fn measure(&self) -> Option<String> {
         let (meter, tracee) = (&self.space.meter, &self.space.tracee);
-        // The second id is that of the processor time of a process.
-        let (own, time) = (read_clock(libc::CLOCK_THREAD_CPUTIME_ID), read_clock(!tracee.pid << 3 | 2));
+        let (own, time) = (read_clock(libc::CLOCK_THREAD_CPUTIME_ID), processor_time(tracee));
         let reads_memory = meter.memory.get() == 0 || time >= meter.memory_read_at.get() + MEMORY_INTERVAL;
         if reads_memory {
             meter.memory_read_at.set(time);
@@ -123,6 +133,9 @@ impl Thread {
             sizes(&it.tracee, "smaps_rollup", &["Pss_Anon:", "Pss_Shmem:", "SwapPss:"])
                 .unwrap_or(it.meter.memory.get())
         });
-        spaces.iter().map(|it| it.meter.memory.get()).sum::<u64>() > limit && shares.sum::<u64>() > limit
+        // A branch also shares pages with its snapshot, so only a run from the start can tell.
+        let is_branch = with_world(|world| world.executables.is_branch);
+        spaces.iter().map(|it| it.meter.memory.get()).sum::<u64>() > limit
+            && (is_branch || shares.sum::<u64>() > limit)
     }
 }

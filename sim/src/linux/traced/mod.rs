@@ -4,10 +4,11 @@
 //! | --- | --- |
 //! | [`launcher`], [`tracee`], [`image`], [`pinning`], [`meter`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
-//! | [`thread`], [`calls`], [`pace`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which take turns in them |
+//! | [`thread`], [`calls`], [`pace`], [`naps`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which take turns in them |
 //! | [`preemption`] | stalls of threads, between instructions and at calls |
 //! | [`processor`] | the instructions whose results depend on the host |
 //! | [`machine`], [`streams`], [`cores`] | one start of a node |
+//! | [`snapshot`], [`maps`] | copies of a running world |
 
 mod calls;
 mod clock;
@@ -20,13 +21,16 @@ mod layout;
 mod life;
 mod loader;
 mod machine;
+mod maps;
 mod meter;
+mod naps;
 mod pace;
 mod pinning;
 mod preemption;
 mod processor;
 mod raw;
 mod record;
+mod snapshot;
 mod space;
 mod spin;
 mod stack;
@@ -35,6 +39,7 @@ mod thread;
 mod tracee;
 
 pub(crate) use machine::start;
+pub use snapshot::Snapshot;
 
 use std::rc::Rc;
 

@@ -2,7 +2,7 @@
 //! several times slower.
 #![expect(unsafe_code, reason = "system calls")]
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 
 use super::raw::call;
@@ -12,7 +12,7 @@ type Set = [u64; 16];
 
 /// Pins a thread, and the processes that it starts, until it is dropped.
 pub(super) struct Pinned {
-    tid: u64,
+    tid: Cell<u64>,
     before: Set,
 }
 
@@ -29,15 +29,30 @@ impl Pinned {
     }
 
     fn new() -> Result<Pinned> {
-        let (mut before, mut processor) = (Set::default(), 0_u32);
-        // SAFETY: room for a set and for a number.
-        let tid = unsafe {
-            call(libc::SYS_sched_getaffinity, [0, size_of::<Set>() as u64, before.as_mut_ptr() as u64])?;
+        let mut before = Set::default();
+        // SAFETY: room for a set.
+        unsafe {
+            call(libc::SYS_sched_getaffinity, [0, size_of::<Set>() as u64, before.as_mut_ptr() as u64])
+        }?;
+        let pinned = Pinned { tid: Cell::new(0), before };
+        pinned.pin(&[]).map(|()| pinned)
+    }
+
+    /// Pins this thread and some processes to the processor on which it is now.
+    pub(super) fn pin(&self, processes: &[libc::pid_t]) -> Result<()> {
+        let mut processor = 0_u32;
+        // SAFETY: room for a number.
+        unsafe {
+            self.tid.set(call(libc::SYS_gettid, [])? as u64);
             call(libc::SYS_getcpu, [&raw mut processor as u64])?;
-            call(libc::SYS_gettid, [])? as u64
-        };
-        set(tid, &std::array::from_fn(|word| u64::from(word as u32 == processor / 64) << (processor % 64)))?;
-        Ok(Pinned { tid, before })
+        }
+        let only = std::array::from_fn(|word| u64::from(word as u32 == processor / 64) << (processor % 64));
+        [0].iter().chain(processes).try_for_each(|pid| set(*pid as u64, &only).map(drop))
+    }
+
+    /// Lets Linux choose the processor of the thread again.
+    pub(super) fn release(&self) {
+        _ = set(self.tid.get(), &self.before);
     }
 }
 
@@ -48,6 +63,6 @@ fn set(tid: u64, set: &Set) -> Result {
 
 impl Drop for Pinned {
     fn drop(&mut self) {
-        _ = set(self.tid, &self.before);
+        self.release();
     }
 }

@@ -9,10 +9,9 @@ use super::layout::{self, Layout};
 use super::meter::Meter;
 use super::preemption::Code;
 use super::tracee::Tracee;
-use super::{PAGE, image, processor};
+use super::{PAGE, image, maps, processor, snapshot};
 use crate::linux::kernel::{
-    Arguments, Key, Memory, MemoryUse, Process, Result, ensure, errno, known_flags, memory_file_number,
-    refuse,
+    Arguments, Key, Memory, MemoryUse, Process, Result, ensure, errno, known_flags, refuse,
 };
 
 /// The floating-point and vector registers of a thread. They are out of date while its space has them.
@@ -145,7 +144,7 @@ impl Space {
                 processor::patch(&self.tracee, file as c_int, offset, &range)?;
             }
             has(libc::MAP_SHARED)
-                .then(|| Key { space: 1 << 63 | memory_file_number(file as c_int), address: offset })
+                .then(|| Key { space: 1 << 63 | snapshot::file_number(file as c_int), address: offset })
         };
         self.layout.borrow_mut().occupy(range.clone(), first);
         self.code.borrow_mut().add(range.clone(), arguments)?;
@@ -245,24 +244,6 @@ impl Space {
         pages(address, length)?;
         self.tracee.call(libc::SYS_madvise, [address, length, real as u64, 0, 0, 0])
     }
-
-    /// Returns `/proc/self/maps`, without the devices and inodes of this machine.
-    fn maps(&self) -> Option<String> {
-        let real = std::fs::read(format!("/proc/{}/maps", self.tracee.pid)).ok()?;
-        let line = |line: &str| {
-            let mut fields = line.splitn(6, ' ');
-            let head = [fields.next()?, fields.next()?, fields.next()?].join(" ");
-            let name = fields
-                .nth(2)
-                .map(str::trim_start)
-                .filter(|name| name.starts_with('/') && !name.ends_with("(deleted)"));
-            let is_stack = head.contains(&format!("-{:x} ", layout::TOP));
-            (!line.starts_with("ffffffffff")).then(|| {
-                format!("{head} 00:00 0 {}\n", if is_stack { "[stack]" } else { name.unwrap_or("") })
-            })
-        };
-        Some(String::from_utf8_lossy(&real).lines().filter_map(line).collect())
-    }
 }
 
 impl Memory for Space {
@@ -340,10 +321,6 @@ impl Memory for Space {
     }
 
     fn describe(&self, file: &str) -> Option<Vec<u8>> {
-        Some(if file == "maps" {
-            self.maps().unwrap_or_default().into()
-        } else {
-            self.auxiliary.borrow().clone()
-        })
+        Some(if file == "maps" { maps::text(&self.tracee).into() } else { self.auxiliary.borrow().clone() })
     }
 }

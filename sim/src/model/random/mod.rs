@@ -4,6 +4,7 @@
 //! decision is a keyed hash of its index. So it depends only on the seed, the name and the index, and single
 //! decisions can be overridden.
 
+mod branch;
 mod chacha;
 mod kind;
 mod listener;
@@ -46,6 +47,19 @@ struct Watched {
     points: std::collections::BTreeMap<u64, u64>,
 }
 
+impl Watched {
+    fn new(name: Rc<str>, overrides: &Overrides) -> Box<Watched> {
+        let calm = overrides.calm_streams.contains(&*name);
+        let points = overrides.points.get(&*name).cloned().unwrap_or_default();
+        Box::new(Watched { name, calm, points })
+    }
+
+    /// Applies the overrides to a decision.
+    fn value(&self, index: u64, drawn: u64, calm: u64) -> u64 {
+        self.points.get(&index).copied().unwrap_or(if self.calm { calm } else { drawn })
+    }
+}
+
 /// All random streams of a run.
 pub(crate) struct Chance {
     /// The root key, from which the keys of the streams are derived.
@@ -54,6 +68,8 @@ pub(crate) struct Chance {
     overrides: Overrides,
     record: Option<Vec<Decision>>,
     witness: Option<DecisionListener>,
+    /// The decisions so far, if the overrides may be replaced.
+    past: Option<Vec<branch::Past>>,
     /// The number of decisions until the next redraw.
     kept: u64,
     /// The number of redraws so far.
@@ -77,6 +93,7 @@ impl Chance {
             overrides,
             record: None,
             witness: None,
+            past: None,
             kept: 0,
             redrawn: 0,
             salt: [0; 2],
@@ -97,6 +114,7 @@ impl Chance {
         self.overrides = overrides;
         self.record = record.then(Vec::new);
         self.witness = witness;
+        self.past = None;
         self.salt = [0; 2];
         self.redrawn = 0;
         self.keep(0);
@@ -126,14 +144,18 @@ impl Chance {
         self.redrawn += 1;
         let points = std::mem::take(&mut self.overrides.points);
         self.overrides.calm_streams.retain(|stream| !points.contains_key(stream));
-        // Both the open streams and those opened later mix in the salt.
-        let more = chacha::first_bits(&root(salt, b"stormglass redraw\x01"), 0);
+        for watched in self.sources.iter_mut().filter_map(|source| source.watched.as_mut()) {
+            watched.points.clear();
+            watched.calm &= !points.contains_key(&*watched.name);
+        }
+        self.add_salt(&root(salt, b"stormglass redraw\x01"));
+    }
+
+    /// Changes the keys of the open streams, and of those that are opened later.
+    fn add_salt(&mut self, key: &[u32; 8]) {
+        let more = chacha::first_bits(key, 0);
         for source in &mut self.sources {
             source.key = [source.key[0] ^ more[0], source.key[1] ^ more[1]];
-            if let Some(watched) = &mut source.watched {
-                watched.points.clear();
-                watched.calm &= !points.contains_key(&*watched.name);
-            }
         }
         self.salt = [self.salt[0] ^ more[0], self.salt[1] ^ more[1]];
     }
@@ -144,12 +166,7 @@ impl Chance {
         let bits = chacha::first_bits(&self.root, id);
         let key = [bits[0] ^ self.salt[0], bits[1] ^ self.salt[1]];
         let watching = self.record.is_some() || self.witness.is_some() || !self.overrides.is_empty();
-        let watched = watching.then(|| {
-            let name = name().to_string();
-            let calm = self.overrides.calm_streams.contains(&name);
-            let points = self.overrides.points.get(&name).cloned().unwrap_or_default();
-            Box::new(Watched { name: name.into(), calm, points })
-        });
+        let watched = watching.then(|| Watched::new(name().to_string().into(), &self.overrides));
         self.sources.push(Source { key, next: 0, watched });
         StreamId(self.sources.len() as u32 - 1)
     }
@@ -190,13 +207,12 @@ impl Chance {
 
     #[cold]
     fn watched(&mut self, stream: StreamId, index: u64, kind: DecisionKind, value: u64, calm: u64) -> u64 {
+        if let Some(past) = &mut self.past {
+            past.push(branch::Past { stream, index, drawn: value, calm });
+        }
         let watched =
             self.sources[stream.0 as usize].watched.as_ref().expect("only watched streams come here");
-        let value = match watched.points.get(&index) {
-            Some(&point) => point,
-            None if watched.calm => calm,
-            None => value,
-        };
+        let value = watched.value(index, value, calm);
         if self.record.is_some() || self.witness.is_some() {
             let cause = (self.cause)();
             let (stream, kind) = (watched.name.to_string(), kind.name().to_owned());

@@ -13,9 +13,10 @@ use stormglass_sim::guard;
 
 use super::exit_status::{self, Cause, Hang};
 use super::limits::Limits;
-use super::protocol::{self, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
+use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::{Outcome, Verdict};
 use crate::run::Unit;
+use crate::run::costs::Costs;
 use crate::support::wall::Stopwatch;
 
 /// The number of lines of a worker's stderr that are kept for the witness of a run that ends its process.
@@ -88,6 +89,8 @@ pub(super) struct Worker {
     begun: u64,
     /// The sum of the processor time of all runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
+    /// What the executables of its runs have cost. With any, it may hold snapshots.
+    pub(super) costs: Costs,
 }
 
 /// What a dead worker leaves: the unit in progress with the cause of death, and the units not yet started.
@@ -130,6 +133,7 @@ impl Worker {
             output: VecDeque::new(),
             begun: 0,
             cpu_seconds,
+            costs: Costs::default(),
         })
     }
 
@@ -206,6 +210,10 @@ impl Worker {
         }
         if let Some(Ok(millis)) = message.strip_prefix(TIMEOUT).map(str::parse) {
             self.timeout = Duration::from_millis(millis);
+            return Ok(None);
+        }
+        if let Some(costs) = message.strip_prefix(COSTS) {
+            self.costs.add(&serde_json::from_str(costs)?);
             return Ok(None);
         }
         if let Some(nth) = message.strip_prefix(HUNG) {
@@ -296,6 +304,10 @@ impl Worker {
 impl Drop for Worker {
     fn drop(&mut self) {
         drop(self.stdin.take());
+        if !self.costs.is_empty() {
+            // It ends its snapshots.
+            let _ = self.wait();
+        }
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

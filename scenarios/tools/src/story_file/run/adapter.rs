@@ -98,6 +98,9 @@ impl Adapter {
         let name = &self.member.host.name;
         let stream = self.run.world.stream(&format!("workload/{name}"));
         workload.busy.update(|busy| busy + 1);
+        while self.run.stage.shares_start() {
+            sleep(Duration::from_millis(10)).await;
+        }
         loop {
             let pause = pace.pause.mul_f64(0.1 + stream.below(1_800_000) as f64 / 1e6);
             sleep(if self.has_ended { pause.max(RESTART) } else { pause }).await;

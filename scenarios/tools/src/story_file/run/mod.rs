@@ -8,6 +8,7 @@ mod adapter;
 mod clients;
 mod nodes;
 mod progress;
+mod start;
 mod tested;
 
 use std::cell::{Cell, RefCell};
@@ -81,7 +82,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     // The deadlines of the phases end a run earlier, with a better message.
     let limit = 2 * storm + 8 * setup.deadline + Duration::from_secs(3600);
     let story = Story::new("file", claim, run).named(&setup.name).limit(limit).timeout(setup.timeout);
-    let story = setup.date.into_iter().fold(story, Story::epoch);
+    let story = setup.date.into_iter().fold(story, Story::epoch).branches(start::seeds(setup));
     if setup.storm.is_some() && setup.progress.is_none() { story } else { story.requires_fair_schedule() }
 }
 
@@ -105,7 +106,8 @@ impl Run {
             self.log.is_none() || client.host.index == 1 || self.stage.step_enabled("clients")
         };
         let start = |client| Client::start(&self, client, &nodes, workload.as_ref());
-        let clients = Vec::from_iter(self.clients_of(Phase::Storm).into_iter().filter(takes_part).map(start));
+        let clients =
+            self.start_clients(self.clients_of(Phase::Storm).into_iter().filter(takes_part), start).await;
         let last = self.clients_of(Phase::Final);
         let has_final_phase = workload.is_some() || !last.is_empty();
 

@@ -65,6 +65,15 @@ impl Segments {
     }
 }
 
+#[cfg(has_tracer)]
+impl crate::linux::kernel::Kernel {
+    /// Returns the real descriptors of all memory that programs can map and change.
+    pub(crate) fn memory_files(&self) -> Vec<c_int> {
+        let segments = self.programs.segments.by_id.borrow();
+        segments.values().map(|segment| segment.memory.as_raw_fd()).chain(self.files.memory_files()).collect()
+    }
+}
+
 impl Object for Segment {
     fn permissions(&self) -> &Permissions {
         &self.status.permissions

@@ -168,6 +168,14 @@ impl Mirror {
     }
 }
 
+#[cfg(has_tracer)]
+impl super::Files {
+    /// Returns the memfds of all mapped files.
+    pub(in crate::linux::kernel) fn memory_files(&self) -> Vec<c_int> {
+        self.mappings.mirrors(|_| true).iter().map(|mirror| mirror.memory.as_raw_fd()).collect()
+    }
+}
+
 impl Mappings {
     fn mirror(&self, id: FileId) -> Option<Rc<Mirror>> {
         self.0.borrow().iter().find(|region| region.mirror.id == id).map(|region| region.mirror.clone())

@@ -3,6 +3,8 @@
 //! Code of a program runs only under `PTRACE_SYSEMU`, which stops each system call before Linux sees it.
 #![expect(unsafe_code, reason = "system calls")]
 
+mod handover;
+
 use std::cell::Cell;
 use std::ffi::{c_int, c_long};
 use std::rc::Rc;
@@ -15,6 +17,7 @@ use super::launcher::Launcher;
 use super::raw::{call, decode};
 use crate::linux::kernel::{Arguments, Failure, Result, ensure, refuse};
 
+const OPTIONS: u64 = (libc::PTRACE_O_EXITKILL | libc::PTRACE_O_TRACESYSGOOD) as u64;
 const SYSEMU: u64 = 31;
 const SYSEMU_SINGLESTEP: u64 = 32;
 /// The set of the floating-point and vector registers, in the format of `xsave`.
@@ -28,7 +31,8 @@ pub(super) const BREAKPOINTS: usize = 4;
 const CONTROL: usize = 7;
 
 pub(super) struct Tracee {
-    pub(super) pid: pid_t,
+    /// A branch of the world replaces the process by a copy.
+    pid: Cell<pid_t>,
     launcher: Rc<Launcher>,
     /// The registers with which Linux starts a program.
     pub(super) initial: Registers,
@@ -85,7 +89,7 @@ impl Tracee {
         // SAFETY: the struct has only words.
         let initial = unsafe { std::mem::zeroed() };
         let mut tracee = Tracee {
-            pid,
+            pid: pid.into(),
             launcher,
             initial,
             has_ended: false.into(),
@@ -97,11 +101,15 @@ impl Tracee {
         Ok(tracee)
     }
 
+    pub(super) fn pid(&self) -> pid_t {
+        self.pid.get()
+    }
+
     /// # Safety
     /// `data` must be valid for the request.
     unsafe fn request(&self, request: u64, address: u64, data: u64) -> Result<()> {
         // SAFETY: of the arguments only `data` can point into this process, and the caller vouches for it.
-        match unsafe { call(libc::SYS_ptrace, [request, self.pid as u64, address, data]) } {
+        match unsafe { call(libc::SYS_ptrace, [request, self.pid() as u64, address, data]) } {
             Err(Failure::Errno(libc::ESRCH)) => lost(),
             result => result.map(drop),
         }
@@ -109,9 +117,8 @@ impl Tracee {
 
     /// Makes the process and its forks end with the thread that traces them.
     pub(super) fn set_options(&self) -> Result<()> {
-        let options = libc::PTRACE_O_EXITKILL | libc::PTRACE_O_TRACESYSGOOD;
         // SAFETY: only has numbers.
-        unsafe { self.request(libc::PTRACE_SETOPTIONS as u64, 0, options as u64) }
+        unsafe { self.request(libc::PTRACE_SETOPTIONS as u64, 0, OPTIONS) }
     }
 
     /// Returns the registers, without what tracing has left in them.
@@ -196,7 +203,7 @@ impl Tracee {
     }
 
     fn next_stop(&self) -> Result<Stop> {
-        let Some(status) = wait(self.pid).filter(|status| libc::WIFSTOPPED(*status)) else {
+        let Some(status) = wait(self.pid()).filter(|status| libc::WIFSTOPPED(*status)) else {
             self.has_ended.set(true);
             return lost();
         };
@@ -281,9 +288,9 @@ impl Tracee {
         let mut limit = [0_u64; 2];
         // SAFETY: each pointer is to a soft and a hard limit.
         unsafe {
-            call(libc::SYS_prlimit64, [self.pid as u64, resource as u64, 0, limit.as_mut_ptr() as u64])?;
+            call(libc::SYS_prlimit64, [self.pid() as u64, resource as u64, 0, limit.as_mut_ptr() as u64])?;
             limit[0] = soft.min(limit[1]);
-            call(libc::SYS_prlimit64, [self.pid as u64, resource as u64, limit.as_ptr() as u64]).map(drop)
+            call(libc::SYS_prlimit64, [self.pid() as u64, resource as u64, limit.as_ptr() as u64]).map(drop)
         }
     }
 
@@ -318,6 +325,11 @@ impl Tracee {
 
     /// Copies the process. The copy is a child of the test, and is traced from its start.
     pub(super) fn fork(&self) -> Result<Tracee> {
+        let copy = self.copy()?;
+        self.launcher.start_ticks(&copy).map(|()| copy)
+    }
+
+    fn copy(&self) -> Result<Tracee> {
         let flags = libc::CLONE_PARENT | libc::CLONE_PTRACE | libc::SIGCHLD;
         let pid = match self.call(libc::SYS_clone, [flags as u64, 0, 0, 0, 0, 0]) {
             Err(Failure::Errno(_)) => refuse("fork: this machine has no room for another process"),
@@ -326,7 +338,7 @@ impl Tracee {
         let mut copy = Tracee::adopt(self.launcher.clone(), pid? as pid_t)?;
         copy.initial = self.initial;
         copy.cpuid_faults_for.set(self.cpuid_faults_for.get());
-        self.launcher.start_ticks(&copy).map(|()| copy)
+        Ok(copy)
     }
 
     /// Appends bytes of its memory.
@@ -356,7 +368,8 @@ impl Tracee {
         }
         let (here, there) = ([here as u64, length as u64], [there, length as u64]);
         // SAFETY: two valid `iovec`, by this function's contract.
-        match unsafe { call(number, [self.pid as u64, here.as_ptr() as u64, 1, there.as_ptr() as u64, 1]) } {
+        match unsafe { call(number, [self.pid() as u64, here.as_ptr() as u64, 1, there.as_ptr() as u64, 1]) }
+        {
             Err(Failure::Errno(libc::ESRCH)) => lost(),
             Err(Failure::Errno(libc::EPERM | libc::ENOSYS)) => refuse("this host forbids process_vm_readv"),
             result => ensure(result == Ok(length as i64), libc::EFAULT),
@@ -367,7 +380,7 @@ impl Tracee {
 impl Drop for Tracee {
     fn drop(&mut self) {
         if !self.has_ended.get() {
-            end(self.pid);
+            end(self.pid());
         }
     }
 }

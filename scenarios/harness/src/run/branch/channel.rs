@@ -1,0 +1,75 @@
+//! The messages between a world and the worker or snapshot that has created it: JSON lines on a socket.
+
+use std::io::{self, BufRead, BufReader, ErrorKind, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use stormglass_sim::chance::Overrides;
+
+use crate::run::start::Course;
+use crate::run::way::Attempt;
+
+/// The real time between two chores of a receiver that waits.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Request {
+    pub(super) course: Course,
+    pub(super) overrides: Overrides,
+}
+
+/// The answer to a request. The world then ends, unless it has a snapshot and the run was done.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Answer {
+    Done {
+        attempt: Box<Attempt>,
+        /// The processor time of the processes in the sender's snapshot, if it has one.
+        held_time: Option<Duration>,
+    },
+    /// The request changes a decision before the snapshot.
+    Unfit,
+    /// Only a run from time 0 can tell the outcome.
+    Failed,
+}
+
+pub(super) struct Channel(BufReader<UnixStream>);
+
+impl Channel {
+    pub(super) fn pair() -> io::Result<[Channel; 2]> {
+        let (asking, answering) = UnixStream::pair()?;
+        asking.set_read_timeout(Some(INTERVAL))?;
+        Ok([asking, answering].map(|end| Channel(BufReader::new(end))))
+    }
+
+    /// Sends a message. If the other end is gone, the next one to be received is missing.
+    pub(super) fn send(&mut self, message: &impl Serialize) {
+        let line = serde_json::to_string(message).unwrap_or_default() + "\n";
+        _ = self.0.get_mut().write_all(line.as_bytes());
+    }
+
+    /// Waits for a message, and calls `chore` from time to time. Returns `None` if the other end is closed.
+    pub(super) fn receive<T: DeserializeOwned>(&mut self, chore: &dyn Fn()) -> Option<T> {
+        let mut line = Vec::new();
+        while self.0.read_until(b'\n', &mut line).is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
+            chore();
+        }
+        serde_json::from_slice(&line).ok()
+    }
+
+    pub(super) fn answer(&mut self, chore: &dyn Fn()) -> Answer {
+        self.receive(chore).unwrap_or(Answer::Failed)
+    }
+
+    pub(super) fn ask(&mut self, request: &Request, chore: &dyn Fn()) -> Answer {
+        self.send(request);
+        self.answer(chore)
+    }
+
+    /// Closes the channel, also if forks have inherited it.
+    pub(super) fn close(&self) {
+        _ = self.0.get_ref().shutdown(Shutdown::Both);
+    }
+}

@@ -1,0 +1,190 @@
+//! The world of a trunk or a branch: when it stops for a snapshot, and how it then serves requests.
+
+use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, setrlimit};
+use stormglass_sim::process::Usage;
+use stormglass_sim::process::branch::{self, Snapshot};
+use stormglass_sim::{Seed, Sim, guard};
+
+use super::channel::{Answer, Channel, Request};
+use crate::outcome::OUT_OF_MEMORY;
+use crate::run::start::Course;
+use crate::run::way::Way;
+use crate::run::{Completed, STACK, Unit, perform};
+use crate::story::Story;
+
+/// The least processor time between the snapshots of a run that is being reduced. It grows with the length of the run.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// A snapshot is taken this many decisions before a redraw, if that saves [`LEAST_SAVING`]. One turn makes several.
+const NEAR_REDRAW: u64 = 100;
+const LEAST_SAVING: Duration = Duration::from_millis(20);
+const MAX_DEPTH: u64 = 32;
+
+thread_local! {
+    static STATE: RefCell<Option<State>> = const { RefCell::new(None) };
+}
+
+struct State {
+    above: Channel,
+    request: Request,
+    /// The number of snapshots before this world; 0 in a trunk.
+    depth: u64,
+    is_starting: bool,
+    is_abandoned: bool,
+    /// The processor time of the run at its latest snapshot.
+    snapshot_at: Duration,
+    /// What the programs had cost at a snapshot that an earlier answer has accounted for.
+    reported: Vec<Usage>,
+    timeout: Option<Duration>,
+    memory: u64,
+}
+
+/// A fork of this world.
+struct Branch {
+    pid: i32,
+    channel: Channel,
+}
+
+/// Runs a unit on a new thread, which answers `request` and all that follow it on `above`.
+pub(super) fn run(story: &Story, unit: &Unit, request: Request, above: Channel) {
+    let shared = Course::shared(story, unit);
+    let seed = shared.map_or(unit.seed, |start| start.seed);
+    let new_sim = |config| {
+        let sim = Sim::with(Seed(seed), config);
+        if !unit.overrides.is_empty() {
+            branch::allow_other_overrides(before_turn);
+        }
+        sim
+    };
+    guard::on_fresh_thread(seed, STACK, || {
+        STATE.set(Some(State {
+            above,
+            request,
+            depth: 0,
+            is_starting: shared.is_some(),
+            is_abandoned: false,
+            snapshot_at: Duration::ZERO,
+            reported: Vec::new(),
+            timeout: unit.timeout,
+            memory: unit.memory.unwrap_or(u64::MAX),
+        }));
+        let ran = catch_unwind(AssertUnwindSafe(|| perform(story, unit, &Way::Tasks, new_sim)));
+        STATE.take().expect("it is set above").finish(ran.ok());
+    });
+}
+
+/// Takes a snapshot at the end of a shared start, if this world may. Returns the course of the branch that continues.
+pub(crate) fn end_start() -> Option<Course> {
+    STATE.with_borrow_mut(|state| {
+        let state = state.as_mut()?;
+        state.is_starting = false;
+        if state.before_redraw() != Some(0) {
+            state.serve();
+        }
+        Some(state.request.course)
+    })
+}
+
+/// Returns whether the outcome of this thread's world is of no interest.
+pub(crate) fn is_abandoned() -> bool {
+    STATE.with_borrow(|state| state.as_ref().is_some_and(|state| state.is_abandoned))
+}
+
+fn before_turn() {
+    STATE.with_borrow_mut(|state| state.iter_mut().filter(|state| state.is_due()).for_each(State::serve));
+}
+
+fn processor_time() -> Duration {
+    branch::with_usage(|all| all.iter().map(|usage| usage.processor_time).sum())
+}
+
+impl State {
+    /// Returns the number of decisions until the first redraw. No other run has those after it.
+    fn before_redraw(&self) -> Option<u64> {
+        self.request.overrides.redraws.first().map(|redraw| redraw.after.saturating_sub(branch::decisions()))
+    }
+
+    /// Returns whether a snapshot at this moment is likely to pay, and fits into the memory of a worker.
+    fn is_due(&self) -> bool {
+        let saving = processor_time().saturating_sub(self.snapshot_at);
+        let pays = match self.before_redraw() {
+            Some(left) => (1..NEAR_REDRAW).contains(&left) && saving > LEAST_SAVING,
+            None => !self.is_starting && saving > INTERVAL.max(self.snapshot_at / 4),
+        };
+        let size = || branch::with_usage(|all| all.iter().map(|usage| usage.memory).sum::<u64>());
+        pays && self.depth < MAX_DEPTH && self.depth * size() <= self.memory
+    }
+
+    /// Stops this world, and answers requests with branches. Returns in each new branch, and here when no more are needed.
+    fn serve(&mut self) {
+        self.snapshot_at = processor_time();
+        let Ok(snapshot) = Snapshot::take() else { return };
+        let held_time = Some(snapshot.processor_time());
+        let reap = || snapshot.reap(None);
+        let end = |branch: Option<Branch>| {
+            snapshot.reap(branch.inspect(|branch| branch.channel.close()).map(|branch| branch.pid));
+        };
+        let mut below: Option<Branch> = None;
+        loop {
+            let mut answer = below.as_mut().map_or(Answer::Unfit, |it| it.channel.ask(&self.request, &reap));
+            if matches!(answer, Answer::Unfit) && branch::replace_overrides(&self.request.overrides) {
+                end(below.take());
+                answer = match self.fork(&snapshot) {
+                    Ok(None) => return,
+                    Ok(Some(branch)) => below.insert(branch).channel.answer(&reap),
+                    Err(_) => Answer::Failed,
+                };
+            }
+            if !matches!(answer, Answer::Done { held_time: Some(_), .. }) {
+                end(below.take());
+            }
+            if let Answer::Done { attempt, .. } = answer {
+                answer = Answer::Done { attempt, held_time };
+            }
+            self.above.send(&answer);
+            self.reported = branch::with_usage(<[Usage]>::to_vec);
+            let Some(request) = self.above.receive(&|| ()) else { break };
+            self.request = request;
+        }
+        end(below);
+        self.is_abandoned = true;
+        branch::abandon();
+    }
+
+    /// Creates a branch. Returns `None` in the branch itself.
+    fn fork(&mut self, snapshot: &Snapshot) -> std::io::Result<Option<Branch>> {
+        let [channel, above] = Channel::pair()?;
+        if let Some(pid) = snapshot.fork()? {
+            return Ok(Some(Branch { pid, channel }));
+        }
+        self.above = above;
+        self.depth += 1;
+        // The worker only watches its own time. If this fails, the campaign's limit on real time ends a branch that hangs.
+        let seconds = self.timeout.map(|timeout| timeout.as_secs().saturating_mul(2).saturating_add(2));
+        _ = setrlimit(Resource::Cpu, Rlimit { current: seconds, maximum: seconds });
+        Ok(None)
+    }
+
+    /// Sends the result of this world's own run, which is `None` after a panic. Ends the process of a branch.
+    fn finish(mut self, ran: Option<Completed>) {
+        let is_final = |ran: &Completed| {
+            // These may be due to the memory that snapshots take.
+            let is_doubtful = |oracle: &str| [OUT_OF_MEMORY, "refused"].contains(&oracle) && self.depth > 0;
+            ran.endless_loop.is_none()
+                && !ran.attempt.outcome.fall.as_ref().is_some_and(|violation| is_doubtful(&violation.oracle))
+        };
+        let answer = ran.filter(is_final).map_or(Answer::Failed, |Completed { mut attempt, .. }| {
+            attempt.costs.subtract(&self.reported);
+            Answer::Done { attempt: attempt.into(), held_time: None }
+        });
+        if !self.is_abandoned {
+            self.above.send(&answer);
+        }
+        if self.depth > 0 {
+            Snapshot::exit_branch();
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Which programs have taken the processor time of runs. The figures vary, so they are no part of an outcome.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::process::Usage;
+
+use crate::support::terminal::printable;
+
+/// The most programs that are named.
+const MAX_NAMED: usize = 5;
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Costs {
+    /// The seconds of each program, with those of the simulator for its calls.
+    programs: BTreeMap<String, f64>,
+    /// The number of runs that have continued the snapshot of an earlier one, and the seconds that they have saved.
+    branches: u64,
+    saved: f64,
+}
+
+impl Costs {
+    pub(super) fn of(usage: &[Usage]) -> Costs {
+        let mut costs = Costs::default();
+        usage.iter().for_each(|it| costs.charge(&it.program, it.processor_time.as_secs_f64()));
+        costs
+    }
+
+    /// Takes away what an earlier run has paid for.
+    pub(super) fn subtract(&mut self, usage: &[Usage]) {
+        self.branches += u64::from(!usage.is_empty());
+        self.saved += usage.iter().map(|it| it.processor_time.as_secs_f64()).sum::<f64>();
+        usage.iter().for_each(|it| self.charge(&it.program, -it.processor_time.as_secs_f64()));
+    }
+
+    pub(crate) fn add(&mut self, other: &Costs) {
+        self.branches += other.branches;
+        self.saved += other.saved;
+        other.programs.iter().for_each(|(program, seconds)| self.charge(program, *seconds));
+    }
+
+    fn charge(&mut self, program: &str, seconds: f64) {
+        *self.programs.entry(program.to_owned()).or_default() += seconds;
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.programs.is_empty()
+    }
+
+    /// Names the largest shares; `None` if no program has run.
+    pub(crate) fn describe(&self) -> Option<String> {
+        let total: f64 = self.programs.values().sum();
+        let mut shares =
+            Vec::from_iter(self.programs.iter().map(|(program, seconds)| (program, 100.0 * seconds / total)));
+        shares.sort_by(|one, other| other.1.total_cmp(&one.1));
+        let named = shares.iter().take(MAX_NAMED).filter(|(_, share)| *share >= 1.0);
+        let named =
+            Vec::from_iter(named.map(|(program, share)| format!("{share:.0}% {}", printable(program))));
+        let saving = match self.branches {
+            0 => String::new(),
+            runs => format!("; shared starts saved {:.1} s in {runs} of the runs", self.saved),
+        };
+        (!named.is_empty()).then(|| format!("processor time: {}{saving}", named.join(", ")))
+    }
+}

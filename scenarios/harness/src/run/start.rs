@@ -1,0 +1,52 @@
+//! The start that consecutive seeds of a story have in common.
+//!
+//! Such a world begins with the first seed of its block, under a schedule without a strategy. The run's own seed and schedule
+//! take over when the story says so. That holds whether or not the run is a [branch](super::branch).
+
+use stormglass_sim::process::branch::reseed;
+use stormglass_sim::{Schedule, Seed, guard};
+
+use super::Unit;
+use crate::story::Story;
+pub(super) use crate::story::stage::Course;
+use crate::story::stage::Stage;
+
+/// A run in which this stream is calm has a start of its own. Nothing is drawn from it.
+pub(crate) const SHARED_START: &str = "shared start";
+
+impl Course {
+    pub(super) fn of(story: &Story, unit: &Unit) -> Course {
+        Course { seed: unit.seed, schedule: story.schedule(unit.schedule) }
+    }
+
+    /// Returns the course of a run's start; `None` if it shares none.
+    pub(super) fn shared(story: &Story, unit: &Unit) -> Option<Course> {
+        let seeds = story.seeds_per_start.filter(|seeds| *seeds > 1)?;
+        let schedule = match unit.schedule {
+            _ if unit.overrides.calm_streams.contains(SHARED_START) => return None,
+            Schedule::Asynchronous => return None,
+            Schedule::Fifo => Schedule::Fifo,
+            _ => Schedule::default(),
+        };
+        Some(Course { seed: unit.seed - unit.seed % seeds, schedule })
+    }
+}
+
+impl Stage {
+    /// Returns whether other seeds have had the same run so far.
+    #[doc(hidden)]
+    pub fn shares_start(&self) -> bool {
+        self.record.borrow().shares_start
+    }
+
+    /// Continues with the run's own seed and schedule.
+    #[doc(hidden)]
+    pub async fn end_shared_start(&self) {
+        if !std::mem::take(&mut self.record.borrow_mut().shares_start) {
+            return;
+        }
+        let own = guard::suspend(super::branch::end_start).unwrap_or_else(|| self.record.borrow().course);
+        self.record.borrow_mut().course = own;
+        reseed(Seed(own.seed), own.schedule).await;
+    }
+}

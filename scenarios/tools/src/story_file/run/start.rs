@@ -1,0 +1,52 @@
+//! The start that several seeds share: nodes, setup clients, and adapters before their first operation.
+
+use std::time::Duration;
+
+use stormglass_sim::time::sleep;
+
+use super::Run;
+use super::clients::Client;
+use crate::story_file::member::Member;
+use crate::story_file::schema::Phase;
+use crate::story_file::setup::Setup;
+
+const SEEDS_PER_START: u64 = 32;
+
+/// The time in which adapters load their runtime, before the storm and their operations begin.
+const WARM_UP: Duration = Duration::from_millis(100);
+
+/// By how much the shortest sleeps end late in most seeds: a tick of Linux at 250 Hz.
+const NAP_DELAY: Duration = Duration::from_millis(4);
+
+/// Returns the number of seeds that share a start. A story that waits for nothing has none to share.
+pub(super) fn seeds(setup: &Setup) -> u64 {
+    let is_awaited = |node: &Member| node.ready.is_some() || node.setup.is_some() || node.started.is_some();
+    let waits = setup.nodes.iter().any(is_awaited) || setup.clients.iter().any(|it| it.phase == Phase::Setup);
+    setup.seeds_per_start.unwrap_or(if waits { SEEDS_PER_START } else { 1 })
+}
+
+impl Run {
+    /// Starts the clients of the storm in their order, and ends the shared start before the first that is no adapter: such a
+    /// client draws its own operations.
+    pub(super) async fn start_clients(
+        &self,
+        members: impl Iterator<Item = &'static Member>,
+        start: impl Fn(&'static Member) -> Client,
+    ) -> Vec<Client> {
+        let mut members = members.peekable();
+        let mut clients =
+            Vec::from_iter(std::iter::from_fn(|| members.next_if(|it| it.adapter.is_some())).map(&start));
+        if self.stage.shares_start() {
+            if !clients.is_empty() {
+                sleep(WARM_UP).await;
+            }
+            self.stage.end_shared_start().await;
+            self.world.shorten_delays();
+            if self.world.stream("naps").below(8) > 0 {
+                self.world.prolong_naps(NAP_DELAY);
+            }
+        }
+        clients.extend(members.map(start));
+        clients
+    }
+}
