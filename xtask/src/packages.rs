@@ -108,7 +108,8 @@ fn install_from_package(folder: &Path) -> Result<(), String> {
 
 /// Installs the command without systems from git, and checks a history with it.
 fn install_from_git(folder: &Path) -> Result<(), String> {
-    let options = ["--git", &address(), "stormglass", "--no-default-features"].map(str::to_owned);
+    let options = ["--git", &address(), "stormglass", "--no-default-features", "--features=containers"]
+        .map(str::to_owned);
     let history = root().join("docs/examples/stale_read.jsonl");
     let status = install(folder, &options)?.arg("check").arg(history).args(["--model", "kv"]).status();
     match status.map(|status| status.code()) {

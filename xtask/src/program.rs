@@ -23,7 +23,7 @@ pub(crate) fn build_debug() -> Result<PathBuf, String> {
 pub(crate) fn small(given: Option<&Path>) -> Result<PathBuf, String> {
     match given {
         Some(path) => fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display())),
-        None => build_with(&["--release", "--no-default-features"])
+        None => build_with(&["--release", "--no-default-features", "--features", "containers"])
             .map(|()| target_directory().join("release/stormglass")),
     }
 }

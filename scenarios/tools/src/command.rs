@@ -1,6 +1,7 @@
 //! The command line: that of the harness, and one subcommand for each front end.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
@@ -8,10 +9,10 @@ use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EXEC, FrontEnd, Harness, Hashes, Unit, exit_code, is_story_file,
-    parse, parse_words,
+    parse, parse_words, print_json, printable,
 };
 
-use crate::{cargo, check, exec, maelstrom, story_file};
+use crate::{cargo, check, containers, exec, maelstrom, story_file};
 
 #[derive(Subcommand)]
 enum Command {
@@ -19,6 +20,11 @@ enum Command {
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
     Check(Box<check::Check>),
+    /// Print how a Compose file is read, as JSON, or name what it has that is not supported
+    Compose {
+        /// The Compose file. Its images are not needed
+        file: PathBuf,
+    },
     /// Test nodes that are written for Maelstrom, in virtual time
     Maelstrom(maelstrom::Maelstrom),
     /// Run cargo so that threads can be preempted at each atomic operation: `stormglass cargo test`
@@ -68,6 +74,10 @@ pub fn execute(matches: &ArgMatches, stories: Vec<Story>) -> CommandResult {
     match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
         Command::Exec(exec) => exec.execute(&Catalog::new(stories).with(&Executables)),
         Command::Check(check) => check.execute(),
+        Command::Compose { file } => {
+            print_json(&containers::describe(&file).map_err(|why| CommandError::usage(printable(&why)))?)?;
+            Ok(0)
+        }
         Command::Maelstrom(maelstrom) => maelstrom.execute(),
         Command::Cargo(cargo) => cargo.execute(),
         Command::Rustc(rustc) => rustc.execute(),

@@ -1,9 +1,12 @@
 //! The front ends of Stormglass, above its harness: `check` for recorded histories, story files, `exec` for one program,
 //! `maelstrom` and `cargo`. Users depend on the crate `stormglass`.
 
+mod assertions;
 mod cargo;
 mod check;
 mod command;
+#[cfg_attr(not(feature = "containers"), path = "containers/absent.rs")]
+mod containers;
 mod exec;
 mod generator;
 mod maelstrom;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::containers::Containers;
 use crate::NodeId;
 
 /// What the executables of a world have missed and used: see [`Sim::executables`](crate::Sim::executables).
@@ -67,6 +68,7 @@ pub struct EndlessLoop {
 }
 
 pub(crate) struct Accounts {
+    pub(crate) containers: Containers,
     pub(crate) report: Report,
     pub(crate) time_limit: Option<Duration>,
     /// The processor time of the world's thread that is accounted for.
@@ -86,6 +88,7 @@ impl Accounts {
     pub(crate) const fn new() -> Accounts {
         let report = Report { exceeded: None, absent: Vec::new(), usage: Vec::new(), endless_loop: None };
         Accounts {
+            containers: Containers::new(),
             report,
             time_limit: None,
             own_time: None,

@@ -270,6 +270,9 @@ pub(crate) fn stop(node: NodeId, death: StopKind) {
                 StopKind::PowerLoss => disk.power_loss(crate::model::disk::PowerLoss::Drawn, now, draw),
             });
         }
+        if death == StopKind::PowerLoss {
+            world.cut_power_of_volumes(node);
+        }
         // Wakers of this node's own tasks have no effect any more; other nodes' wakers may be in the list,
         // too.
         world.nodes[node.index()].signal.drain_into(&mut world.wakers);

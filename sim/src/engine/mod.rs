@@ -6,6 +6,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod candidates;
+pub(crate) mod containers;
 mod context;
 pub(crate) mod coverage;
 pub(crate) mod crash_point;

@@ -126,13 +126,6 @@ impl File {
         }
     }
 
-    /// Appends to a file that counts partial writes. Returns [`Done::At`], or [`Done::Wrote`] for a part of the data.
-    #[cfg(target_os = "linux")]
-    pub(crate) async fn append_once(&self, data: &[u8]) -> io::Result<Done> {
-        let World::Sim(file) = &self.0 else { return Err(io::ErrorKind::Unsupported.into()) };
-        simulated::change(Change::Append(file.handle, data.to_vec())).await
-    }
-
     /// Truncates the file, or extends it with zeros.
     ///
     /// # Errors

@@ -51,7 +51,9 @@ impl Cpython {
         };
         let in_world = || {
             let mut command = Command::new(&stormglass);
-            command.args(["exec", "--seed", "1", "--processors", "1", "--max-stall", "0", "--"]).env("NO_COLOR", "1");
+            command
+                .args(["exec", "--seed", "1", "--processors", "1", "--max-stall", "0", "--"])
+                .env("NO_COLOR", "1");
             command
         };
         let known = KNOWN.lines().filter_map(|line| line.split_once('\t')).collect();

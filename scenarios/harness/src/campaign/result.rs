@@ -41,6 +41,10 @@ impl CampaignResult {
     /// Determines the warnings and the verdict.
     pub(crate) fn new(plan: Plan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
         stories.iter_mut().for_each(|tally| tally.add_warnings(plan.bug.is_some()));
+        // Another part may reach what one has missed.
+        if plan.is_whole() {
+            stories.iter_mut().for_each(StoryTally::warn_of_missed_assertions);
+        }
         let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);
         // One part of a campaign may have no runs of a story. If the whole campaign has none, nothing is
         // known of the story.

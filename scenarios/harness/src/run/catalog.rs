@@ -28,7 +28,9 @@ pub struct Catalog {
 
 /// Returns whether a story's name is the path of a file.
 pub fn is_story_file(name: &str) -> bool {
-    Path::new(name).extension().is_some_and(|ending| ending.eq_ignore_ascii_case("toml"))
+    Path::new(name)
+        .extension()
+        .is_some_and(|ending| ["toml", "yaml", "yml"].iter().any(|it| ending.eq_ignore_ascii_case(it)))
 }
 
 impl Catalog {

@@ -162,6 +162,12 @@ impl Stage {
         *self.record.borrow_mut().seen.entry(event.into()).or_default() += 1;
     }
 
+    /// Declares an event that a program of a story file must reach in some run of a campaign.
+    #[doc(hidden)]
+    pub fn expect_event(&self, event: &str) {
+        self.record.borrow_mut().seen.entry(event.into()).or_default();
+    }
+
     /// Checks an invariant after every step of every task. Its first violation ends the run.
     pub fn watch(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
         self.world.watch("story", self.recorded(check));

@@ -17,6 +17,7 @@ use super::failed_tests::FailedTests;
 use super::hang::Watch;
 use super::keep::Keep;
 use super::stack;
+use crate::assertions::Listener;
 use crate::output::{self, has_failed};
 
 const CLAIM: &str = "the program exits with 0";
@@ -120,6 +121,7 @@ impl Command {
         let (reader, tail) = (failed.clone(), last_lines.clone());
         let program =
             watch.listen(self.program(), world).on_line(move |_, line| reader.borrow_mut().read(line));
+        let program = Listener::new(&stage, "host").listen(program);
         let program = match shows_output {
             true => output::with_output(program),
             false => output::on_end(program, move |_, lines| _ = tail.replace(lines)),

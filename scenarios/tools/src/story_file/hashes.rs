@@ -9,6 +9,7 @@ use super::setup::Setup;
 pub(super) fn of(setup: &Setup) -> Hashes {
     let mut hashes = Hashes::from([("story".to_owned(), hash_text(&setup.text[..]))]);
     for member in setup.nodes.iter().chain(&setup.clients) {
+        hashes.extend(member.base.iter().map(|base| (format!("image {}", base.image), base.digests.clone())));
         for command in member.all_commands() {
             let Some(path) = &command.executable else { continue };
             let hash = || File::open(path).map_or_else(|_| UNREADABLE.to_owned(), hash_text);

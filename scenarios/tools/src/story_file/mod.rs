@@ -1,9 +1,10 @@
 //! Stories of executables, which need no Rust: TOML files.
 //!
 //! The name of a file's story is its path, so workers, findings and campaigns refer to it as to any other story.
-//! `schema` parses the file, `setup` validates it, `member` finds its programs and files, `run` has the phases, and `operations` records what
-//! the clients print.
+//! `schema` parses the file, `services` adds its Compose file and images, `setup` validates it, `member` finds its programs
+//! and files, `run` has the phases, and `operations` records what the clients print.
 
+pub(crate) mod base;
 mod faults;
 mod hashes;
 mod member;
@@ -11,6 +12,7 @@ mod operations;
 mod placeholders;
 mod run;
 mod schema;
+mod services;
 mod setup;
 
 use std::collections::BTreeMap;

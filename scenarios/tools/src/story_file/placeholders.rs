@@ -12,6 +12,8 @@ pub(super) struct Host {
     pub(super) group: String,
     /// Its number in the table, from 1.
     pub(super) index: u32,
+    /// Set in a story with a Compose file.
+    pub(super) address: Option<Ipv4Addr>,
 }
 
 /// Returns the address of the node at this position of the file. The world itself has 10.0.0.1.
@@ -59,7 +61,7 @@ fn value(inside: &str, me: &Host, nodes: &[Host], depth: u32) -> Result<String, 
         let name = fill_nested(name, me, nodes, depth + 1)?;
         let position = nodes.iter().position(|node| node.name == name);
         return position
-            .map(|at| address(at).to_string())
+            .map(|at| nodes[at].address.unwrap_or(address(at)).to_string())
             .ok_or(format!("{{{inside}}}: no node is called `{name}`"));
     }
     let (group, template) = rest.split_once(": ").unwrap_or((rest, "{name}"));
@@ -82,7 +84,12 @@ mod tests {
 
     #[test]
     fn placeholders_are_replaced_and_other_braces_stay() {
-        let nodes = [1, 2, 3].map(|index| Host { name: format!("db{index}"), group: "db".into(), index });
+        let nodes = [1, 2, 3].map(|index| Host {
+            name: format!("db{index}"),
+            group: "db".into(),
+            index,
+            address: None,
+        });
         for (text, expected) in [
             ("{name} {index} ${name} {peers} {\"a\":{index}} {", Ok("db2 2 ${name} {peers} {\"a\":2} {")),
             ("{each db}", Ok("db1,db2,db3")),

@@ -1,6 +1,7 @@
 //! The keys of a story file.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use serde::de::Error;
@@ -8,6 +9,8 @@ use serde::{Deserialize, Deserializer};
 use stormglass_harness::internal::duration;
 use stormglass_harness::weather::Kind;
 use toml::Spanned;
+
+use super::base::Base;
 
 /// The version of the format.
 const FORMAT: u32 = 1;
@@ -31,6 +34,10 @@ pub(super) struct File {
     pub(super) strict: bool,
     /// The memory of each node that gives none.
     pub(super) memory: Option<Spanned<String>>,
+    pub(super) compose: Option<Spanned<String>>,
+    /// Where images are, by their names.
+    #[serde(default)]
+    pub(super) images: BTreeMap<String, Spanned<String>>,
     #[serde(default)]
     pub(super) node: Vec<Group>,
     #[serde(default)]
@@ -47,6 +54,7 @@ pub(super) struct Group {
     pub(super) name: Spanned<String>,
     pub(super) count: Option<Spanned<u32>>,
     pub(super) run: Option<Words>,
+    pub(super) image: Option<Spanned<String>>,
     /// The paths on the machine by those on the node.
     #[serde(default)]
     pub(super) files: BTreeMap<String, Spanned<String>>,
@@ -76,6 +84,15 @@ pub(super) struct Group {
     pub(super) adapter: Option<Words>,
     pub(super) rate: Option<Spanned<f64>>,
     pub(super) timeout: Option<Spanned<Time>>,
+
+    // From images and the Compose file.
+    /// One for all copies, or one for each.
+    #[serde(skip)]
+    pub(super) bases: Vec<Base>,
+    #[serde(skip)]
+    pub(super) is_service: bool,
+    #[serde(skip)]
+    pub(super) addresses: Vec<Ipv4Addr>,
 }
 
 /// What the first copy has in place of the keys of its table.
@@ -105,7 +122,7 @@ pub(super) enum Condition<C = Vec<String>> {
 }
 
 /// When a client runs.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Phase {
     Setup,

@@ -17,7 +17,7 @@ use super::schema::{self, File, Group, Mistake, forbid};
 use crate::check::StoryCheck;
 
 /// The most nodes of one table.
-const MAX_COUNT: u32 = 100;
+pub(super) const MAX_COUNT: u32 = 100;
 
 const DEADLINE: Duration = Duration::from_secs(120);
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -46,9 +46,9 @@ impl Setup {
             return Err(format!("{name:?}: the path of a story cannot have control characters"));
         }
         let text = fs::read(name).map_err(|error| format!("{name}: {error}"))?;
-        let file = schema::parse(name, &text)?;
         let path = fs::canonicalize(name).map_err(|error| format!("{name}: {error}"))?;
         let folder = path.parent().unwrap_or(Path::new("/"));
+        let file = super::services::parse(name, &text, folder)?;
         if file.node.is_empty() && file.client.is_empty() {
             return Err(format!("{name}: a story needs a [[node]] or a [[client]], with `name` and `run`"));
         }
@@ -110,7 +110,7 @@ impl Setup {
 const PROGRESS: &str = "progress";
 
 /// Returns a value as it is written on a command line.
-fn text_of(value: &toml::Value) -> String {
+pub(super) fn text_of(value: &toml::Value) -> String {
     use toml::Value::*;
     match value {
         String(text) => text.clone(),
@@ -164,6 +164,7 @@ fn hosts(group: &Group) -> impl Iterator<Item = Host> {
     (1..=count.unwrap_or(1)).map(move |index| Host {
         name: count.map_or_else(|| name.clone(), |_| format!("{name}{index}")),
         group: name.clone(),
+        address: group.addresses.get(index as usize - 1).copied(),
         index,
     })
 }
@@ -171,10 +172,10 @@ fn hosts(group: &Group) -> impl Iterator<Item = Host> {
 fn validate(group: &Group) -> Result<(), Mistake> {
     let name = group.name.get_ref();
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    if !name.starts_with(|c: char| c.is_ascii_alphabetic())
-        || !name.chars().all(is_allowed)
-        || name.len() > 60
-    {
+    let is_valid = name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name.chars().all(is_allowed)
+        && name.len() <= 60;
+    if !is_valid && !group.is_service {
         return Err(Mistake::at(
             &group.name,
             "a name is a host name: a letter, then up to 59 letters, digits, `-` and `_`",

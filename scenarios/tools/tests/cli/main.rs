@@ -6,6 +6,7 @@
 
 extern crate stormglass_harness as stormglass;
 
+mod assertions;
 mod branches;
 mod campaigns;
 mod causes;
@@ -19,12 +20,15 @@ mod check_verdicts;
 mod check_workloads;
 mod checks;
 mod commands;
+mod compose;
 mod dying;
 mod executables;
 mod explaining;
 mod findings;
 mod flaky;
 mod fragile;
+mod image_files;
+mod images;
 mod old_names;
 mod parts;
 mod phases;
@@ -64,6 +68,7 @@ fn main() -> ExitCode {
         return stormglass_tools::cli(stories.collect());
     }
     let tests = [
+        assertions::TESTS,
         campaigns::TESTS,
         causes::TESTS,
         check_answers::TESTS,
@@ -76,6 +81,8 @@ fn main() -> ExitCode {
         check_workloads::TESTS,
         checks::TESTS,
         commands::TESTS,
+        compose::TESTS,
+        images::TESTS,
         dying::TESTS,
         executables::TESTS,
         flaky::TESTS,

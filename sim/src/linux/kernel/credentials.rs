@@ -98,6 +98,10 @@ impl Identity {
         Identity { user, group: user, uids: ids, gids: ids, capabilities }.after_exec()
     }
 
+    pub(super) fn in_group(self, group: u32) -> Identity {
+        self.with(Id::Group, Identity::of(group).gids)
+    }
+
     /// Returns the real, the effective and the saved user.
     pub(crate) fn users(self) -> [u32; 3] {
         self.uids.all()

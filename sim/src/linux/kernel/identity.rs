@@ -26,7 +26,7 @@ c_struct! {
 
 impl Caller<'_> {
     pub(super) fn host_name(&self) -> String {
-        with_world(|world| world.node_name(self.process.node).to_owned())
+        with_world(|world| world.host_name(self.process.node).to_owned())
     }
 
     pub(super) fn uname(&self, out: Ptr<[[u8; 65]; 6]>) -> Result {

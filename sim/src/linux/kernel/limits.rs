@@ -31,6 +31,11 @@ impl Limits {
         self.0[resource].get()
     }
 
+    pub(super) fn set(&self, limit: &crate::process::container::Limit) {
+        let most = if limit.resource == libc::RLIMIT_NOFILE as usize { MAX_FILES } else { u64::MAX };
+        self.0[limit.resource].set([limit.soft.min(most), limit.hard.min(most)]);
+    }
+
     pub(super) fn open_files(&self) -> u64 {
         self.0[libc::RLIMIT_NOFILE as usize].get()[0]
     }

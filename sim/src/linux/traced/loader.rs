@@ -233,7 +233,14 @@ impl Elf {
 }
 
 /// Reads the program of a node. Says what is wrong with it, where Linux only has a number.
-pub(super) async fn plan(caller: &Caller<'_>, command: Command) -> Result<Plan> {
+pub(super) async fn plan(caller: &Caller<'_>, mut command: Command) -> Result<Plan> {
+    // Only that of a container has not been searched yet.
+    if !command.path.contains(&b'/') {
+        let searched =
+            command.environment.iter().find_map(|it| it.strip_prefix(b"PATH=")).unwrap_or_default();
+        let mut paths = searched.split(|byte| *byte == b':').map(|it| [it, b"/", &command.path].concat());
+        command.path = paths.find(|path| caller.may_execute(path)).ok_or(Failure::Errno(libc::ENOENT))?;
+    }
     let file = open(caller, &command.path).await?;
     let head = caller.read_executable(&file, 0, 256).await?;
     let interpreter = head.strip_prefix(b"#!").and_then(|rest| script_words(rest).into_iter().next());

@@ -98,9 +98,8 @@ impl Future for Main {
             node.terminations
         });
         if std::mem::replace(&mut self.terminations, terminations) < terminations {
-            machine
-                .first
-                .send(Signal { number: libc::SIGTERM, code: libc::SI_USER, sender: 1, value: 0 }, None);
+            let number = self.handle.program.container.as_ref().map_or(libc::SIGTERM, |it| it.stop_signal);
+            machine.first.send(Signal { number, code: libc::SI_USER, sender: 1, value: 0 }, None);
         }
         machine.streams.feed(cx.waker());
         if let Err(failure) = guard::suspend(|| machine.serve_jobs(cx.waker())) {
@@ -138,7 +137,8 @@ impl Drop for Main {
 impl Machine {
     fn boot(node: NodeId, handle: &Rc<Handle>) -> Result<Rc<Machine>> {
         let launcher = Rc::new(Launcher::new()?);
-        let (kernel, program) = (Kernel::default(), &handle.program);
+        let program = &handle.program;
+        let kernel = program.container.as_ref().map_or_else(Kernel::default, Kernel::of_container);
         let clock = Clock::new(node, handle.is_booted.replace(true));
         let first = kernel.boot(&Boot {
             node,
@@ -151,7 +151,9 @@ impl Machine {
             programs: &[std::slice::from_ref(&handle.path), &program.other_programs].concat(),
             readable: &program.readable,
             hidden: program.hidden.as_deref(),
+            container: program.container.as_deref(),
         })?;
+        program.on_report.iter().try_for_each(|reader| kernel.provide_reports(reader))?;
         let machine = Rc::new(Machine {
             node,
             handle: handle.clone(),

@@ -61,6 +61,13 @@ impl Default for DiskConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Handle(pub(super) u64);
 
+impl Handle {
+    /// Returns the argument of [`Disk::numbered`].
+    pub(crate) fn disk_number(self) -> usize {
+        (self.0 >> 32) as usize
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Open {
     pub(super) ino: Ino,

@@ -127,6 +127,11 @@ impl Disk {
         self.new_handle(ino, options)
     }
 
+    /// Sets the number of the next new inode.
+    pub(crate) fn number_inodes_from(&mut self, first: u64) {
+        self.tree.next = first;
+    }
+
     /// Returns the number of inodes.
     pub(crate) fn inode_count(&self) -> u64 {
         self.tree.nodes.len() as u64

@@ -156,6 +156,9 @@ impl Handle {
         let fixed =
             [("PATH", path), ("HOME", "/home".into()), ("USER", user.into()), ("LANG", "C.UTF-8".into())];
         let mut all: BTreeMap<OsString, OsString> = fixed.map(|(name, value)| (name.into(), value)).into();
+        if self.program.container.is_some() {
+            all.clear();
+        }
         for change in &self.program.options.environment {
             match change {
                 Change::Set { name, value } => _ = all.insert(name.clone(), value.clone()),

@@ -50,8 +50,13 @@ impl World {
     /// # Panics
     /// If the node does not run an executable, or if [`Program::find`] fails.
     #[track_caller]
-    pub fn run_on(self, node: NodeId, program: Program) -> Job {
-        let job = Job { host: self.executable(node), handle: self.handle_for(node, program) };
+    pub fn run_on(self, node: NodeId, mut program: Program) -> Job {
+        let host = self.executable(node);
+        if program.container.is_none() && host.program.container.is_some() {
+            program.container.clone_from(&host.program.container);
+            program.options.environment.splice(..0, host.program.options.environment.iter().cloned());
+        }
+        let job = Job { host, handle: self.handle_for(node, program) };
         if self.is_up(node) {
             job.host.jobs.borrow_mut().push(job.handle.clone());
             job.host.wake();
@@ -117,6 +122,11 @@ impl Program {
         let is_new = |file: &&super::program::File| self.files.iter().all(|own| own.path != file.path);
         let files: Vec<_> = other.files.iter().filter(is_new).cloned().collect();
         self.files.extend(files);
+        if let Some((own, other)) = self.container.as_mut().zip(other.container.as_ref()) {
+            let mut mounts = other.mounts.clone();
+            mounts.retain(|mount| own.mounts.iter().all(|own| own.target != mount.target));
+            Rc::make_mut(own).mounts.extend(mounts);
+        }
         self.readable.extend(other.readable.iter().cloned().chain([other.folder().to_owned()]));
         self.other_programs.extend(other.other_programs.iter().cloned().chain(other.find()));
         self

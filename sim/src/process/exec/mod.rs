@@ -1,5 +1,6 @@
 //! Executables as nodes: what a test sees of them. [`traced`] runs them.
 
+pub mod container;
 mod exit;
 mod handle;
 mod inspection;
@@ -9,7 +10,8 @@ mod program;
 pub use exit::Exit;
 pub use inspection::{MappedCode, ThreadState};
 pub use job::Job;
-pub use program::{Program, Stream};
+pub(crate) use program::ReportReader;
+pub use program::{Program, REPORTS, Stream};
 
 use std::cell::RefCell;
 use std::future::poll_fn;
@@ -19,6 +21,7 @@ use std::rc::Rc;
 pub(crate) use handle::Handle;
 pub(crate) use inspection::Inspect;
 
+use crate::engine::lifecycle::NodeStatus;
 use crate::engine::{with_shared_world, with_world};
 use crate::linux::traced;
 use crate::{NodeId, World, guard, world};
@@ -68,13 +71,44 @@ impl World {
     /// If a node with this name exists, if [`Program::find`] fails, or if a file cannot be written to the node's disk.
     #[track_caller]
     pub fn exec(self, name: &str, program: Program) -> NodeId {
+        self.add_executable(name, program, true)
+    }
+
+    /// Creates a node for an executable, which [`restart`](World::restart) starts.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn exec_later(self, name: &str, program: Program) -> NodeId {
+        self.add_executable(name, program, false)
+    }
+
+    /// Makes later starts of a node run nothing, as for a job that is done.
+    #[doc(hidden)]
+    pub fn retire(self, node: NodeId) {
+        drop(with_world(|world| world.nodes[node.index()].factory.take()));
+    }
+
+    #[track_caller]
+    fn add_executable(self, name: &str, program: Program, starts: bool) -> NodeId {
         let handle = match Handle::new(program) {
             Ok(handle) => Rc::new(handle),
             Err(why) => panic!("node '{name}' cannot start: {why}"),
         };
         let of_factory = handle.clone();
-        // The program runs once the caller waits.
-        let node = world::add_node(name, None, Some(Rc::new(move |node| traced::start(node, &of_factory))));
+        let node = world::add_node(name, handle.program.address, None);
+        with_world(|world| {
+            world
+                .executables
+                .containers
+                .by_node
+                .extend(handle.program.container.clone().map(|it| (node, it)));
+            let state = &mut world.nodes[node.index()];
+            state.life = NodeStatus::Down;
+            state.factory = Some(Rc::new(move |node| traced::start(node, &of_factory)));
+        });
+        if starts {
+            // The program runs once the caller waits.
+            self.restart(node);
+        }
         if let Err(why) = self.disk(node, |disk| handle.install(disk)) {
             panic!("node '{name}' cannot start: {why}");
         }

@@ -2,11 +2,13 @@
 
 use std::ffi::OsStr;
 use std::fmt;
+use std::net::IpAddr;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
 use super::Exit;
+use super::container::Container;
 use super::inspection::Locate;
 use crate::guard;
 use crate::process::Options;
@@ -23,7 +25,11 @@ pub enum Stream {
     Stderr,
 }
 
+/// The file on a node that [`Program::on_report`] reads.
+pub const REPORTS: &str = "/run/stormglass/sdk.jsonl";
+
 type Reader = Rc<dyn Fn(Stream, &[u8])>;
+pub(crate) type ReportReader = Rc<dyn Fn(u64, &[u8])>;
 
 /// An executable with its arguments, environment and files, for [`World::exec`](crate::World::exec).
 ///
@@ -53,6 +59,9 @@ pub struct Program {
     pub(crate) is_stdout_logged: bool,
     pub(crate) on_output: Vec<Reader>,
     pub(crate) on_line: Vec<Reader>,
+    pub(crate) on_report: Option<ReportReader>,
+    pub(crate) container: Option<Rc<Container>>,
+    pub(crate) address: Option<IpAddr>,
     pub(crate) on_exit: Vec<Rc<dyn Fn(Exit)>>,
 }
 
@@ -83,6 +92,9 @@ impl Program {
             is_stdout_logged: true,
             on_output: Vec::new(),
             on_line: Vec::new(),
+            on_report: None,
+            container: None,
+            address: None,
             on_exit: Vec::new(),
         }
     }
@@ -216,6 +228,24 @@ impl Program {
         self
     }
 
+    /// Calls `reader` with each write of its node to [`REPORTS`], and with a number for the open file.
+    #[doc(hidden)]
+    pub fn on_report(self, reader: impl Fn(u64, &[u8]) + 'static) -> Program {
+        Program { on_report: Some(Rc::new(reader)), ..self }
+    }
+
+    /// Runs it in an image. It is searched in its own `PATH`, and has no variables but those that it is given.
+    #[doc(hidden)]
+    pub fn container(self, container: Container) -> Program {
+        Program { container: Some(container.into()), ..self }
+    }
+
+    /// Sets the address of its node.
+    #[doc(hidden)]
+    pub fn address(self, address: IpAddr) -> Program {
+        Program { address: Some(address), ..self }
+    }
+
     /// Calls `observer` each time that the program ends.
     pub fn on_exit(mut self, observer: impl Fn(Exit) + 'static) -> Program {
         self.on_exit.push(Rc::new(observer));
@@ -229,6 +259,9 @@ impl Program {
     /// # Errors
     /// If there is no such file, or it is not executable.
     pub fn find(&self) -> Result<PathBuf, String> {
+        if self.container.is_some() {
+            return Ok(self.name.clone());
+        }
         let (name, own) = (self.name.display(), self.on_node(&self.name));
         if self.files.iter().any(|file| self.on_node(&file.path) == own) {
             return Ok(own);

@@ -7,6 +7,7 @@ use stormglass_sim::Schedule;
 
 use super::schedules::read_counts;
 use crate::outcome::{EventCounts, Outcome, Tested, UNTESTED, Verdict};
+use crate::run::catalog::is_story_file;
 use crate::story::Story;
 use crate::support::terminal::printable;
 
@@ -272,6 +273,13 @@ impl StoryTally {
                     self.warnings.push(format!("never seen in {} runs: {event}", self.runs));
                 }
             }
+        }
+    }
+
+    /// Warns of the events that the programs of a story file have declared and never reached.
+    pub(crate) fn warn_of_missed_assertions(&mut self) {
+        for (event, _) in self.seen.iter().filter(|(_, times)| **times == 0 && is_story_file(&self.story)) {
+            self.warnings.push(format!("never seen in {} runs: {}", self.runs, printable(event)));
         }
     }
 

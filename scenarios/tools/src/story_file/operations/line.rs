@@ -113,7 +113,7 @@ fn has_error(fields: &Fields) -> bool {
 /// Returns a line of stdout without its padding, if it is meant as an operation.
 pub(crate) fn object_of(line: &[u8]) -> Option<&[u8]> {
     Some(line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii())
-        .filter(|line| line.starts_with(b"{"))
+        .filter(|line| line.starts_with(b"{") && !crate::assertions::is_message(line))
 }
 
 pub(super) fn name_of(fields: &Fields) -> String {

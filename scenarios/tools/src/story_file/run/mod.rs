@@ -5,9 +5,11 @@
 //! ```
 
 mod adapter;
+mod announcement;
 mod clients;
 mod nodes;
 mod progress;
+mod service;
 mod start;
 mod tested;
 
@@ -33,6 +35,7 @@ use super::member::{Command, Member};
 use super::operations::Log;
 use super::schema::Phase;
 use super::setup::Setup;
+use crate::assertions::Listener;
 use crate::output::{self, Recent};
 
 /// The time for which nodes run after the storm, in a story without clients.
@@ -52,6 +55,7 @@ struct Run {
     log: Option<Rc<Log>>,
     /// The last lines of each node and client.
     recent: RefCell<BTreeMap<&'static str, Recent>>,
+    listeners: RefCell<BTreeMap<&'static str, Rc<Listener>>>,
     /// Whether all phases have ended.
     is_complete: Rc<Cell<bool>>,
 }
@@ -74,6 +78,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
             memory,
             log,
             recent: RefCell::default(),
+            listeners: RefCell::default(),
             is_complete,
         })
         .phases()
@@ -91,6 +96,7 @@ impl Run {
         self.world.shorten_delays();
         let nodes = Node::start_all(&self);
         self.wait_until_ready(&nodes, "the nodes become ready").await;
+        self.wait_for_announcement(&self.setup.nodes).await;
         for table in self.clients_of(Phase::Setup).chunk_by(|one, next| one.host.group == next.host.group) {
             let clients =
                 Vec::from_iter(table.iter().map(|client| Client::start(&self, client, &nodes, None)));
@@ -148,8 +154,10 @@ impl Run {
             let Some(storm) = &self.setup.storm else {
                 return sleep(if has_adapters { STORM } else { Duration::ZERO }).await;
             };
+            self.wait_for_announcement(clients.iter().map(|client| client.member)).await;
             sleep(storm.after).await;
-            let servers = Vec::from_iter(storm.nodes.iter().map(|at| nodes[*at].id));
+            let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
+            let servers = Vec::from_iter(running.map(|node| node.id));
             match &storm.sequence[..] {
                 [] => self.stage.storm(storm.weather(), &servers, &hosts).await,
                 sequence => {
@@ -236,6 +244,9 @@ impl Run {
         let mut program = member.program(command).strict(self.setup.is_strict);
         program = member.memory.or(self.memory).into_iter().fold(program, Program::memory);
         program = self.recent.borrow_mut().entry(&member.host.name).or_default().listen(program);
+        let listener = || Listener::new(&self.stage, &member.host.name);
+        program =
+            self.listeners.borrow_mut().entry(&member.host.name).or_insert_with(listener).listen(program);
         if self.shows_logs { output::with_logs(program, self.world, &member.host.name) } else { program }
     }
 }

@@ -15,13 +15,14 @@ use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, task};
 
 use super::Run;
+use super::service::Service;
 use super::tested::Lives;
 use crate::output::{self, has_failed};
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
 
 /// The pause between two looks at a node, and between two tries of a command.
-const POLL: Duration = Duration::from_millis(20);
+pub(super) const POLL: Duration = Duration::from_millis(20);
 const RETRY: Duration = Duration::from_millis(500);
 
 /// The time that the test of `ready` has, and that of `leader`, for which a fault waits.
@@ -47,6 +48,7 @@ pub(super) struct Node {
     start: Cell<Start>,
     /// Whether it is down because it has ended by itself.
     has_quit: Cell<bool>,
+    pub(super) service: Service,
     pub(super) lives: RefCell<Lives>,
     /// Why it is not ready, while the story waits for that.
     pub(super) obstacle: Cell<Option<String>>,
@@ -66,6 +68,7 @@ impl Node {
     pub(super) fn start_all(run: &Rc<Run>) -> Rc<[Rc<Node>]> {
         let nodes: Rc<[Rc<Node>]> =
             (0..run.setup.nodes.len()).map(|position| Node::start(run, position)).collect();
+        nodes.iter().for_each(|node| drop(task::spawn(node.clone().supervise(nodes.clone()))));
         // The stage must not own the nodes, which own it.
         let all = Rc::downgrade(&nodes);
         let hook = |act: Action| {
@@ -103,7 +106,7 @@ impl Node {
     fn start(run: &Rc<Run>, position: usize) -> Rc<Node> {
         let member = &run.setup.nodes[position];
         let node = Rc::new_cyclic(|me| Node {
-            id: run.world.exec(
+            id: run.world.exec_later(
                 &member.host.name,
                 main_program(run, position, member.setup.as_ref().unwrap_or(&member.run), me.clone()),
             ),
@@ -115,10 +118,13 @@ impl Node {
             start: Cell::default(),
             has_quit: Cell::default(),
             lives: RefCell::default(),
+            service: Service::default(),
             obstacle: Cell::default(),
             commands: RefCell::default(),
         });
-        drop(task::spawn(node.clone().supervise()));
+        if member.base.as_ref().is_none_or(|base| base.needs.is_empty()) {
+            run.world.restart(node.id);
+        }
         node
     }
 
@@ -128,6 +134,9 @@ impl Node {
 
     /// Sets the program of its next start.
     fn install(self: &Rc<Node>) {
+        if self.service.is_done.get() {
+            return;
+        }
         let setup = self.member.setup.as_ref().filter(|_| !self.is_set_up.get());
         let command = setup
             .or(self.member.upgrade.as_ref().filter(|_| self.is_upgraded.get()))
@@ -138,10 +147,11 @@ impl Node {
     }
 
     /// Follows each start: runs `started`, and starts the node again after its setup or if it has `restart`.
-    async fn supervise(self: Rc<Node>) {
+    async fn supervise(self: Rc<Node>, all: Rc<[Rc<Node>]>) {
+        self.start_after(all).await;
         let (world, id) = (self.run.world, self.id);
-        loop {
-            let starts = world.starts(id);
+        while !self.service.is_done.get() {
+            let (starts, since) = (world.starts(id), world.now());
             if world.is_up(id) && self.is_set_up.get() {
                 self.lives.borrow_mut().begin(world.now());
             }
@@ -153,8 +163,8 @@ impl Node {
                     self.is_set_up.set(true);
                     self.install();
                     world.restart(id);
-                } else if let Some(delay) = self.member.restart {
-                    sleep(delay.max(POLL)).await;
+                } else if world.exit_of(id).is_some_and(|exit| self.restarts_after(exit)) {
+                    sleep(self.next_pause(world.now() - since)).await;
                     // The end of the storm starts all nodes.
                     if world.starts(id) == starts {
                         world.activity(|activity| activity.restarts += 1);
@@ -162,7 +172,7 @@ impl Node {
                     }
                 }
             }
-            while world.starts(id) == starts {
+            while world.starts(id) == starts && !self.service.is_done.get() {
                 sleep(POLL).await;
             }
         }
@@ -211,14 +221,19 @@ impl Node {
     fn ended(&self, exit: Exit, lines: &str) {
         let Run { stage, world, .. } = &*self.run;
         let was_asked = matches!(stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
+        let stop = Exit::Signal(self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal));
         let has_quit =
-            exit != Exit::Stopped && !(was_asked && matches!(exit, Exit::Code(_) | Exit::Signal(SIGTERM)));
+            exit != Exit::Stopped && !(was_asked && (matches!(exit, Exit::Code(_)) || exit == stop));
         self.start.take();
         self.has_quit.set(has_quit);
         if self.is_set_up.get() {
             self.lives.borrow_mut().end(world.now(), has_quit.then_some(exit));
+            if self.member.is_service && has_quit && exit.is_success() && !self.restarts_after(exit) {
+                self.service.is_done.set(true);
+                world.retire(self.id);
+            }
         }
-        let may_fail = stage.is_damaged(self.id) || self.member.restart.is_some() && self.is_set_up.get();
+        let may_fail = stage.is_damaged(self.id) || self.restarts_after(exit) && self.is_set_up.get();
         if has_quit && has_failed(exit) && !may_fail {
             let what = if self.is_set_up.get() {
                 format!("{} ended by itself", self.name())
@@ -234,7 +249,19 @@ impl Node {
 
     /// Waits until it is set up, has run `started`, and meets `ready`.
     pub(super) async fn ready(&self) {
-        loop {
+        self.overcome_obstacles().await;
+        self.obstacle.set(None);
+        self.service.was_ready.set(true);
+    }
+
+    async fn overcome_obstacles(&self) {
+        let limit = self.member.base.as_ref().map_or(READY_TIMEOUT, |base| base.health_timeout);
+        while !self.service.is_done.get() {
+            if let Some(obstacle) = self.obstacle_as_service() {
+                self.obstacle.set(Some(obstacle));
+                sleep(POLL).await;
+                continue;
+            }
             let start = self.start.get();
             let obstacle = match &self.member.ready {
                 _ if !self.is_set_up.get() => "has not finished its `setup`".to_owned(),
@@ -244,14 +271,15 @@ impl Node {
                 Some(Condition::Text(text)) if !start.has_printed_ready => {
                     format!("has not printed {text:?}")
                 }
-                None | Some(Condition::Text(_)) => return self.obstacle.set(None),
+                None | Some(Condition::Text(_)) => return,
                 Some(test) => {
                     self.obstacle.set(Some(match test {
                         Condition::Port(port) => format!("accepts no connection at port {port}"),
+                        _ if self.member.is_service => "fails its `healthcheck`".to_owned(),
                         _ => "fails the command of `ready`".to_owned(),
                     }));
-                    if self.passes(test, READY_TIMEOUT).await {
-                        return self.obstacle.set(None);
+                    if self.passes(test, limit).await {
+                        return;
                     }
                     sleep(if matches!(test, Condition::Port(_)) { RETRY / 5 } else { RETRY }).await;
                     continue;

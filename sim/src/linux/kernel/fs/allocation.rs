@@ -3,14 +3,16 @@
 use std::ffi::c_int;
 use std::ops::Range;
 
+use super::disks::{self, with_disk_of};
 use super::inode_file::Backing;
 use super::overlay::{change_attributes, touch};
 use super::status::Status;
-use super::{Files, InodeFile, with_disk};
+use super::{Files, InodeFile};
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Fd, Flags};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Result, absent, ensure, errno};
 use crate::linux::kernel::file::Kind;
+use crate::model::disk::Change;
 
 /// The most zeros that one write stores.
 const PIECE: u64 = 1 << 20;
@@ -28,8 +30,10 @@ impl InodeFile {
         let status = self.status()?;
         ensure(offset < status.size, libc::ENXIO)?;
         let found = match self.on_disk().ok().filter(|_| self.files.knows_holes(&status)) {
-            Some(file) if whence == libc::SEEK_DATA => with_disk(|disk| disk.next_data(file.number, offset))?,
-            Some(file) => with_disk(|disk| disk.next_hole(file.number, offset))?,
+            Some(file) if whence == libc::SEEK_DATA => {
+                with_disk_of(file.number, |disk| disk.next_data(file.number, offset))?
+            }
+            Some(file) => with_disk_of(file.number, |disk| disk.next_hole(file.number, offset))?,
             None => Some(if whence == libc::SEEK_DATA { offset } else { status.size }),
         };
         found.map_or(errno(libc::ENXIO), Ok)
@@ -40,11 +44,12 @@ impl InodeFile {
         let on_disk = self.on_disk()?;
         self.files.mappings.collect(self.id, range.clone());
         while let Some(start) =
-            with_disk(|disk| disk.next_data(on_disk.number, range.start))?.filter(|at| *at < range.end)
+            with_disk_of(on_disk.number, |disk| disk.next_data(on_disk.number, range.start))?
+                .filter(|at| *at < range.end)
         {
             let end = range.end.min((start + 1).next_multiple_of(PIECE));
-            on_disk.file.write_all_at(&vec![0; (end - start) as usize], start).await?;
-            with_disk(|disk| disk.deallocate(on_disk.number, start..end))?;
+            disks::change(Change::WriteAll(on_disk.handle, vec![0; (end - start) as usize], start)).await?;
+            with_disk_of(on_disk.number, |disk| disk.deallocate(on_disk.number, start..end))?;
             self.files.mappings.refresh(self.id, start..end);
             range.start = end;
         }
@@ -61,7 +66,7 @@ impl Caller<'_> {
         } else if length < before.size {
             before.check_seals(libc::F_SEAL_SHRINK)?;
         }
-        on_disk.file.set_len(length).await?;
+        disks::change(Change::SetLen(on_disk.handle, length)).await?;
         self.kernel.files.mappings.refresh(file.id, length.min(before.size)..length);
         if length <= before.size {
             change_attributes(on_disk.number, |it| it.allocated = it.allocated.min(length))?;
@@ -73,6 +78,9 @@ impl Caller<'_> {
     pub(in crate::linux::kernel) async fn ftruncate(&self, fd: Fd, length: i64) -> Result {
         ensure(length >= 0, libc::EINVAL)?;
         let file = self.opened_file(fd)?;
+        if matches!(&file.kind, Kind::Pseudo(file) if file.place.is_reports()) {
+            return Ok(0);
+        }
         let Some(inode) = file.inode().filter(|_| file.can_write()) else { return errno(libc::EINVAL) };
         self.set_length(inode, length.cast_unsigned()).await
     }
@@ -83,6 +91,10 @@ impl Caller<'_> {
         ensure(!place.is_directory(), libc::EISDIR)?;
         ensure(place.status.is_regular(), libc::EINVAL)?;
         self.check_access(&place.status, libc::W_OK)?;
+        if place.is_reports() {
+            return Ok(0);
+        }
+        files.check_writable(&place)?;
         files.check_not_running(place.status.id())?;
         let file = InodeFile::open(
             files,
@@ -128,7 +140,7 @@ impl Caller<'_> {
             self.set_length(file, end).await?;
         } else if end > before.size && reserves {
             ensure(
-                with_disk(|disk| disk.free_bytes())?.is_none_or(|free| end - before.size <= free),
+                with_disk_of(number, |disk| disk.free_bytes())?.is_none_or(|free| end - before.size <= free),
                 libc::ENOSPC,
             )?;
         }

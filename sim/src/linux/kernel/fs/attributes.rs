@@ -15,7 +15,9 @@ const KEEP: u32 = u32::MAX;
 
 impl Caller<'_> {
     fn change(&self, place: &Place, event: u32, change: impl FnOnce(&mut Attributes)) -> Result {
+        self.kernel.files.check_writable(place)?;
         match &place.entry {
+            Entry::Pseudo(Pseudo::Reports(..)) => {}
             Entry::Anonymous(file) => change(&mut self.anonymous_status(file).borrow_mut().attributes),
             Entry::Pseudo(Pseudo::Terminal(terminal)) => {
                 change(&mut self.terminal_status(terminal).borrow_mut().attributes)

@@ -50,12 +50,12 @@ pub(super) fn setting(name: &str, user: Option<u32>) -> Option<Setting> {
         "timezone" => "Etc/UTC\n".to_owned(),
         "hosts" => with_world(|world| {
             let mut text = "127.0.0.1 localhost\n::1 localhost ip6-localhost\n".to_owned();
-            for node in world.nodes.iter().filter(|node| !node.name.contains(char::is_whitespace)) {
-                _ = writeln!(text, "{} {}", node.ip, node.name);
+            for (name, ip) in world.hosts() {
+                _ = writeln!(text, "{ip} {name}");
             }
             text
         }),
-        "hostname" => with_world(|world| format!("{}\n", world.node_name(running_node()))),
+        "hostname" => with_world(|world| format!("{}\n", world.host_name(running_node()))),
         "machine-id" => {
             let key = with_world(|world| world.nodes[running_node().index()].key);
             format!("{:016x}{:016x}\n", mix(key), mix(!key))

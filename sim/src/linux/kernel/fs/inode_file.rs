@@ -4,21 +4,21 @@ use std::cell::{Cell, RefCell};
 use std::ffi::c_int;
 use std::rc::Rc;
 
+use super::disks::{self, DiskFile, with_disk_of};
 use super::listing::Listing;
 use super::lower::Content;
 use super::overlay::{change_attributes, touch};
 use super::place::{Entry, Place, is_within};
 use super::status::Status;
-use super::{FileId, Files, with_disk};
+use super::{FileId, Files};
 use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::clock::ROUND;
 use crate::linux::kernel::credentials::Capability;
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::{File, Kind};
-use crate::linux::kernel::running_node;
-use crate::model::disk::{Done, Handle, OpenOptions};
-use crate::{fs, time};
+use crate::model::disk::{Change, Done, Handle, OpenOptions};
+use crate::time;
 
 /// The alignment that `O_DIRECT` demands, and the unit of `st_blocks`.
 pub(in crate::linux::kernel) const SECTOR: u64 = 512;
@@ -46,12 +46,6 @@ pub(super) enum Backing {
     Lower(Rc<LowerFile>),
 }
 
-pub(super) struct DiskFile {
-    pub(super) file: fs::File,
-    pub(super) handle: Handle,
-    pub(super) number: u64,
-}
-
 pub(super) struct LowerFile {
     pub(super) origin: Rc<str>,
     pub(super) status: Status,
@@ -77,22 +71,21 @@ pub(super) fn disk_options(is_regular: bool) -> OpenOptions {
 
 impl Backing {
     pub(super) fn of_handle(files: &Files, handle: Handle) -> Result<Backing> {
-        let file = fs::File::from_handle(handle);
-        let number = with_disk(|disk| disk.number_of_open(handle))??;
-        files.copy_content(number)?;
-        Ok(Backing::Disk(Rc::new(DiskFile { file, handle, number })))
+        let file = DiskFile::new(handle)?;
+        files.copy_content(file.number)?;
+        Ok(Backing::Disk(file.into()))
     }
 
     /// Opens an inode of the disk at once.
     pub(super) fn of_inode(files: &Files, number: u64) -> Result<Backing> {
-        let handle = with_disk(|disk| disk.open_inode(number, &disk_options(true)))?;
+        let handle = with_disk_of(number, |disk| disk.open_inode(number, &disk_options(true)))?;
         handle.map_or(errno(libc::ENOENT), |handle| Backing::of_handle(files, handle))
     }
 
     fn status(&self) -> Result<Status> {
         match self {
             Backing::Lower(file) => Ok(file.status),
-            Backing::Disk(file) => with_disk(|disk| disk.inode(file.number))?
+            Backing::Disk(file) => with_disk_of(file.number, |disk| disk.inode(file.number))?
                 .map_or(errno(libc::EBADF), |it| Ok(Status::of_inode(&it))),
         }
     }
@@ -134,15 +127,17 @@ impl InodeFile {
     /// Returns its file on the disk. One that is open for writing always has one.
     pub(super) fn on_disk(&self) -> Result<Rc<DiskFile>> {
         match &*self.backing.borrow() {
-            Backing::Disk(file) if running_node() == self.id.node => Ok(file.clone()),
-            _ => errno(libc::EBADF),
+            Backing::Disk(file) => file.check_node(self.id.node).map(|()| file.clone()),
+            Backing::Lower(_) => errno(libc::EBADF),
         }
     }
 
     /// Only code of the file's node reaches it.
     pub(super) fn status(&self) -> Result<Status> {
         let backing = self.backing.borrow();
-        ensure(running_node() == self.id.node || matches!(*backing, Backing::Lower(_)), libc::EBADF)?;
+        if let Backing::Disk(file) = &*backing {
+            file.check_node(self.id.node)?;
+        }
         backing.status()
     }
 
@@ -214,7 +209,7 @@ impl InodeFile {
             Backing::Disk(on_disk) => {
                 let mut bytes = vec![0; count as usize];
                 self.files.mappings.collect(self.id, start..start + count);
-                let count = on_disk.file.read_at(&mut bytes, start).await?;
+                let count = on_disk.read_at(&mut bytes, start).await?;
                 bytes.truncate(count);
                 bytes
             }
@@ -246,14 +241,14 @@ impl InodeFile {
         let mut start = self.start_of_write(flags, offset)?;
         let mut count = bytes.len();
         check_alignment(flags, start, count)?;
-        if flags.has(libc::O_APPEND) {
-            match on_disk.file.append_once(bytes).await? {
-                Done::At(at) => start = at,
-                Done::Wrote(part) => count = part,
-                Done::Unit | Done::Opened(_) => {}
-            }
-        } else {
-            count = on_disk.file.write_at(bytes, start).await?;
+        let write = match flags.has(libc::O_APPEND) {
+            true => Change::Append(on_disk.handle, bytes.to_vec()),
+            false => Change::Write(on_disk.handle, bytes.to_vec(), start),
+        };
+        match disks::change(write).await? {
+            Done::At(at) => start = at,
+            Done::Wrote(part) => count = part,
+            Done::Unit | Done::Opened(_) => {}
         }
         let end = start + count as u64;
         self.files.mappings.refresh(self.id, start..end);

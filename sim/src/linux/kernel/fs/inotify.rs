@@ -118,7 +118,10 @@ impl Files {
         is_directory: bool,
         is_unlinked: bool,
     ) {
-        if event == 0 || self.watches.0.borrow().is_empty() || running_node() != file.node {
+        if event == 0
+            || self.watches.0.borrow().is_empty()
+            || (running_node() != file.node && self.container().is_none())
+        {
             return;
         }
         let mask = event

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::mounts::Mount;
 use super::place::{Entry, Place, decode};
 use super::pseudo::{self, Pseudo};
-use super::with_disk;
+use super::{disks, with_disk};
 use crate::linux::kernel::abi::{DirFd, Fd, Ptr, from_bytes};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Result, ensure, errno};
@@ -43,9 +43,7 @@ impl Caller<'_> {
     async fn names_in(&self, directory: &Place) -> Result<BTreeSet<String>> {
         let mut names = BTreeSet::from_iter(self.kernel.files.lower_names(directory)?);
         match &directory.entry {
-            Entry::Disk(_) => {
-                names.extend(crate::fs::read_dir(&directory.path).await?.into_iter().map(|entry| entry.name))
-            }
+            Entry::Disk(number) => names.extend(disks::names(*number, &directory.path).await?),
             Entry::Pseudo(Pseudo::Directory(_)) => {
                 if let Entry::Pseudo(Pseudo::Directory(current)) =
                     self.pseudo_place(directory.path.clone())?.existing()?.entry

@@ -34,8 +34,8 @@ impl Drop for LockOwner {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Owner {
-    Process(libc::pid_t),
-    OpenFile(u64),
+    Process(NodeId, libc::pid_t),
+    OpenFile(NodeId, u64),
 }
 
 #[derive(Clone, Copy)]
@@ -83,7 +83,7 @@ impl Locks {
             self.obstacle(&wanted)
         };
         let chain = std::iter::successors(self.obstacle(new), next).take(10);
-        chain.take_while(|held| matches!(held.owner, Owner::Process(_))).any(|held| held.owner == new.owner)
+        chain.take_while(|held| matches!(held.owner, Owner::Process(..))).any(|held| held.owner == new.owner)
     }
 
     fn release(&self, matches: impl Fn(&Lock) -> bool) {
@@ -130,7 +130,9 @@ impl Files {
     pub(in crate::linux::kernel) fn closed(&self, process: &Process, file: &File) {
         let id = file.inode().map(|inode| inode.id).or_else(|| Some(file.lock_owner.get()?.file));
         if id.is_some() && !file.is_path() {
-            self.locks.release(|lock| Some(lock.file) == id && lock.owner == Owner::Process(process.pid));
+            self.locks.release(|lock| {
+                Some(lock.file) == id && lock.owner == Owner::Process(process.node, process.pid)
+            });
         }
     }
 }
@@ -141,7 +143,7 @@ impl Caller<'_> {
         Ok(file.lock_owner.get_or_init(|| LockOwner {
             locks: files.locks.clone(),
             file: id,
-            owner: Owner::OpenFile(files.next_serial()),
+            owner: Owner::OpenFile(self.process.node, files.next_serial()),
         }))
     }
 
@@ -197,7 +199,8 @@ impl Caller<'_> {
         let Some((from, to)) = from.zip(to) else { return errno(libc::EINVAL) };
         ensure(given.l_len == 0 || to <= 1 << 63, libc::EOVERFLOW)?;
         let is_of_file = matches!(command, libc::F_OFD_GETLK | libc::F_OFD_SETLK | libc::F_OFD_SETLKW);
-        let owner = if is_of_file { description.owner } else { Owner::Process(self.process.pid) };
+        let owner =
+            if is_of_file { description.owner } else { Owner::Process(self.process.node, self.process.pid) };
         ensure(!is_of_file || given.l_pid == 0, libc::EINVAL)?;
         let kind = c_int::from(given.l_type);
         ensure([libc::F_RDLCK, libc::F_WRLCK, libc::F_UNLCK].contains(&kind), libc::EINVAL)?;
@@ -218,7 +221,11 @@ impl Caller<'_> {
                 given.l_type = if is_exclusive { libc::F_WRLCK } else { libc::F_RDLCK } as _;
                 (given.l_whence, given.l_start) = (libc::SEEK_SET as _, start as i64);
                 given.l_len = if end == u64::MAX { 0 } else { (end - start) as i64 };
-                given.l_pid = if let Owner::Process(pid) = owner { pid } else { -1 };
+                given.l_pid = match owner {
+                    Owner::Process(node, pid) if node == self.process.node => pid,
+                    Owner::Process(..) => 0,
+                    Owner::OpenFile(..) => -1,
+                };
             }
             return self.memory.put(address, &given).map(|()| 0);
         }

@@ -8,6 +8,7 @@ use rustc_hash::FxHashMap;
 
 use super::etc::{self, Setting};
 use super::host::{self, Metadata};
+use super::image::Sources;
 use super::mounts::Mount;
 use super::place::{is_within, last_name, parent};
 use super::status::{Status, ino_of_path};
@@ -20,6 +21,8 @@ const SYSTEM: [&str; 7] = ["/etc", "/usr", "/lib", "/lib64", "/bin", "/sbin", "/
 
 #[derive(Default)]
 pub(super) struct Lower {
+    /// What a container sees in place of this machine.
+    pub(super) sources: Option<Sources>,
     /// What the test has named: the working directory and readable paths. It belongs to the node's user.
     pub(super) given: RefCell<Vec<String>>,
     /// The installation of the node's program.
@@ -56,7 +59,7 @@ pub(crate) fn is_system(path: &str) -> bool {
 ///
 /// The world's clock may be years behind, so times are moved into its past by a fixed distance. That keeps their order, on
 /// which `make` relies. Times that would then be too old for a ZIP archive are compressed instead.
-fn shown_time(real: Option<Timestamp>, epoch: Timestamp) -> Timestamp {
+pub(super) fn shown_time(real: Option<Timestamp>, epoch: Timestamp) -> Timestamp {
     const DAY: i128 = 86_400 * 1_000_000_000;
     const YEAR_1980: i128 = 3653 * DAY;
     const YEAR_2048: i128 = 28_489 * DAY;
@@ -95,6 +98,9 @@ impl Lower {
     }
 
     pub(super) fn status(&self, path: &str) -> Option<Status> {
+        if let Some(sources) = &self.sources {
+            return sources.status(path);
+        }
         self.status_in(path, self.region(path)?)
     }
 
@@ -140,6 +146,9 @@ impl Lower {
     /// Returns the names that a directory may have. Those without a [`status`](Lower::status) do not exist.
     pub(super) fn names(&self, directory: &str) -> Vec<String> {
         let directory = if directory.is_empty() { "/" } else { directory };
+        if let Some(sources) = &self.sources {
+            return sources.names(directory);
+        }
         let mut names = match self.region(directory) {
             Some(Region::Given | Region::Installed) => host::names(directory),
             Some(Region::Ancestor) => {
@@ -160,6 +169,9 @@ impl Lower {
     }
 
     pub(super) fn read_link(&self, path: &str) -> Result<String> {
+        if let Some(sources) = &self.sources {
+            return sources.read_link(path);
+        }
         match self.setting(path) {
             Some(Setting::Link(target)) => Ok(target.to_owned()),
             _ => host::read_link(path),
@@ -167,11 +179,17 @@ impl Lower {
     }
 
     pub(super) fn open(&self, path: &str) -> Result<Content> {
+        if let Some(sources) = &self.sources {
+            return sources.open(path);
+        }
         self.own_content(path)
             .map_or_else(|| host::File::open(path).map(Content::Host), |it| Ok(Content::Bytes(it)))
     }
 
     pub(super) fn read(&self, path: &str) -> Result<Vec<u8>> {
+        if let Some(sources) = &self.sources {
+            return sources.read(path);
+        }
         self.own_content(path).map_or_else(|| host::read(path), Ok)
     }
 

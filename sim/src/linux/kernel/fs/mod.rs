@@ -3,9 +3,12 @@
 
 mod allocation;
 mod attributes;
+mod container;
 mod device;
+mod disks;
 mod etc;
 mod host;
+mod image;
 mod inode_file;
 mod inotify;
 mod listing;
@@ -22,6 +25,7 @@ mod permissions;
 mod place;
 mod programs;
 mod pseudo;
+mod reports;
 mod stat;
 mod status;
 mod sync;
@@ -59,6 +63,7 @@ use crate::model::disk::{Disk, Timestamp};
 /// A file of any file system of a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct FileId {
+    /// For a file of a shared volume, the node that holds it.
     node: NodeId,
     /// The number that `stat` shows. The file systems of a node use different ranges.
     ino: u64,
@@ -83,6 +88,7 @@ pub(super) struct Files {
     /// The key of the order in which each node lists its directories.
     orders: RefCell<BTreeMap<NodeId, u64>>,
     last_serial: Cell<u64>,
+    reports: std::cell::OnceCell<crate::process::exec::ReportReader>,
 }
 
 /// What the file systems keep about a process. A child inherits it.
@@ -147,6 +153,10 @@ impl Files {
 /// Calls `act` with the disk of the running node. No time passes, and no fault occurs.
 fn with_disk<R>(act: impl FnOnce(&mut Disk) -> R) -> Result<R> {
     Ok(node_disk::with_disk(|disk, _, _| act(disk))?)
+}
+
+pub(super) fn is_on_shared_volume(number: u64) -> bool {
+    disks::of_inode(number).is_some()
 }
 
 /// Returns the time that a change of a file gets now.

@@ -8,6 +8,7 @@ use super::{Files, with_disk};
 use crate::linux::kernel::abi::{Ptr, c_struct, zeroed};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::Result;
+use crate::process::container::Storage;
 
 /// The free space of a disk without a capacity.
 const TERABYTE: u64 = 1 << 40;
@@ -80,9 +81,14 @@ impl Files {
             (Mount::Terminals, "/dev/pts"),
             (Mount::SharedMemory, SHARED_MEMORY),
         ];
+        let own = self.mounts().map(|it| {
+            (if it.storage == Storage::Memory { Mount::SharedMemory } else { Mount::Data }, &*it.target)
+        });
         let mut text = String::new();
-        for (mount, path) in
-            fixed.into_iter().chain(self.data_directory.borrow().as_deref().map(|it| (Mount::Data, it)))
+        for (mount, path) in fixed
+            .into_iter()
+            .chain(own)
+            .chain(self.data_directory.borrow().as_deref().map(|it| (Mount::Data, it)))
         {
             let (id, kind) = (mount as u32, mount.kind().0);
             let path = path

@@ -2,12 +2,11 @@
 
 use std::rc::Weak;
 
+use super::disks::{self, with_disk_of};
 use super::inode_file::Backing;
 use super::overlay::{change_attributes, touch};
 use super::path::Last;
 use super::place::{Entry, Place, decode, encode, is_within, last_name, parent, trimmed};
-use super::with_disk;
-use crate::fs;
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Flags, Ptr};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::credentials::Capability;
@@ -34,7 +33,7 @@ impl Caller<'_> {
     pub(super) async fn create(&self, place: &Place, mode: u32, request: Request) -> Result<Done> {
         let directory = self.writable_parent(place)?;
         let attributes = self.attributes_in(&directory, mode).into();
-        let done = fs::request(Request::Create { request: request.into(), attributes }).await?;
+        let done = disks::request(Request::Create { request: request.into(), attributes }).await?;
         self.entry_changed(&directory, place, libc::IN_CREATE, mode & libc::S_IFMT == libc::S_IFDIR, 0)?;
         Ok(done)
     }
@@ -86,6 +85,9 @@ impl Caller<'_> {
             0 | libc::S_IFREG => {
                 return self.create_file(place, Flags(libc::O_EXCL | libc::O_PATH), mode).await.map(|_| 0);
             }
+            libc::S_IFIFO if self.parent_of(place)?.status.disk.is_some() => {
+                return absent("a FIFO on a shared volume", libc::EPERM);
+            }
             libc::S_IFIFO => FileType::Fifo,
             libc::S_IFSOCK => FileType::Socket,
             libc::S_IFCHR | libc::S_IFBLK if self.process.is_capable(Capability::Mknod) => {
@@ -106,7 +108,7 @@ impl Caller<'_> {
         };
         let place = self.vacant(DirFd::CWD, &encode(path)).map_err(in_use)?;
         self.make_node(&place, libc::S_IFSOCK | 0o777).await.map_err(in_use)?;
-        Ok(with_disk(|disk| disk.number(&place.path))??)
+        disks::number_at(&place.path)
     }
 
     /// Returns the number on the disk of a local socket to which the caller may connect.
@@ -146,15 +148,15 @@ impl Caller<'_> {
         let from = self.resolve(from_dirfd, from, Flags(flags.0 | keeps_link))?;
         let place = self.vacant(dirfd, &self.path(to)?)?;
         let (directory, files) = (self.writable_parent(&place)?, &self.kernel.files);
-        ensure(from.status.mount.storage() == directory.status.mount.storage(), libc::EXDEV)?;
+        ensure(from.status.has_storage_of(&directory.status), libc::EXDEV)?;
         ensure(!from.is_directory(), libc::EPERM)?;
         let (number, to) = (files.detach_from_lower(&from)?, place.path.clone().into());
         if from.status.links > 0 {
-            fs::request(Request::HardLink { from: from.path.into(), to }).await?;
+            disks::request(Request::HardLink { from: from.path.into(), to }).await?;
         } else if from.status.attributes.is_linkable
             && let Backing::Disk(file) = Backing::of_inode(files, number)?
         {
-            fs::request(Request::LinkUnnamed { handle: file.handle, to }).await?;
+            disks::request(Request::LinkUnnamed { handle: file.handle, to }).await?;
         } else {
             return errno(libc::ENOENT);
         }
@@ -194,7 +196,7 @@ impl Caller<'_> {
             .iter()
             .filter_map(|file| file.inode())
             .for_each(|file| file.unlinked(&place.path));
-        if with_disk(|disk| disk.inode(number))?.is_none_or(|inode| inode.links == 0) {
+        if with_disk_of(number, |disk| disk.inode(number))?.is_none_or(|inode| inode.links == 0) {
             files.notify_deleted(id);
         }
         change_attributes(number, |_| {})
@@ -221,9 +223,9 @@ impl Caller<'_> {
         let number = files.detach_from_lower(&place)?;
         if is_rmdir {
             files.check_empty(&place)?;
-            fs::remove_dir(&place.path).await?;
+            disks::change(Change::RemoveDir(place.path.clone().into())).await?;
         } else {
-            fs::remove_file(&place.path).await?;
+            disks::change(Change::RemoveFile(place.path.clone().into())).await?;
             files.watches.report(place.status.id(), libc::IN_ATTRIB, "", 0);
         }
         self.unlinked(&place, number)?;
@@ -251,7 +253,7 @@ impl Caller<'_> {
             libc::EBUSY,
         )?;
         let from = self.named(from_dirfd, &from_path)?;
-        ensure(from.status.mount.storage() == self.parent_of(&to)?.status.mount.storage(), libc::EXDEV)?;
+        ensure(from.status.has_storage_of(&self.parent_of(&to)?.status), libc::EXDEV)?;
         ensure(!(flags == libc::RENAME_NOREPLACE && to.exists()), libc::EEXIST)?;
         let exchanges = flags == libc::RENAME_EXCHANGE;
         if exchanges {
@@ -277,13 +279,16 @@ impl Caller<'_> {
         let number = files.detach_from_lower(from)?;
         let other = to.exists().then(|| files.detach_from_lower(to)).transpose()?;
         if exchanges {
-            fs::request(Request::Exchange { one: from.path.clone().into(), other: to.path.clone().into() })
-                .await?;
+            disks::request(Request::Exchange {
+                one: from.path.clone().into(),
+                other: to.path.clone().into(),
+            })
+            .await?;
         } else {
             if from.is_directory() && to.is_directory() {
                 files.check_empty(to)?;
             }
-            fs::rename(&from.path, &to.path).await?;
+            disks::change(Change::Rename(from.path.clone().into(), to.path.clone().into())).await?;
         }
         let moved = |from: &Place, to: &Place, [old, new]: [&Place; 2], number| {
             let cookie = files.next_serial() as u32;

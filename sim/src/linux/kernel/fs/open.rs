@@ -7,8 +7,7 @@ use super::inode_file::{Backing, LowerFile, disk_options};
 use super::lower::Content;
 use super::path::Last;
 use super::place::{Entry, Place, join};
-use super::{Device, InodeFile, PseudoFile, with_disk};
-use crate::fs;
+use super::{Device, InodeFile, PseudoFile, disks};
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Flags, Ptr, c_struct};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Failure, Result, ensure, errno};
@@ -166,19 +165,21 @@ impl Caller<'_> {
     pub(super) async fn open_inode(&self, place: &Place, flags: Flags) -> Result<Rc<File>> {
         let (files, status) = (&self.kernel.files, place.status);
         if changes(flags) {
+            files.check_writable(place)?;
             files.check_not_running(status.id())?;
         }
         let backing = match &place.entry {
-            Entry::Lower(origin) if !changes(flags) => {
+            // Another node could not move this file to the disk when it changes it.
+            Entry::Lower(origin) if !changes(flags) && status.disk.is_none() => {
                 let has_content = status.is_regular() && !flags.has(libc::O_PATH);
                 let content =
                     if has_content { files.lower.open(origin)? } else { Content::Bytes(Vec::new()) };
                 Backing::Lower(Rc::new(LowerFile { origin: origin.clone(), status, content }))
             }
             _ => match files.copy_up(place)? {
-                number if with_disk(|disk| disk.number(&place.path).ok())? == Some(number) => {
+                number if disks::number_at(&place.path) == Ok(number) => {
                     let open = Change::Open(place.path.clone().into(), disk_options(status.is_regular()));
-                    self.backing(fs::request(Request::Change(open)).await?)?
+                    self.backing(disks::request(Request::Change(open)).await?)?
                 }
                 // Only a link in `/proc` leads to it.
                 number => Backing::of_inode(files, number)?,
@@ -208,6 +209,7 @@ impl Caller<'_> {
     fn open_temporary(&self, directory: &Place, flags: Flags, mode: u32) -> Result<Rc<File>> {
         self.check_access(&directory.status, libc::W_OK | libc::X_OK)?;
         ensure(directory.is_in_overlay(), libc::EOPNOTSUPP)?;
+        self.kernel.files.check_writable(directory)?;
         let mut attributes = self.attributes_in(directory, libc::S_IFREG | mode & 0o7777);
         attributes.is_linkable = !flags.has(libc::O_EXCL);
         self.open_unnamed(
@@ -218,7 +220,10 @@ impl Caller<'_> {
     }
 
     pub(super) fn open_unnamed(&self, path: &str, attributes: Attributes, flags: Flags) -> Result<Rc<File>> {
-        let handle = with_disk(|disk| disk.open_unnamed(path, &disk_options(true), attributes))?;
+        let on_disk = disks::path_on_disk(path);
+        let handle = disks::with(disks::of_origin(&on_disk), |disk| {
+            disk.open_unnamed(&on_disk, &disk_options(true), attributes)
+        })?;
         InodeFile::open(
             &self.kernel.files,
             path,

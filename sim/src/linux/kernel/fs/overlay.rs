@@ -1,18 +1,26 @@
 //! The node's disk over the lower layer. What a program changes is first copied to the disk, and keeps its inode number.
 
+use super::disks::{self, with_disk_of};
 use super::place::{Entry, Place, join, last_name, names, parent};
-use super::{Files, now, with_disk};
+use super::{Files, now};
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::model::disk::{Attributes, Copied};
+use crate::process::REPORTS;
 
 impl Files {
     /// Returns what has a name in a directory of the overlay.
     pub(super) fn child(&self, directory: &Place, name: &str) -> Result<Place> {
         let path = join(&directory.path, name);
+        if let Some(number) = self.container().and_then(|_| disks::mounted_at(&path)) {
+            return Ok(Place { path, ..Place::of_inode(number)? });
+        }
+        if let Some(reports) = self.reports_at(&path) {
+            return Ok(reports);
+        }
         let origin = match &directory.entry {
-            Entry::Disk(number) => match with_disk(|disk| disk.child(*number, name))?? {
+            Entry::Disk(number) => match with_disk_of(*number, |disk| disk.child(*number, name))?? {
                 Some(inode) => return Ok(Place::on_disk(path, &inode)),
-                None => with_disk(|disk| disk.origin_of_child(*number, name))?,
+                None => with_disk_of(*number, |disk| disk.origin_of_child(*number, name))?,
             },
             Entry::Lower(origin) => Some(join(origin, name)),
             _ => None,
@@ -37,7 +45,7 @@ impl Files {
         };
         let mut above = &**origin;
         while above != "/" {
-            if let Some(number) = with_disk(|disk| disk.copy_of(above))? {
+            if let Some(number) = disks::copy_of(above)? {
                 let copy = Place::of_inode(number)?;
                 return Ok(match origin.get(above.len() + 1..) {
                     Some(rest) => Place { path: join(&copy.path, rest), ..place.clone() },
@@ -52,11 +60,15 @@ impl Files {
     /// Returns the names that a directory may have in the lower layer.
     pub(super) fn lower_names(&self, directory: &Place) -> Result<Vec<String>> {
         let origin = match &directory.entry {
-            Entry::Disk(number) => with_disk(|disk| disk.origin(*number))?,
+            Entry::Disk(number) => with_disk_of(*number, |disk| disk.origin(*number))?,
             Entry::Lower(origin) => Some(origin.clone()),
             _ => None,
         };
-        Ok(origin.map_or_else(Vec::new, |origin| self.lower.names(&origin)))
+        let mut names = origin.map_or_else(Vec::new, |origin| self.lower.names(&origin));
+        let targets = self.container().into_iter().flat_map(|it| &it.mounts).map(|it| it.target.as_str());
+        let inner = targets.chain([REPORTS]).filter(|path| *path != "/" && parent(path) == directory.path);
+        names.extend(inner.map(|path| last_name(path).to_owned()));
+        Ok(names)
     }
 
     /// Fails if entries of the lower layer show in a directory. The disk looks for its own.
@@ -74,7 +86,7 @@ impl Files {
             Entry::Missing => return errno(libc::ENOENT),
             Entry::Pseudo(_) | Entry::Anonymous(_) => return errno(libc::EPERM),
         };
-        if let Some(number) = with_disk(|disk| disk.copy_of(origin))? {
+        if let Some(number) = disks::copy_of(origin)? {
             return Ok(number);
         }
         let status = &place.status;
@@ -86,7 +98,9 @@ impl Files {
         let attributes =
             Attributes { lower_ino: Some(status.ino), is_metacopy: status.is_regular(), ..status.attributes };
         let directory = self.provide_directory(parent(&place.path))?;
-        let number = with_disk(|disk| disk.copy_up(directory, last_name(&place.path), what, attributes))?;
+        let number = with_disk_of(directory, |disk| {
+            disk.copy_up(directory, last_name(&place.path), what, attributes)
+        })?;
         for file in self.descriptions(status.id()) {
             file.inode().map_or(Ok(()), |file| file.move_to_disk(number))?;
         }
@@ -95,20 +109,20 @@ impl Files {
 
     /// Copies the content of a file to the disk, if that has only its metadata.
     pub(super) fn copy_content(&self, number: u64) -> Result<()> {
-        let origin = with_disk(|disk| {
+        let origin = with_disk_of(number, |disk| {
             disk.inode(number).filter(|it| it.attributes.is_metacopy).and_then(|_| disk.origin(number))
         })?;
         let Some(origin) = origin else { return Ok(()) };
         let content = self.lower.read(&origin)?;
-        with_disk(|disk| disk.fill(number, &content))
+        with_disk_of(number, |disk| disk.fill(number, &content))
     }
 
     /// Prepares an entry for losing its name, under which the lower layer must not show afterwards.
     pub(super) fn detach_from_lower(&self, place: &Place) -> Result<u64> {
         let number = self.copy_up(place)?;
-        let origin = with_disk(|disk| disk.origin(number))?;
+        let origin = with_disk_of(number, |disk| disk.origin(number))?;
         if place.is_directory() || origin.is_some_and(|origin| self.lower.status(&origin).is_some()) {
-            with_disk(|disk| disk.hide_origin(number))?;
+            with_disk_of(number, |disk| disk.hide_origin(number))?;
         }
         Ok(number)
     }
@@ -124,7 +138,7 @@ impl Files {
             } else {
                 let attributes =
                     Attributes { volume: above.status.attributes.volume, ..Attributes::default() };
-                with_disk(|disk| disk.copy_up(number, name, Copied::Directory, attributes))?
+                with_disk_of(number, |disk| disk.copy_up(number, name, Copied::Directory, attributes))?
             };
             above = Place::of_inode(number)?;
         }
@@ -135,7 +149,7 @@ impl Files {
 /// Changes the attributes of an inode of the disk, and its time of change.
 pub(super) fn change_attributes(number: u64, change: impl FnOnce(&mut Attributes)) -> Result<()> {
     let now = now();
-    with_disk(|disk| {
+    with_disk_of(number, |disk| {
         if let Some(attributes) = disk.attributes_mut(number) {
             attributes.changed = Some(now);
             change(attributes);

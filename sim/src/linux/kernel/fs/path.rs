@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::disks::with_disk_of;
 use super::place::{Entry, Place, decode, encode, is_within, join, last_name, names, parent};
 use super::pseudo::{self, Pseudo};
 use super::{host, is_system, with_disk};
@@ -71,7 +72,7 @@ impl Caller<'_> {
         match &link.entry {
             _ if !link.is_symlink() => errno(libc::EINVAL),
             Entry::Disk(number) => {
-                Ok(with_disk(|disk| disk.link_target(*number))?.unwrap_or_default().to_string())
+                Ok(with_disk_of(*number, |disk| disk.link_target(*number))?.unwrap_or_default().to_string())
             }
             Entry::Lower(origin) => self.kernel.files.lower.read_link(origin),
             Entry::Pseudo(Pseudo::Link(target)) => Ok(target.clone()),
@@ -191,6 +192,7 @@ impl Caller<'_> {
         let is_pseudo = names(path).next().is_some_and(|first| pseudo::ROOTS.contains(&first));
         path.starts_with('/')
             && !is_pseudo
+            && self.kernel.files.container().is_none()
             && self.process.fs.root.borrow().path == "/"
             && is_in_place == Ok(true)
     }

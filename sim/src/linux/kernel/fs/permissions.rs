@@ -78,9 +78,12 @@ impl Caller<'_> {
     pub(super) fn writable_parent(&self, place: &Place) -> Result<Place> {
         let directory = self.parent_of(place)?.existing()?;
         ensure(directory.is_in_overlay(), libc::EACCES)?;
+        self.kernel.files.check_writable(&directory)?;
         self.check_access(&directory.status, libc::W_OK | libc::X_OK)?;
         if place.exists() {
-            ensure(place.is_in_overlay() && place.path != "/", libc::EBUSY)?;
+            let is_mounted =
+                place.path == "/" || self.kernel.files.mounts().any(|it| it.target == place.path);
+            ensure(place.is_in_overlay() && !is_mounted, libc::EBUSY)?;
             if directory.status.permissions() & libc::S_ISVTX != 0 {
                 self.check_owner(&place.status).or_else(|_| self.check_owner(&directory.status))?;
             }

@@ -2,9 +2,9 @@
 
 use std::rc::Rc;
 
+use super::disks::{self, with_disk_of};
 use super::pseudo::Pseudo;
 use super::status::Status;
-use super::with_disk;
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::File;
 use crate::model::disk::Inode;
@@ -49,8 +49,10 @@ impl Place {
 
     /// Returns where an inode of the disk is now.
     pub(super) fn of_inode(number: u64) -> Result<Place> {
-        let found = with_disk(|disk| disk.current_path(number).zip(disk.inode(number)))?;
-        found.map_or(errno(libc::ENOENT), |(path, inode)| Ok(Place::on_disk(path.to_string(), &inode)))
+        let found = with_disk_of(number, |disk| disk.current_path(number).zip(disk.inode(number)))?;
+        found.map_or(errno(libc::ENOENT), |(path, inode)| {
+            Ok(Place::on_disk(disks::path_on_node(&path), &inode))
+        })
     }
 
     pub(super) fn exists(&self) -> bool {

@@ -56,6 +56,12 @@ impl Files {
     /// Makes parts of this machine visible, creates the directories that programs expect, and gives the first process its
     /// working directory.
     pub(in crate::linux::kernel) fn mount(&self, boot: &Boot<'_>, process: &Process) -> Result<()> {
+        self.lower.user.set(Some(boot.user));
+        if let Some(sources) = &self.lower.sources {
+            return self
+                .mount_container(sources, &encoded(boot.folder))
+                .map(|cwd| _ = process.fs.cwd.replace(cwd));
+        }
         let on_machine = host::canonical(&encoded(boot.folder));
         let cwd = on_machine.clone().unwrap_or_else(|| encoded(boot.folder));
         let mut given = with_targets(boot.readable.iter().map(PathBuf::as_path).chain([boot.folder]));
@@ -69,7 +75,6 @@ impl Files {
             tops.replace(all.into_iter().filter(|top| top != "/").collect());
         }
         self.lower.hidden.replace(boot.hidden.map(encoded));
-        self.lower.user.set(Some(boot.user));
         let is_first_start = with_disk(|disk| disk.copy_of("/run/lock"))?.is_none();
         if is_first_start {
             self.create_first_directories(boot.user)?;
@@ -148,6 +153,11 @@ impl Kernel {
 }
 
 impl Caller<'_> {
+    pub(crate) fn may_execute(&self, path: &[u8]) -> bool {
+        let found = self.find(DirFd::CWD, &encode(path), Flags::NONE.into());
+        found.is_ok_and(|it| it.status.is_regular() && self.check_access(&it.status, libc::X_OK).is_ok())
+    }
+
     /// Opens a program, with the arguments of `execveat`.
     pub(crate) async fn open_executable(
         &self,

@@ -1,8 +1,9 @@
 //! `stat`, `statx` and `access`.
 
+use super::disks::with_disk_of;
 use super::place::{Entry, Place};
 use super::status::{BLOCK, Status};
-use super::{SECTOR, is_system, with_disk};
+use super::{SECTOR, is_system};
 use crate::engine::with_world;
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Flags, Ptr, c_struct, zeroed};
 use crate::linux::kernel::caller::Caller;
@@ -58,11 +59,11 @@ impl Caller<'_> {
     }
 
     fn describe(&self, place: &Place) -> Result<Stat> {
-        let Status { mount, ino, file_type, links, size, rdev, attributes } = place.status;
+        let Status { mount, ino, file_type, links, size, rdev, attributes, .. } = place.status;
         let size = if place.is_directory() && place.is_in_overlay() { BLOCK } else { size };
         let stored = match place.entry {
             Entry::Disk(number) if self.kernel.files.knows_holes(&place.status) => {
-                with_disk(|disk| disk.stored_bytes(number))?
+                with_disk_of(number, |disk| disk.stored_bytes(number))?
             }
             _ if place.is_symlink() => 0,
             _ => size,
@@ -150,10 +151,13 @@ impl Caller<'_> {
     ) -> Result {
         access.allow(libc::R_OK | libc::W_OK | libc::X_OK)?;
         flags.allow(LOOKUP_FLAGS | libc::AT_EACCESS)?;
-        let status = self.look_up(dirfd, path, flags).await?.status;
+        let place = self.look_up(dirfd, path, flags).await?;
+        if access.has(libc::W_OK) {
+            self.kernel.files.check_writable(&place)?;
+        }
         match flags.has(libc::AT_EACCESS) {
-            true => self.check_access(&status, access.0)?,
-            false => self.check_real_access(&status, access.0)?,
+            true => self.check_access(&place.status, access.0)?,
+            false => self.check_real_access(&place.status, access.0)?,
         }
         Ok(0)
     }

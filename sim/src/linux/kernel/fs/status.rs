@@ -3,6 +3,7 @@
 use std::cell::{OnceCell, RefCell};
 use std::rc::Rc;
 
+use super::disks::{self, DiskId};
 use super::mounts::Mount;
 use super::place::{Entry, Place};
 use super::{FileId, now};
@@ -25,6 +26,7 @@ const FIRST_BY_PATH: u64 = 1 << 48;
 #[derive(Clone, Copy, Default)]
 pub(super) struct Status {
     pub(super) mount: Mount,
+    pub(super) disk: DiskId,
     pub(super) ino: u64,
     /// `S_IFREG` or one of its relatives.
     pub(super) file_type: u32,
@@ -48,7 +50,16 @@ impl Status {
     /// Describes an empty file of root.
     pub(super) fn new(mount: Mount, ino: u64, mode: u32) -> Status {
         let attributes = Attributes { mode: Some(mode & 0o7777), is_owned: true, ..Attributes::default() };
-        Status { mount, ino, file_type: mode & libc::S_IFMT, links: 1, size: 0, rdev: 0, attributes }
+        Status {
+            mount,
+            disk: None,
+            ino,
+            file_type: mode & libc::S_IFMT,
+            links: 1,
+            size: 0,
+            rdev: 0,
+            attributes,
+        }
     }
 
     pub(super) fn of_inode(inode: &Inode) -> Status {
@@ -62,6 +73,7 @@ impl Status {
                 Volume::Data => Mount::Data,
                 Volume::Memory => Mount::SharedMemory,
             },
+            disk: disks::of_inode(inode.number),
             ino: attributes.lower_ino.unwrap_or(FIRST_ON_DISK + inode.number),
             file_type: match inode.file_type {
                 FileType::Regular => libc::S_IFREG,
@@ -83,7 +95,12 @@ impl Status {
 
     /// Identifies it, as a file of the running node.
     pub(super) fn id(&self) -> FileId {
-        FileId { node: running_node(), ino: self.ino }
+        FileId { node: self.disk.unwrap_or_else(running_node), ino: self.ino }
+    }
+
+    /// Returns whether names can be moved and linked between it and another file.
+    pub(super) fn has_storage_of(&self, other: &Status) -> bool {
+        self.disk == other.disk && self.mount.storage() == other.mount.storage()
     }
 
     pub(super) fn permissions(&self) -> u32 {

@@ -4,14 +4,14 @@ use std::ffi::c_int;
 use std::ops::Range;
 use std::path::Path;
 
+use super::InodeFile;
+use super::disks::{self, with_disk_of};
 use super::inode_file::Backing;
-use super::{InodeFile, with_disk};
-use crate::fs;
 use crate::linux::kernel::abi::Fd;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::Kind;
-use crate::model::disk::{Calm, Request, Volume};
+use crate::model::disk::{Calm, Change, Request, Volume};
 
 impl InodeFile {
     /// Makes a range of the file durable, or all of it.
@@ -26,12 +26,13 @@ impl InodeFile {
             return Ok(0);
         }
         let commits_path = self.files.lower.user.get().is_some() && (self.is_directory || attributes.is_new);
-        let path = with_disk(|disk| disk.current_path(on_disk.number))?.filter(|_| commits_path);
+        let path =
+            with_disk_of(on_disk.number, |disk| disk.current_path(on_disk.number))?.filter(|_| commits_path);
         match range {
-            Some(range) => _ = fs::request(Request::SyncRange { handle: on_disk.handle, range }).await?,
-            None => on_disk.file.sync_all().await?,
+            Some(range) => _ = disks::request(Request::SyncRange { handle: on_disk.handle, range }).await?,
+            None => _ = disks::change(Change::SyncFile(on_disk.handle)).await?,
         }
-        with_disk(|disk| {
+        with_disk_of(on_disk.number, |disk| {
             disk.attributes_mut(on_disk.number).into_iter().for_each(|it| it.is_new = false);
             for above in path.iter().flat_map(|path| Path::new(&**path).ancestors().skip(1)) {
                 // It may have been moved meanwhile.
@@ -44,15 +45,16 @@ impl InodeFile {
 
 impl Caller<'_> {
     pub(in crate::linux::kernel) async fn fsync(&self, fd: Fd) -> Result {
-        match self.opened_file(fd)?.inode() {
-            Some(file) => file.sync(None).await,
-            None => errno(libc::EINVAL),
+        match &self.opened_file(fd)?.kind {
+            Kind::Inode(file) => file.sync(None).await,
+            Kind::Pseudo(file) if file.place.is_reports() => Ok(0),
+            _ => errno(libc::EINVAL),
         }
     }
 
     pub(in crate::linux::kernel) async fn sync(&self) -> Result {
         self.kernel.files.mappings.collect_all(self.process.node);
-        Ok(fs::request(Request::SyncEverything).await.map(|_| 0)?)
+        disks::sync_all().await.map(|()| 0)
     }
 
     pub(in crate::linux::kernel) async fn syncfs(&self, fd: Fd) -> Result {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::ffi::c_int;
 
+use super::disks::with_disk_of;
 use super::overlay::change_attributes;
 use super::place::{Entry, Place};
-use super::with_disk;
 use crate::linux::kernel::abi::{CStrPtr, Flags, Ptr};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::credentials::Capability;
@@ -16,7 +16,7 @@ const MAX_VALUE: usize = 1 << 16;
 
 fn xattrs(place: &Place) -> Result<BTreeMap<Vec<u8>, Vec<u8>>> {
     let Entry::Disk(number) = place.entry else { return Ok(BTreeMap::new()) };
-    with_disk(|disk| disk.xattrs_mut(number).cloned().unwrap_or_default())
+    with_disk_of(number, |disk| disk.xattrs_mut(number).cloned().unwrap_or_default())
 }
 
 impl Caller<'_> {
@@ -94,8 +94,9 @@ impl Caller<'_> {
             None => ensure(!flags.has(libc::XATTR_REPLACE), libc::ENODATA)?,
         }
         all.extend(value.map(|value| (name, value)));
+        self.kernel.files.check_writable(place)?;
         let number = self.kernel.files.copy_up(place)?;
-        with_disk(|disk| disk.xattrs_mut(number).map(|stored| *stored = all))?;
+        with_disk_of(number, |disk| disk.xattrs_mut(number).map(|stored| *stored = all))?;
         self.kernel.files.notify(place, libc::IN_ATTRIB);
         change_attributes(number, |_| {}).map(|()| 0)
     }

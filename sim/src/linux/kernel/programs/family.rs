@@ -17,7 +17,8 @@ use crate::linux::kernel::usage::Counters;
 use crate::linux::kernel::{Caller, Kernel, Memory, Process, Signal};
 use crate::model::network::Waiters;
 
-/// The parent of the first process and of orphans. It waits for them at once, and cannot be signalled.
+/// The parent of the first process and of orphans. It waits for them at once, and cannot be signalled. In a container
+/// without an init, the first process has this pid itself.
 pub(in crate::linux::kernel) const INIT: pid_t = 1;
 
 /// What a process of an executable has beyond a linked one.
@@ -235,6 +236,7 @@ impl Kernel {
     pub(in crate::linux::kernel) fn signal(&self, process: &Process, signal: Signal, tid: Option<pid_t>) {
         // Unlike a handler, a stop does not interrupt a call.
         if process.has_ended.get()
+            || (process.pid == INIT && process.takes_default_action(signal.number))
             || (process.takes_default_action(signal.number) && self.stop_by(process, signal.number))
         {
             return;

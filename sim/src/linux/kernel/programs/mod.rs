@@ -26,6 +26,7 @@ use super::fs::Executable;
 use super::raise_file_limit;
 use super::{Kernel, Process, Thread};
 use crate::NodeId;
+use crate::process::container::Container;
 
 /// The processes of a node that runs an executable.
 #[derive(Default)]
@@ -60,6 +61,7 @@ pub(crate) struct Boot<'a> {
     /// The files and folders of this machine that it sees besides the system's.
     pub(crate) readable: &'a [PathBuf],
     pub(crate) hidden: Option<&'a Path>,
+    pub(crate) container: Option<&'a Container>,
 }
 
 /// A program that a process executes.
@@ -110,7 +112,7 @@ impl Kernel {
     /// Prepares the disk of the running node, and creates its first process, which has no program yet.
     pub(crate) fn boot(&self, boot: &Boot<'_>) -> Result<Rc<Process>> {
         raise_file_limit();
-        self.programs.last_pid.set(boot.last_pid);
+        self.programs.last_pid.set(boot.container.map_or(boot.last_pid, |it| it.has_init.into()));
         self.programs.user.set(boot.user);
         self.programs.processors.set(boot.processors);
         self.programs.processor.get_or_init(|| boot.processor.clone());
@@ -119,6 +121,12 @@ impl Kernel {
         let process =
             Process { family: Family::leader(pid, u64::MAX), ..Process::new(boot.node, pid, Vec::new()) };
         process.identity.set(Identity::of(boot.user));
+        if let Some(container) = boot.container {
+            process.identity.update(|identity| identity.in_group(container.group));
+            process.family.groups.replace(container.groups.clone());
+            process.family.parent.set(pid - 1);
+            container.limits.iter().for_each(|limit| process.limits.set(limit));
+        }
         self.files.mount(boot, &process)?;
         Ok(self.programs.add(process))
     }

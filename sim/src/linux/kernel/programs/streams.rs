@@ -48,13 +48,19 @@ impl OuterEnd {
 }
 
 impl Kernel {
-    /// Returns a function that creates a child of init without a program, with the present user and working directory of `model`.
+    /// Returns a function that creates a sibling of `model` without a program, with its present user and working directory.
     pub(crate) fn sessions_like(model: &Process) -> impl Fn(&Kernel) -> Rc<Process> + use<> {
         let (node, fs, identity) = (model.node, (*model.fs).clone(), model.identity.clone());
+        let (parent, groups, limits) =
+            (model.family.parent.get(), model.family.groups.borrow().clone(), model.limits.clone());
         move |kernel| {
             let pid = kernel.programs.next_pid();
+            let family = Family::leader(pid, u64::MAX);
+            family.parent.set(parent);
+            family.groups.replace(groups.clone());
             kernel.programs.add(Process {
-                family: Family::leader(pid, u64::MAX),
+                family,
+                limits: limits.clone(),
                 fs: Rc::new(fs.clone()),
                 identity: identity.clone(),
                 ..Process::new(node, pid, Vec::new())

@@ -42,11 +42,14 @@ impl Caller<'_> {
         signal: c_int,
         info: Ptr<InfoHead>,
     ) -> Result<()> {
-        ensure(pid != INIT || self.process.is_linked(), libc::EPERM)?;
+        ensure(
+            pid != INIT || self.process.is_linked() || self.kernel.programs.get(INIT).is_some(),
+            libc::EPERM,
+        )?;
         let mut targets = self.processes();
         match pid {
             0 => targets.retain(|it| it.family.group == self.process.family.group),
-            -1 => targets.retain(|it| it.pid != self.process.pid),
+            -1 => targets.retain(|it| it.pid != self.process.pid && it.pid != INIT),
             ..0 => targets.retain(|it| it.family.group.get() == pid.wrapping_neg()),
             _ => targets = vec![self.process_of(pid)?],
         }

@@ -220,7 +220,7 @@ impl Process {
         let taker = addressed.find(takes);
         let is_awaited = taker.is_some_and(|thread| thread.signals.mask.get() & bit(signal.number) != 0);
         let is_merged = |other: &Pending| other.signal.number == signal.number && other.tid == tid;
-        if (taker.is_some() && !is_awaited && signals.is_ignored(signal.number))
+        if (taker.is_some() && !is_awaited && self.ignores(signal.number))
             || (signal.number < REAL_TIME && signals.pending.borrow().iter().any(is_merged))
         {
             return;
@@ -230,6 +230,13 @@ impl Process {
             waker.wake();
         }
         signals.files.borrow().iter().filter_map(Weak::upgrade).for_each(|file| file.notify(IN));
+    }
+
+    /// Returns whether a signal has no effect. Pid 1 gets only those that it handles.
+    fn ignores(&self, signal: c_int) -> bool {
+        self.signals.is_ignored(signal)
+            || (self.pid == super::programs::INIT
+                && self.signals.action(signal).handler == libc::SIG_DFL as u64)
     }
 
     /// Returns whether a signal has no handler, and a thread does not block it.
@@ -280,7 +287,7 @@ impl Caller<'_> {
             return None;
         }
         let signal = std::iter::from_fn(|| signals.take(self.thread.tid, !during))
-            .find(|it| !signals.is_ignored(it.number))?;
+            .find(|it| !self.process.ignores(it.number))?;
         Some(self.delivery(signal, during, mask))
     }
 

@@ -24,7 +24,7 @@ const SECONDS_TO_LIVE: u16 = 30;
 /// Answers a datagram that a node has sent to [`ADDRESS`], unless it is malformed.
 pub(super) fn serve(world: &mut WorldState, node: NodeId, packet: Packet, query: &[u8]) {
     let own = [("localhost", Ipv4Addr::LOCALHOST.into()), ("localhost", Ipv6Addr::LOCALHOST.into())];
-    if let Some(answer) = answer(query, world.nodes.iter().map(|node| (&*node.name, node.ip)).chain(own)) {
+    if let Some(answer) = answer(query, world.hosts().into_iter().chain(own)) {
         let back =
             Packet { route: packet.route.reversed(), source: packet.target, target: packet.source, ..packet };
         world.send_packet(node, node, back, &answer);

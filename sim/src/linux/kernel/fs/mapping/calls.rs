@@ -6,7 +6,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::rc::Rc;
 
-use super::{Mirror, PAGE, Region, memory_file};
+use super::{PAGE, Region, memory_file};
 use crate::linux::kernel::abi::{Fd, Flags};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Failure, Result, ensure, errno};
@@ -35,7 +35,7 @@ impl Caller<'_> {
         self.kernel
             .files
             .mappings
-            .0
+            .regions
             .borrow()
             .iter()
             .filter(|it| it.overlaps(self.process, range))
@@ -80,12 +80,13 @@ impl Caller<'_> {
         let is_sealed = inode.status()?.check_seals(libc::F_SEAL_WRITE | libc::F_SEAL_FUTURE_WRITE).is_err();
         ensure(!(writes && is_sealed), libc::EPERM)?;
         let mappings = &self.kernel.files.mappings;
-        let mirror = mappings.mirror(inode.id).map_or_else(|| Mirror::new(inode.id, inode.on_disk()?), Ok)?;
+        let mirror =
+            mappings.mirror(inode.id).map_or_else(|| mappings.new_mirror(inode.id, inode.on_disk()?), Ok)?;
         let start = map(0, mirror.memory.as_raw_fd())?;
         // The kernel does not see the calls of `mprotect` by a linked process.
         let (may_write, is_linked) = (is_shared && file.can_write() && !is_sealed, self.process.is_linked());
         mirror.is_writable.update(|was| was || writes || (may_write && is_linked));
-        mappings.0.borrow_mut().push(Region {
+        mappings.regions.borrow_mut().push(Region {
             pid: is_linked.then_some(self.process.pid),
             space: self.process.family.space.get(),
             is_shared,
@@ -128,7 +129,7 @@ impl Caller<'_> {
         let (mappings, addresses) = (&self.kernel.files.mappings, pages(start.cast_unsigned(), new_length));
         mappings.remove(self.process, &pages(address, length));
         mappings.remove(self.process, &addresses);
-        mappings.0.borrow_mut().push(Region { addresses, offset: region.offset_of(address), ..region });
+        mappings.regions.borrow_mut().push(Region { addresses, offset: region.offset_of(address), ..region });
         Ok(start)
     }
 

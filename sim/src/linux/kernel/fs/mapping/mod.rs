@@ -9,10 +9,10 @@ use std::ffi::c_int;
 use std::ops::Range;
 use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::fs::FileExt;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use super::FileId;
-use super::inode_file::DiskFile;
+use super::disks::DiskFile;
 use crate::NodeId;
 use crate::engine::lifecycle::NodeStatus;
 use crate::engine::with_world;
@@ -31,7 +31,14 @@ const ZEROS: [u8; PAGE as usize] = [0; PAGE as usize];
 
 /// The ranges of memory in which files of disks are.
 #[derive(Default)]
-pub(super) struct Mappings(RefCell<Vec<Region>>);
+pub(super) struct Mappings {
+    regions: RefCell<Vec<Region>>,
+    shared: Rc<Mirrors>,
+}
+
+/// The mapped files of shared volumes, of all nodes.
+#[derive(Default)]
+pub(super) struct Mirrors(RefCell<BTreeMap<FileId, Weak<Mirror>>>);
 
 #[derive(Clone)]
 struct Region {
@@ -177,18 +184,36 @@ impl super::Files {
 }
 
 impl Mappings {
+    pub(super) fn sharing(shared: Rc<Mirrors>) -> Mappings {
+        Mappings { shared, regions: RefCell::default() }
+    }
+
+    fn new_mirror(&self, id: FileId, file: Rc<DiskFile>) -> Result<Rc<Mirror>> {
+        let mirror = Mirror::new(id, file)?;
+        if super::is_on_shared_volume(mirror.file.number) {
+            self.shared.0.borrow_mut().insert(id, Rc::downgrade(&mirror));
+        }
+        Ok(mirror)
+    }
+
     fn mirror(&self, id: FileId) -> Option<Rc<Mirror>> {
-        self.0.borrow().iter().find(|region| region.mirror.id == id).map(|region| region.mirror.clone())
+        let own = self
+            .regions
+            .borrow()
+            .iter()
+            .find(|region| region.mirror.id == id)
+            .map(|region| region.mirror.clone());
+        own.or_else(|| self.shared.0.borrow().get(&id)?.upgrade())
     }
 
     /// Returns whether a mapping can change a file.
     pub(super) fn is_writable(&self, id: FileId) -> bool {
-        self.0.borrow().iter().any(|region| region.mirror.id == id && region.may_write)
+        self.regions.borrow().iter().any(|region| region.mirror.id == id && region.may_write)
     }
 
     /// Returns the files of some regions, each once.
     fn mirrors(&self, matches: impl Fn(&Region) -> bool) -> Vec<Rc<Mirror>> {
-        let regions = self.0.borrow();
+        let regions = self.regions.borrow();
         let by_id: BTreeMap<_, _> =
             regions.iter().filter(|it| matches(it)).map(|it| (it.mirror.id, it.mirror.clone())).collect();
         by_id.into_values().collect()
@@ -205,9 +230,7 @@ impl Mappings {
     }
 
     pub(super) fn collect_all(&self, node: NodeId) {
-        self.mirrors(|region| region.mirror.id.node == node)
-            .iter()
-            .for_each(|mirror| mirror.collect(0..u64::MAX));
+        self.mirrors(|region| region.file.node == node).iter().for_each(|mirror| mirror.collect(0..u64::MAX));
     }
 
     pub(super) fn end_process(&self, process: &Process) {
@@ -215,28 +238,29 @@ impl Mappings {
             // A process that ends during its own turn comes here after its disk has crashed, or has lost its cache.
             let is_open = |disk: &mut Disk| disk.number_of_open(mirror.file.handle).is_ok();
             let has_cache = with_world(|world| world.nodes[process.node.index()].life) == NodeStatus::Down;
-            if has_cache || with_disk_of(process.node, is_open) {
+            if has_cache || with_disk_of(mirror.id.node, is_open) {
                 mirror.collect(0..u64::MAX);
             }
         }
-        let ended: Vec<Region> = self.0.borrow_mut().extract_if(.., |region| region.is_of(process)).collect();
+        let ended: Vec<Region> =
+            self.regions.borrow_mut().extract_if(.., |region| region.is_of(process)).collect();
         drop(ended);
     }
 
     pub(super) fn copy(&self, from: u64, space: u64) {
-        let regions = self.0.borrow().clone().into_iter().filter(|region| region.space == from);
-        self.0.borrow_mut().extend(regions.map(|region| Region { space, ..region }));
+        let regions = self.regions.borrow().clone().into_iter().filter(|region| region.space == from);
+        self.regions.borrow_mut().extend(regions.map(|region| Region { space, ..region }));
     }
 
     /// Forgets a range of memory.
     fn remove(&self, process: &Process, range: &Range<u64>) {
         let cut: Vec<Region> =
-            self.0.borrow_mut().extract_if(.., |region| region.overlaps(process, range)).collect();
+            self.regions.borrow_mut().extract_if(.., |region| region.overlaps(process, range)).collect();
         for region in cut {
             region.mirror.collect(0..u64::MAX);
             let sides = [region.addresses.start..range.start, range.end..region.addresses.end];
             let left = sides.into_iter().filter(|side| !side.is_empty());
-            self.0.borrow_mut().extend(left.map(|addresses| Region {
+            self.regions.borrow_mut().extend(left.map(|addresses| Region {
                 offset: region.offset_of(addresses.start),
                 addresses,
                 ..region.clone()

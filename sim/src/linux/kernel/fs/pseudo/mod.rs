@@ -35,6 +35,8 @@ pub(super) enum Pseudo {
     Directory(Vec<String>),
     Text(Reader),
     Setting(Reader, Writer),
+    /// With a number for each open file.
+    Reports(crate::process::exec::ReportReader, u64),
     Link(String),
     /// A link that leads to a file whatever its name is now, such as `/proc/PID/fd/0`.
     MagicLink(Option<Box<Place>>),
@@ -131,7 +133,7 @@ impl PseudoFile {
         limit: usize,
     ) -> Result<Vec<u8>> {
         let Entry::Pseudo(Pseudo::Text(read) | Pseudo::Setting(read, _)) = &self.place.entry else {
-            return errno(libc::EISDIR);
+            return if self.place.is_reports() { Ok(Vec::new()) } else { errno(libc::EISDIR) };
         };
         let start = offset.unwrap_or(self.position.get());
         if start == 0 || self.content.borrow().is_empty() {
@@ -145,6 +147,9 @@ impl PseudoFile {
     }
 
     pub(in crate::linux::kernel) fn write(&self, bytes: &[u8]) -> Result<usize> {
+        if let Entry::Pseudo(Pseudo::Reports(reader, serial)) = &self.place.entry {
+            return Ok(super::reports::write(reader, *serial, bytes));
+        }
         let Entry::Pseudo(Pseudo::Setting(_, write)) = &self.place.entry else { return errno(libc::EINVAL) };
         write(&String::from_utf8_lossy(bytes)).map(|()| bytes.len())
     }
@@ -188,6 +193,9 @@ impl Caller<'_> {
         let kept = status_flags(flags);
         match &place.entry {
             Entry::Pseudo(Pseudo::Device(device)) => Ok(File::new(Kind::Device(*device), kept)),
+            Entry::Pseudo(Pseudo::Reports(reader, _)) => {
+                Ok(self.kernel.files.open_reports(&place, reader, kept))
+            }
             Entry::Pseudo(Pseudo::Multiplexer) => {
                 let terminal = self.kernel.files.terminals.create();
                 self.terminal_status(&terminal);

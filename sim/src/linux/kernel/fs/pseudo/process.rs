@@ -82,7 +82,7 @@ impl Caller<'_> {
     /// Returns the process or thread that a name in `/proc` means.
     pub(super) fn named_task(&self, name: &str) -> Option<Task> {
         let id: libc::pid_t = name.parse().ok().filter(|_| !name.starts_with(['0', '+']))?;
-        if id == INIT {
+        if id == INIT && self.kernel.programs.get(INIT).is_none() {
             return Some(Task::of(self.init()));
         }
         let mut all = self.processes().into_iter().map(Task::of);

@@ -13,8 +13,9 @@ use super::Shutdown;
 use super::address::LocalName;
 use crate::NodeId;
 use crate::linux::kernel::caller::Caller;
-use crate::linux::kernel::failure::{Result, ensure, errno};
+use crate::linux::kernel::failure::{Result, absent, ensure, errno};
 use crate::linux::kernel::file::{ANY, File, IN, OUT};
+use crate::linux::kernel::fs::is_on_shared_volume;
 pub(super) use credentials::Credentials;
 use queue::Parcel;
 
@@ -208,7 +209,14 @@ impl Local {
             LocalName::Path(path) => Place::Inode(caller.socket_file(path)?),
             LocalName::Abstract(name) => Place::Abstract { kind: self.kind, name: name.clone() },
         };
-        let Some(found) = self.bound_at(place) else { return errno(libc::ECONNREFUSED) };
+        let is_shared = matches!(place, Place::Inode(number) if is_on_shared_volume(number));
+        let found = match self.bound_at(place) {
+            Some(found) => found,
+            None if is_shared => {
+                return absent("a local socket of another node, on a shared volume", libc::ECONNREFUSED);
+            }
+            None => return errno(libc::ECONNREFUSED),
+        };
         ensure(found.kind == self.kind, libc::EPROTOTYPE).map(|()| found)
     }
 

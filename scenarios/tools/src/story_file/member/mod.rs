@@ -3,6 +3,9 @@
 //! Programs do not see the folder of the story: findings and traces are written there, and a program that lists the
 //! folder would run differently afterwards. They get copies of the files that the story names.
 
+mod announces;
+mod image;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,6 +15,8 @@ use stormglass_harness::internal::bytes;
 use stormglass_sim::process::Program;
 use toml::Spanned;
 
+pub(super) use self::announces::Announces;
+use super::base::Base;
 use super::placeholders::{Host, fill};
 use super::schema::{Condition, File, Group, Mistake, Phase, Words};
 
@@ -28,6 +33,10 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Member {
     pub(super) host: Host,
     pub(super) run: Command,
+    /// Set if it runs in an image. That has its files too.
+    pub(super) base: Option<Base>,
+    pub(super) is_service: bool,
+    pub(super) announces: Announces,
     environment: BTreeMap<String, String>,
     /// By their paths on the node.
     pub(super) files: BTreeMap<PathBuf, Copied>,
@@ -61,7 +70,7 @@ pub(super) struct Pace {
 pub(super) struct Command {
     /// The program as the story names it.
     pub(super) name: String,
-    /// The program on this machine; `None` if it is one of `files`.
+    /// The program on this machine; `None` if it is one of `files`, or in an image.
     pub(super) executable: Option<PathBuf>,
     arguments: Vec<String>,
 }
@@ -78,6 +87,7 @@ struct Reader<'a> {
     host: &'a Host,
     nodes: &'a [Host],
     folder: &'a Path,
+    base: Option<&'a Base>,
     files: BTreeMap<PathBuf, Copied>,
 }
 
@@ -96,17 +106,15 @@ impl Reader<'_> {
             wrong(format!("`{key}` needs a program: {key} = [\"program\", \"argument\"]"))
         })??;
         let arguments: Vec<String> = filled.collect::<Result<_, _>>()?;
-        // As in `client.py`, `--config=db.conf` and `sh -c "python3 client.py"`.
-        let is_separator = |c: char| c.is_whitespace() || "=;&|<>()'\"".contains(c);
-        let words =
-            arguments.iter().flat_map(|argument| argument.split(is_separator).chain([argument.as_str()]));
+        let own_script = self.base.and(Some(name.as_str())).filter(|name| name.contains('/'));
+        let words = words_in(&arguments).chain(own_script);
         for path in words.map(Path::new).filter(|path| path.is_relative() && self.folder.join(path).is_file())
         {
-            if !self.files.contains_key(&on_node(path)) {
-                copy(self.folder, path, &on_node(path), &mut self.files, 0).map_err(wrong)?;
+            if !self.files.contains_key(&on_node(self.base, path)) {
+                copy(self.folder, path, &on_node(self.base, path), &mut self.files, 0).map_err(wrong)?;
             }
         }
-        let is_copied = self.files.contains_key(&on_node(Path::new(&name)));
+        let is_copied = self.base.is_some() || self.files.contains_key(&on_node(None, Path::new(&name)));
         let executable = (!is_copied).then(|| find_program(&name, self.folder)).transpose().map_err(wrong)?;
         Ok(Command { name, executable, arguments })
     }
@@ -151,11 +159,13 @@ impl Member {
         nodes: &[Host],
         folder: &Path,
     ) -> Result<Member, Mistake> {
-        let mut reader = Reader { host: &host, nodes, folder, files: BTreeMap::new() };
+        let mut reader = Reader { host: &host, nodes, folder, base: None, files: BTreeMap::new() };
+        let on = group.on.as_ref().map(|name| reader.node(name)).transpose()?;
+        reader.base = image::base_of(file, on.map_or(&host, |at| &nodes[at]));
         for (target, given) in &group.files {
             let [source, target] =
                 [reader.fill(given.get_ref(), given)?, reader.fill(target, given)?].map(PathBuf::from);
-            copy(folder, &source, &on_node(&target), &mut reader.files, 0)
+            copy(folder, &source, &on_node(reader.base, &target), &mut reader.files, 0)
                 .map_err(|why| Mistake::at(given, why))?;
         }
         let none = Default::default();
@@ -169,8 +179,10 @@ impl Member {
         }
         let run = first.run.as_ref().or(group.run.as_ref()).or(group.adapter.as_ref());
         let size = |given: &Spanned<String>| bytes(given.get_ref()).map_err(|why| Mistake::at(given, why));
-        Ok(Member {
-            run: reader.command("run", run.ok_or_else(|| Mistake::at(&group.name, "missing key `run`"))?)?,
+        let base = reader.base.cloned();
+        let run = reader.optional("run", run)?.or_else(|| Command::in_image(&group.bases.first()?.command));
+        let mut member = Member {
+            run: run.ok_or_else(|| Mistake::at(&group.name, "missing key `run`"))?,
             setup: reader.optional("setup", first.setup.as_ref().or(group.setup.as_ref()))?,
             started: reader.optional("started", first.started.as_ref().or(group.started.as_ref()))?,
             upgrade: reader.optional("upgrade", group.upgrade.as_ref())?,
@@ -182,7 +194,10 @@ impl Member {
                 .map(|(name, words)| Ok((name.clone(), reader.command(name, words)?)))
                 .collect::<Result<_, _>>()?,
             readable: group.readable.iter().map(|path| reader.readable(path)).collect::<Result<_, _>>()?,
-            on: group.on.as_ref().map(|name| reader.node(name)).transpose()?,
+            on,
+            base: None,
+            is_service: group.is_service,
+            announces: Announces::No,
             memory: group.memory.as_ref().or(file.memory.as_ref()).map(size).transpose()?,
             user: group.user.as_ref().map(user).transpose()?,
             restart: value(&group.restart).map(|time| time.0),
@@ -195,7 +210,12 @@ impl Member {
             files: reader.files,
             environment,
             host,
-        })
+        };
+        if let Some(base) = base {
+            member.inherit(base, group, folder).map_err(|why| Mistake::at(&group.name, why))?;
+        }
+        member.detect_announcement();
+        Ok(member)
     }
 
     /// Returns all programs that it may run.
@@ -218,8 +238,17 @@ impl Member {
             .processors(self.processors);
         // A crash could tear a cache of bytecode, which is no state of the system under test.
         program = program.env("PYTHONDONTWRITEBYTECODE", "1");
+        program = self.host.address.into_iter().map(Into::into).fold(program, Program::address);
         program = self.user.into_iter().fold(program, Program::user);
         program = self.environment.iter().fold(program, |program, (name, value)| program.env(name, value));
+        if let Some(base) = &self.base {
+            program = program.container(base.container.clone()).current_dir(&base.folder);
+            return if base.keeps_stdin_open && std::ptr::eq(command, &self.run) {
+                program.piped_stdin()
+            } else {
+                program
+            };
+        }
         program = self.files.iter().fold(program, |program, (path, file)| program.file(path, &file.content));
         self.readable.iter().fold(program, Program::readable)
     }
@@ -240,8 +269,14 @@ fn user(given: &Spanned<toml::Value>) -> Result<u32, Mistake> {
         .ok_or_else(|| Mistake::at(given, "`user` is a number, such as 999, or \"root\""))
 }
 
-fn on_node(path: &Path) -> PathBuf {
-    Path::new(WORKING_DIRECTORY).join(path)
+/// Returns what may be paths in some arguments, as in `client.py`, `--config=db.conf` and `sh -c "python3 client.py"`.
+fn words_in(arguments: &[String]) -> impl Iterator<Item = &str> {
+    let is_separator = |c: char| c.is_whitespace() || "=;&|<>()'\"".contains(c);
+    arguments.iter().flat_map(move |argument| argument.split(is_separator).chain([argument.as_str()]))
+}
+
+fn on_node(base: Option<&Base>, path: &Path) -> PathBuf {
+    Path::new(base.map_or(WORKING_DIRECTORY, |base| &base.folder)).join(path)
 }
 
 fn find_program(command: &str, folder: &Path) -> Result<PathBuf, String> {

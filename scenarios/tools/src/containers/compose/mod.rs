@@ -1,0 +1,194 @@
+//! Reads a Compose file (compose-spec.io). Each key has its meaning, is known to have no effect in a world, or is refused.
+
+mod service;
+#[cfg(test)]
+mod tests;
+mod text;
+mod volumes;
+mod yaml;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::path::{Component, Path, PathBuf};
+
+use serde::Serialize;
+
+pub(super) use service::Service;
+pub(super) use volumes::{Volume, VolumeKind};
+use yaml::{Node, Result};
+
+const MAX_SERVICES: usize = 200;
+
+#[derive(Serialize)]
+pub(super) struct Project {
+    pub(super) name: String,
+    /// Those of the active profiles.
+    pub(super) services: BTreeMap<String, Service>,
+    /// The first address of each network that has a subnet.
+    pub(super) subnets: BTreeMap<String, Ipv4Addr>,
+}
+
+/// What the keys of a service refer to.
+struct Context<'a> {
+    document: &'a Node,
+    folder: &'a Path,
+    lookup: text::Lookup<'a>,
+}
+
+fn read_text(path: &Path) -> std::result::Result<String, String> {
+    let read = || match std::fs::metadata(path).map_err(|error| error.to_string())? {
+        found if !found.is_file() => Err("it is not a file".to_owned()),
+        found if found.len() > text::MAX_BYTES as u64 => {
+            Err(format!("it is larger than {} MiB", text::MAX_BYTES >> 20))
+        }
+        _ => text::decode(&std::fs::read(path).map_err(|error| error.to_string())?),
+    };
+    read().map_err(|why| format!("{}: {why}", path.display()))
+}
+
+fn read_variables(
+    path: &Path,
+    outer: text::Lookup<'_>,
+    all: &mut BTreeMap<String, String>,
+) -> std::result::Result<(), String> {
+    text::read_variables(&read_text(path)?, outer, all).map_err(|why| format!("{}:{why}", path.display()))
+}
+
+impl Project {
+    /// Reads a file, with the variables of the shell and of `.env`. Services in `wanted` are active whatever their profiles.
+    pub(super) fn read(path: &Path, wanted: &[&str]) -> std::result::Result<Project, String> {
+        let text = read_text(path)?;
+        let folder = std::fs::canonicalize(path.with_file_name("."))
+            .map_err(|error| format!("{}: {error}", path.display()))?;
+        let (mut defaults, dotenv) = (BTreeMap::new(), folder.join(".env"));
+        if std::fs::metadata(&dotenv).is_ok_and(|found| found.is_file()) {
+            read_variables(&dotenv, &variable, &mut defaults)?;
+        }
+        let lookup = |name: &str| variable(name).or_else(|| defaults.get(name).cloned());
+        Project::parse(&text, &folder, &lookup, wanted)
+            .map_err(|it| format!("{}:{}: {}", path.display(), it.line, it.text))
+    }
+
+    fn parse(text: &str, folder: &Path, outer: text::Lookup<'_>, wanted: &[&str]) -> Result<Project> {
+        const NAME: &str = "COMPOSE_PROJECT_NAME";
+        let mut document = yaml::parse(text)?;
+        document.only(&["version", "name", "services", "networks", "volumes", "configs", "secrets"])?;
+        let given = document.get("name").and_then(|it| text::interpolate(it.text().ok()?, outer).ok());
+        let name = outer(NAME)
+            .or(given)
+            .unwrap_or_else(|| folder.file_name().unwrap_or_default().display().to_string());
+        let name =
+            name.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_', "");
+        let name = name.trim_start_matches(['-', '_']);
+        let lookup = |variable: &str| if variable == NAME { Some(name.to_owned()) } else { outer(variable) };
+        document.replace_texts(&|text| text::interpolate(text, &lookup))?;
+
+        let context = Context { document: &document, folder, lookup: &lookup };
+        let (listed, mut services) = (document.required("services")?, BTreeMap::new());
+        for node in context.active(listed, wanted)? {
+            let mut service = Service::read(node, &context).map_err(|mut mistake| {
+                mistake.text.insert_str(0, &format!("service `{}`: ", node.key));
+                mistake
+            })?;
+            service.image.get_or_insert_with(|| format!("{name}-{}", node.key));
+            services.insert(node.key.clone(), service);
+        }
+        if !(1..=MAX_SERVICES).contains(&services.values().map(|it| it.scale.unwrap_or(1) as usize).sum()) {
+            return Err(listed.mistake(format!("from 1 to {MAX_SERVICES} containers must be active")));
+        }
+        check_dependencies(&mut services).map_err(|why| listed.mistake(why))?;
+        Ok(Project { name: name.to_owned(), services, subnets: context.subnets()? })
+    }
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var_os(name).map(|value| value.display().to_string())
+}
+
+/// Drops optional dependencies that are missing, and fails for other missing ones and for cycles.
+fn check_dependencies(services: &mut BTreeMap<String, Service>) -> std::result::Result<(), String> {
+    let mut waiting = BTreeSet::from_iter(services.keys().cloned());
+    for (name, service) in services.iter_mut() {
+        service.depends_on.retain(|other, it| it.required || waiting.contains(other));
+        if let Some(other) = service.depends_on.keys().find(|other| !waiting.contains(*other)) {
+            return Err(format!("`{name}` depends on `{other}`, which is no active service"));
+        }
+    }
+    while !waiting.is_empty() {
+        let free =
+            waiting.iter().find(|name| services[*name].depends_on.keys().all(|it| !waiting.contains(it)));
+        match free.cloned() {
+            Some(free) => _ = waiting.remove(&free),
+            None => {
+                return Err(format!("`depends_on` has a cycle among {}", Vec::from_iter(waiting).join(", ")));
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Context<'_> {
+    fn active<'a>(&self, services: &'a Node, wanted: &[&str]) -> Result<Vec<&'a Node>> {
+        let profiles = |service: &Node| service.get("profiles").map_or(Ok(Vec::new()), Node::texts);
+        let enabled = (self.lookup)("COMPOSE_PROFILES").unwrap_or_default();
+        let is_enabled = |profile: &String| enabled.split(',').any(|it| it.trim() == profile || it == "*");
+        let mut active = Vec::new();
+        for service in services.entries()? {
+            let own = profiles(service)?;
+            if own.is_empty() || own.iter().any(is_enabled) || wanted.contains(&service.key.as_str()) {
+                active.push(service);
+            }
+        }
+        Ok(active)
+    }
+
+    /// Returns the network, volume, config or secret that `user` names.
+    fn declared(&self, section: &str, name: &str, user: &Node) -> Result<&Node> {
+        let all = self.document.get(section).map_or(Ok(Vec::new()), Node::entries)?;
+        let found = all.into_iter().find(|it| it.key == name);
+        found.ok_or_else(|| {
+            user.mistake(format!("`{name}` is not among the `{section}` at the top of the file"))
+        })
+    }
+
+    /// Returns the absolute path of a file of this machine.
+    fn path(&self, given: &str) -> PathBuf {
+        let in_home = given.strip_prefix('~').and_then(|rest| Some((self.lookup)("HOME")? + "/" + rest));
+        let mut path = PathBuf::new();
+        for part in self.folder.join(in_home.as_deref().unwrap_or(given)).components() {
+            if part == Component::ParentDir { _ = path.pop() } else { path.push(part) }
+        }
+        path
+    }
+
+    fn subnets(&self) -> Result<BTreeMap<String, Ipv4Addr>> {
+        let mut subnets = BTreeMap::new();
+        for network in self.document.get("networks").map_or(Ok(Vec::new()), Node::entries)? {
+            network.only(&[
+                "name",
+                "driver",
+                "driver_opts",
+                "external",
+                "internal",
+                "attachable",
+                "labels",
+                "ipam",
+                "enable_ipv6",
+            ])?;
+            network.get("driver").map(|it| it.one_of(&["bridge", "overlay"])).transpose()?;
+            network.get("enable_ipv6").map(|it| it.one_of(&["false"])).transpose()?;
+            let ipam = network.get("ipam").map(|it| it.only(&["driver", "config"])).transpose()?;
+            for pool in ipam.and_then(|it| it.get("config")).map_or(&[][..], Node::items) {
+                let range = pool
+                    .only(&["subnet", "ip_range", "gateway"])?
+                    .get("ip_range")
+                    .map_or_else(|| pool.required("subnet"), Ok)?;
+                let first = range.text()?.split('/').next().and_then(|it| it.parse().ok());
+                let first =
+                    first.ok_or_else(|| range.mistake("expected a subnet of IPv4, such as 172.20.0.0/16"))?;
+                subnets.entry(network.key.clone()).or_insert(first);
+            }
+        }
+        Ok(subnets)
+    }
+}

@@ -1,0 +1,96 @@
+use serde_json::{Value, json};
+
+use super::*;
+
+fn lookup(name: &str) -> Option<String> {
+    [("SET", "v"), ("EMPTY", "")]
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map(|(_, value)| (*value).to_owned())
+}
+
+/// Reads a service with these keys, which begin in line 5.
+fn service(keys: &str) -> std::result::Result<Value, String> {
+    let text = format!(
+        "x-all: [&one {{user: a, init: true}}, &two {{user: b, hostname: h}}]\nservices:\n s:\n  image: i\n  {keys}"
+    );
+    let project = Project::parse(&text, Path::new("/p"), &lookup, &[])
+        .map_err(|it| format!("{}: {}", it.line, it.text))?;
+    Ok(json!(project.services["s"]))
+}
+
+#[test]
+fn keys_have_their_meanings() {
+    for (keys, pointer, expected) in [
+        ("<<: [*one, *two]", "/user", json!("a")),
+        ("user: c\n  <<: *one", "/user", json!("c")),
+        (
+            "user: $SET ${NO:-${SET}x} ${EMPTY-a}${EMPTY:-b} ${SET:+c}${NO+d} $$SET $1",
+            "/user",
+            json!("v vx b c $SET $1"),
+        ),
+        (r#"command: a "b c"d '' \"e #f"#, "/command", json!(["a", "b cd", "", "\"e"])),
+        ("environment: [A=b=c, SET, NO]", "/environment", json!({"A": "b=c", "SET": "v", "NO": null})),
+        (
+            "environment: {A: 1.10, B: '1.10', C: True, D: yes, E: 010}",
+            "/environment",
+            json!({"A": "1.1", "B": "1.10", "C": "true", "D": "yes", "E": "8"}),
+        ),
+        ("volumes: ['../d/:/d:ro,z']", "/volumes/0/source", json!("/d")),
+        ("mem_limit: 1.5kb", "/mem_limit", json!(1536)),
+        ("healthcheck: {timeout: 1m30s}", "/healthcheck/timeout/secs", json!(90)),
+    ] {
+        assert_eq!(service(keys).unwrap().pointer(pointer), Some(&expected), "{keys}");
+    }
+}
+
+#[test]
+fn what_is_not_supported_is_named() {
+    let doubling = (0..40)
+        .fold("x-0: &a0 x".to_owned(), |text, n| format!("{text}\n  x-{0}: &a{0} [*a{n}, *a{n}]", n + 1));
+    for (keys, expected) in [
+        ("network_mode: host", "5: service `s`: the key `network_mode` is not supported"),
+        ("deploy: {placement: {}}", "the key `placement` is not supported"),
+        ("volumes: ['./engine.sock:/s']", "/p/engine.sock is not supported"),
+        ("volumes: ['v:/v']", "`v` is not among the `volumes`"),
+        ("platform: linux/arm64", "`linux/arm64` is not supported"),
+        ("user: ${EMPTY:?set it}", "5: `user`: the variable EMPTY needs a value: set it"),
+        ("depends_on: [s]", "a cycle among s"),
+        ("depends_on: [t]", "`t`, which is no active service"),
+        ("image: j", "5: the key `image` is in line 4 already"),
+        ("command: a && b", "drops everything from the `&` on"),
+        (&doubling, "the aliases expand to more than"),
+        (&format!("x-a: {}{}", "[".repeat(99), "]".repeat(99)), "nested too deeply"),
+    ] {
+        let error = service(keys).unwrap_err();
+        assert!(error.contains(expected), "{keys}: {error}");
+    }
+}
+
+#[test]
+fn a_file_of_variables_has_quotes_and_comments() {
+    let (text, mut all) =
+        ("# a=b\nexport A = x y # z\nB='$A' # z\nC=\"$A\\n\\$A\nd\"\nSET\nNO\nD=a#b", BTreeMap::new());
+    text::read_variables(text, &lookup, &mut all).unwrap();
+    assert_eq!(json!(all), json!({"A": "x y", "B": "$A", "C": "x y\n$A\nd", "D": "a#b", "SET": "v"}));
+    assert_eq!(text::read_variables("\nA='", &lookup, &mut all).unwrap_err(), "2: the quote is not closed");
+}
+
+#[test]
+fn encodings_and_line_ends_make_no_difference() {
+    for text in ["a: é\n", "\u{feff}a: é\r\n", "a: é\r"] {
+        let narrow =
+            [u16::to_le_bytes, u16::to_be_bytes].map(|unit| text.encode_utf16().flat_map(unit).collect());
+        let wide = [u32::to_le_bytes, u32::to_be_bytes]
+            .map(|unit| text.chars().map(u32::from).flat_map(unit).collect());
+        for bytes in [narrow, wide, [text.into(), b"a: \xe9\n".to_vec()]].concat() {
+            assert_eq!(text::decode(&bytes).unwrap(), "a: é\n");
+        }
+    }
+}
+
+#[test]
+fn the_manual_lists_the_keys_without_an_effect() {
+    let manual = std::fs::read_to_string("../../docs/reference/containers.md").unwrap();
+    service::NO_EFFECT.iter().for_each(|key| assert!(manual.contains(&format!("`{key}`")), "{key}"));
+}

@@ -1,0 +1,265 @@
+//! A YAML document with the line of each value. Aliases and merge keys are resolved.
+
+use std::collections::BTreeMap;
+
+use yaml_rust2::parser::{Event, Parser};
+use yaml_rust2::scanner::TScalarStyle;
+
+const MAX_DEPTH: usize = 64;
+/// The most bytes that aliases may copy, counting 64 for each value.
+const MAX_COPIED: usize = 32 << 20;
+
+/// What is wrong with a file, and in which line.
+#[derive(Debug)]
+pub(super) struct Mistake {
+    pub(super) line: usize,
+    pub(super) text: String,
+}
+
+pub(super) type Result<T> = std::result::Result<T, Mistake>;
+pub(super) type Map = BTreeMap<String, Node>;
+
+#[derive(Clone)]
+pub(super) struct Node {
+    /// In a mapping, the line and the name of its key.
+    pub(super) line: usize,
+    pub(super) key: String,
+    pub(super) value: Value,
+}
+
+#[derive(Clone)]
+pub(super) enum Value {
+    Null,
+    /// Also a number or a boolean.
+    Text(String),
+    List(Vec<Node>),
+    Map(Map),
+}
+
+impl Node {
+    pub(super) fn mistake(&self, why: impl std::fmt::Display) -> Mistake {
+        let text = if self.key.is_empty() { why.to_string() } else { format!("`{}`: {why}", self.key) };
+        Mistake { line: self.line, text }
+    }
+
+    pub(super) fn unsupported<T>(&self) -> Result<T> {
+        Err(Mistake { line: self.line, text: format!("the key `{}` is not supported", self.key) })
+    }
+
+    /// Fails unless it has one of the values that are supported.
+    pub(super) fn one_of(&self, supported: &[&str]) -> Result<&str> {
+        match self.text()? {
+            text if supported.contains(&text) => Ok(text),
+            text => Err(self.mistake(format!("`{text}` is not supported, only {}", supported.join(", ")))),
+        }
+    }
+
+    pub(super) fn is_null(&self) -> bool {
+        matches!(self.value, Value::Null)
+    }
+
+    pub(super) fn text(&self) -> Result<&str> {
+        match &self.value {
+            Value::Text(text) if text.contains('\0') => Err(self.mistake("a text cannot have a zero byte")),
+            Value::Text(text) => Ok(text),
+            _ => Err(self.mistake("expected a text")),
+        }
+    }
+
+    pub(super) fn parsed<T: std::str::FromStr>(&self, what: &str) -> Result<T> {
+        self.text()?.parse().map_err(|_| self.mistake(format!("expected {what}")))
+    }
+
+    pub(super) fn flag(&self) -> Result<bool> {
+        match self.text()?.to_lowercase().as_str() {
+            "true" | "yes" | "y" | "on" => Ok(true),
+            "false" | "no" | "n" | "off" => Ok(false),
+            _ => Err(self.mistake("expected true or false")),
+        }
+    }
+
+    /// Returns the items of a list. Any other value is a list of one.
+    pub(super) fn items(&self) -> &[Node] {
+        match &self.value {
+            Value::Null => &[],
+            Value::List(items) => items,
+            _ => std::slice::from_ref(self),
+        }
+    }
+
+    pub(super) fn texts(&self) -> Result<Vec<String>> {
+        self.items().iter().map(|item| item.text().map(str::to_owned)).collect()
+    }
+
+    /// Returns the values of a mapping.
+    pub(super) fn entries(&self) -> Result<Vec<&Node>> {
+        match &self.value {
+            Value::Null => Ok(Vec::new()),
+            Value::Map(map) => Ok(map.values().collect()),
+            _ => Err(self.mistake("expected keys with values")),
+        }
+    }
+
+    /// Returns the settings in a mapping: no extensions, and no empty ones.
+    pub(super) fn settings(&self) -> Result<Vec<&Node>> {
+        Ok(self.entries()?.into_iter().filter(|it| !it.key.starts_with("x-") && !it.is_null()).collect())
+    }
+
+    /// Fails if it has other settings than these.
+    pub(super) fn only(&self, keys: &[&str]) -> Result<&Node> {
+        self.settings()?
+            .iter()
+            .find(|it| !keys.contains(&it.key.as_str()))
+            .map_or(Ok(self), |it| it.unsupported())
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<&Node> {
+        let Value::Map(map) = &self.value else { return None };
+        map.get(key).filter(|it| !it.is_null())
+    }
+
+    pub(super) fn required(&self, key: &str) -> Result<&Node> {
+        self.get(key).ok_or_else(|| self.mistake(format!("missing key `{key}`")))
+    }
+
+    /// Returns the values of a mapping, or of a list of `KEY` and `KEY=value`.
+    pub(super) fn pairs(&self) -> Result<Vec<Node>> {
+        let Value::List(items) = &self.value else {
+            return Ok(self.entries()?.into_iter().cloned().collect());
+        };
+        let pair = |item: &Node| {
+            let mut parts = item.text()?.splitn(2, '=').map(str::to_owned);
+            let key = parts.next().unwrap_or_default();
+            Ok(Node { line: item.line, key, value: parts.next().map_or(Value::Null, Value::Text) })
+        };
+        items.iter().map(pair).collect()
+    }
+
+    /// Replaces each text below it.
+    pub(super) fn replace_texts(
+        &mut self,
+        new: &dyn Fn(&str) -> std::result::Result<String, String>,
+    ) -> Result<()> {
+        match &mut self.value {
+            Value::Null => Ok(()),
+            Value::Text(text) => new(text).map(|new| *text = new).map_err(|why| self.mistake(why)),
+            Value::List(items) => items.iter_mut().try_for_each(|item| item.replace_texts(new)),
+            Value::Map(map) => map.values_mut().try_for_each(|item| item.replace_texts(new)),
+        }
+    }
+
+    /// Returns about how many bytes a copy at this depth takes; more than is allowed if it is too deep.
+    fn weight(&self, depth: usize) -> usize {
+        let below = match &self.value {
+            _ if depth > MAX_DEPTH => MAX_COPIED,
+            Value::Null => 0,
+            Value::Text(text) => text.len(),
+            Value::List(items) => items.iter().map(|it| it.weight(depth + 1)).sum(),
+            Value::Map(map) => map.values().map(|it| it.weight(depth + 1)).sum(),
+        };
+        64 + self.key.len() + below
+    }
+}
+
+/// Returns a scalar without quotes as Compose passes it on: `0x10` becomes 16, and `1.10` becomes 1.1.
+fn plain(text: String) -> Value {
+    let digits = text.replace('_', "");
+    let integer =
+        [("0x", 16), ("0o", 8), ("0b", 2), ("0", 8), ("", 10)].into_iter().find_map(|(prefix, radix)| {
+            i64::from_str_radix(digits.strip_prefix(prefix).filter(|it| !it.starts_with(['-', '+']))?, radix)
+                .ok()
+        });
+    let float = digits.parse::<f64>().ok().filter(|it| *it == 0.0 || (1e-4..1e15).contains(&it.abs()));
+    Value::Text(match text.as_str() {
+        "" | "~" | "null" | "Null" | "NULL" => return Value::Null,
+        "True" | "TRUE" | "False" | "FALSE" => text.to_lowercase(),
+        _ if text.starts_with('_') => text,
+        _ => integer.map(|it| it.to_string()).or(float.map(|it| it.to_string())).unwrap_or(text),
+    })
+}
+
+struct Reader<'a> {
+    parser: Parser<std::str::Chars<'a>>,
+    anchors: BTreeMap<usize, Node>,
+    copied: usize,
+}
+
+impl Reader<'_> {
+    /// Returns the next value; `None` at the end of a list, a mapping or the file.
+    fn next(&mut self, key: &str, depth: usize) -> Result<Option<Node>> {
+        let (event, place) = loop {
+            match self.parser.next_token() {
+                Ok((Event::StreamStart | Event::DocumentStart | Event::DocumentEnd, _)) => {}
+                Ok(next) => break next,
+                Err(error) => {
+                    return Err(Mistake { line: error.marker().line(), text: error.info().to_owned() });
+                }
+            }
+        };
+        let mut node = Node { line: place.line(), key: format!("{key:.80}"), value: Value::Null };
+        let (anchor, tag);
+        (node.value, anchor, tag) = match event {
+            _ if depth > MAX_DEPTH => return Err(node.mistake("it is nested too deeply")),
+            Event::Scalar(text, TScalarStyle::Plain, anchor, None) => (plain(text), anchor, None),
+            Event::Scalar(text, _, anchor, tag) => (Value::Text(text), anchor, tag),
+            Event::SequenceStart(anchor, tag) => {
+                let items = std::iter::from_fn(|| self.next(key, depth + 1).transpose());
+                (Value::List(items.collect::<Result<_>>()?), anchor, tag)
+            }
+            Event::MappingStart(anchor, tag) => (Value::Map(self.mapping(depth + 1)?), anchor, tag),
+            Event::Alias(anchor) => {
+                let named = self
+                    .anchors
+                    .get(&anchor)
+                    .ok_or_else(|| node.mistake("an alias is inside of its anchor"))?;
+                self.copied += named.weight(depth);
+                (named.value.clone(), 0, None)
+            }
+            _ => return Ok(None),
+        };
+        if let Some(tag) =
+            tag.filter(|tag| !["str", "int", "bool", "seq", "map", "merge"].contains(&tag.suffix.as_str()))
+        {
+            return Err(node.mistake(format!("the tag `!{}` is not supported", tag.suffix)));
+        }
+        if anchor > 0 {
+            self.copied += node.weight(depth);
+            self.anchors.insert(anchor, node.clone());
+        }
+        if self.copied > MAX_COPIED {
+            return Err(node.mistake(format!("the aliases expand to more than {} MiB", MAX_COPIED >> 20)));
+        }
+        Ok(Some(node))
+    }
+
+    fn mapping(&mut self, depth: usize) -> Result<Map> {
+        let (mut own, mut merged) = (Map::new(), Map::new());
+        while let Some(name) = self.next("", depth)? {
+            let key = name.text()?.to_owned();
+            let value = self.next(&key, depth)?.map_or(Value::Null, |it| it.value);
+            let node = Node { line: name.line, key: key.clone(), value };
+            if key == "<<" {
+                for other in node.items().iter().rev() {
+                    merged.extend(other.entries()?.into_iter().map(|it| (it.key.clone(), it.clone())));
+                }
+            } else if let Some(first) = own.insert(key, node) {
+                return Err(
+                    name.mistake(format!("the key `{}` is in line {} already", first.key, first.line))
+                );
+            }
+        }
+        merged.append(&mut own);
+        Ok(merged)
+    }
+}
+
+pub(super) fn parse(text: &str) -> Result<Node> {
+    let mut reader = Reader { parser: Parser::new_from_str(text), anchors: BTreeMap::new(), copied: 0 };
+    let document = reader.next("", 0)?.ok_or(Mistake { line: 1, text: "it is empty".to_owned() })?;
+    while let Some(other) = reader.next("", 0)? {
+        if !other.is_null() {
+            return Err(other.mistake("a second document is not supported"));
+        }
+    }
+    Ok(document)
+}

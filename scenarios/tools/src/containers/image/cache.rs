@@ -1,0 +1,35 @@
+//! The folder in which layers are unpacked. Its entries appear whole, and never change.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+const VARIABLE: &str = "STORMGLASS_CACHE";
+
+fn folder(kind: &str) -> io::Result<PathBuf> {
+    let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let of_user = || set("XDG_CACHE_HOME").or_else(|| Some(set("HOME")?.join(".cache")));
+    let advice = |why| io::Error::other(format!("{why}; set {VARIABLE} to a folder for unpacked images"));
+    let top = set(VARIABLE).or_else(|| Some(of_user()?.join("stormglass")));
+    let folder = top.ok_or_else(|| advice("HOME is not set".to_owned()))?.join(kind);
+    fs::create_dir_all(&folder)
+        .and_then(|()| fs::canonicalize(&folder))
+        .map_err(|error| advice(format!("{}: {error}", folder.display())))
+}
+
+/// Returns the path of an entry. If that is missing, `create` makes it at a temporary path.
+pub(super) fn provide(
+    kind: &str,
+    name: &str,
+    create: impl FnOnce(&Path) -> io::Result<()>,
+) -> io::Result<PathBuf> {
+    let folder = folder(kind)?;
+    let path = folder.join(name);
+    if !path.exists() {
+        let temporary = tempfile::tempdir_in(&folder)?;
+        let new = temporary.path().join("new");
+        create(&new)?;
+        // Another process may have been faster.
+        fs::rename(new, &path).or_else(|error| if path.exists() { Ok(()) } else { Err(error) })?;
+    }
+    Ok(path)
+}

@@ -1,0 +1,57 @@
+//! Takes an image by its name from Docker, Podman or skopeo.
+
+use std::io;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use stormglass_harness::internal::printable;
+
+use super::bytes::sha256;
+use super::cache;
+
+/// Returns the path of an archive with the image.
+pub(super) fn archive(name: &str) -> io::Result<PathBuf> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-/:@".contains(c);
+    if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !name.chars().all(is_allowed) {
+        return Err(io::Error::other("expected a name, \"oci:FOLDER:TAG\" or \"docker-archive:FILE\""));
+    }
+    let mut reasons = Vec::new();
+    for program in ["docker", "podman", "skopeo"] {
+        match if program == "skopeo" { download(name) } else { save(program, name) } {
+            Ok(path) => return Ok(path),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                reasons.push(format!("{program} is not installed"))
+            }
+            Err(error) => reasons.push(format!("{program}: {error}")),
+        }
+    }
+    Err(io::Error::other(format!(
+        "it was not found ({}). Build it, or get it with `docker pull {name}`; or run `docker save -o image.tar {name}` \
+         elsewhere, and add to a story file: images = {{ \"{name}\" = \"docker-archive:image.tar\" }}",
+        reasons.join("; ")
+    )))
+}
+
+/// The id changes when the image is built or pulled again.
+fn save(engine: &str, name: &str) -> io::Result<PathBuf> {
+    let id = output(Command::new(engine).args(["image", "inspect", "--format", "{{.Id}}", name]))?;
+    cache::provide("archives", &sha256(&[name.as_bytes(), &id].concat()), |path| {
+        output(Command::new(engine).args(["save", "-o"]).arg(path).arg(name)).map(drop)
+    })
+}
+
+fn download(name: &str) -> io::Result<PathBuf> {
+    cache::provide("archives", &sha256(name.as_bytes()), |path| {
+        let ends = [format!("docker://{name}"), format!("docker-archive:{}", path.display())];
+        output(Command::new("skopeo").arg("copy").args(ends)).map(drop)
+    })
+}
+
+fn output(command: &mut Command) -> io::Result<Vec<u8>> {
+    let output = command.stdin(Stdio::null()).output()?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    let errors = String::from_utf8_lossy(&output.stderr);
+    Err(io::Error::other(errors.trim().lines().last().map_or_else(|| output.status.to_string(), printable)))
+}

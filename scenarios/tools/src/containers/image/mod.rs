@@ -1,0 +1,112 @@
+//! Reads container images.
+
+mod bytes;
+mod cache;
+mod engine;
+mod layer;
+mod manifest;
+mod store;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::Value;
+use stormglass_sim::process::container::{Content, Tree};
+
+use layer::{LIST, List, Room};
+use manifest::Manifest;
+use store::Store;
+
+/// The limits of an image, over all its unpacked layers.
+const MAX_BYTES: u64 = 8 << 30;
+const MAX_ENTRIES: u64 = 1_000_000;
+
+pub(super) struct Image {
+    pub(super) digests: String,
+    pub(super) config: Config,
+    pub(super) root: Arc<Tree>,
+}
+
+/// How an image runs. Docker writes `null` for what is missing.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Config {
+    pub(super) entrypoint: Option<Vec<String>>,
+    pub(super) cmd: Option<Vec<String>>,
+    pub(super) env: Option<Vec<String>>,
+    pub(super) user: Option<String>,
+    pub(super) working_dir: Option<String>,
+    pub(super) volumes: Option<BTreeMap<String, Value>>,
+    pub(super) stop_signal: Option<String>,
+    pub(super) healthcheck: Option<Healthcheck>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Healthcheck {
+    pub(super) test: Option<Vec<String>>,
+    /// In nanoseconds.
+    pub(super) timeout: Option<u64>,
+}
+
+/// An image in the cache.
+struct Unpacked {
+    digests: String,
+    config: Value,
+    /// The folders of the layers, the lowest first.
+    layers: Vec<String>,
+}
+
+impl Image {
+    /// Reads an image. Relative paths begin at `folder`.
+    pub(super) fn read(reference: &str, folder: &Path) -> io::Result<Image> {
+        let Unpacked { digests, config, layers } = unpack(reference, folder)?;
+        let (mut root, mut room) = (Tree::default(), Room::ALL);
+        for folder in layers {
+            let list = std::fs::read(Path::new(&folder).join(LIST))
+                .and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+            let list: List = list.map_err(|error| {
+                io::Error::other(format!("the cache is damaged ({error}): remove {folder}"))
+            })?;
+            list.apply(&folder, &mut root, &mut room)?;
+        }
+        let config = Option::deserialize(config)?.unwrap_or_default();
+        Ok(Image { digests, config, root: root.into() })
+    }
+
+    /// Returns the text of one of its files; an empty one if it is missing.
+    pub(super) fn text(&self, path: &str) -> String {
+        let Some(Content::File { stored, .. }) = self.root.find(path).map(|it| &it.content) else {
+            return String::new();
+        };
+        String::from_utf8_lossy(&std::fs::read(stored).unwrap_or_default()).into_owned()
+    }
+}
+
+fn unpack(reference: &str, folder: &Path) -> io::Result<Unpacked> {
+    let mut parts = reference.splitn(3, ':');
+    let (transport, path, tag) = (parts.next(), parts.next().map(|path| folder.join(path)), parts.next());
+    let (store, tag) = match (transport, path) {
+        (Some("oci"), Some(path)) => (Store::Folder(path), tag),
+        (Some("oci-archive" | "docker-archive"), Some(path)) => (Store::archive(&path)?, tag),
+        _ => (Store::archive(&engine::archive(reference)?)?, None),
+    };
+    let manifest = match transport {
+        Some("oci" | "oci-archive") => Manifest::of_layout(&store, tag)?,
+        _ => Manifest::of_docker(&store, tag)?,
+    };
+    let (mut layers, mut room) = (Vec::new(), Room::ALL);
+    for layer in &manifest.layers {
+        let folder = layer
+            .provide(&store, &mut room)
+            .map_err(|error| io::Error::other(format!("layer {}: {error}", layer.file)))?;
+        layers.push(
+            folder.to_str().ok_or_else(|| io::Error::other("the path of the cache is not UTF-8"))?.to_owned(),
+        );
+    }
+    let digests = manifest.digest.iter().fold(manifest.id, |id, digest| format!("{id}, manifest {digest}"));
+    Ok(Unpacked { digests, config: manifest.config, layers })
+}

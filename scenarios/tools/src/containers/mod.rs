@@ -1,0 +1,92 @@
+//! Makes nodes of container images and of the services of a Compose file.
+
+mod compose;
+mod image;
+mod mounts;
+mod process;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use crate::story_file::base::{Base, Services};
+use compose::{Project, Service};
+use image::Image;
+use mounts::Sharing;
+
+/// The images of a story, each read once.
+pub(crate) struct Images {
+    folder: PathBuf,
+    /// Where images are, by their names.
+    places: BTreeMap<String, String>,
+    known: BTreeMap<String, Rc<Image>>,
+}
+
+impl Images {
+    pub(crate) fn new(folder: &Path, places: BTreeMap<String, String>) -> Images {
+        Images { folder: folder.to_owned(), places, known: BTreeMap::new() }
+    }
+
+    fn of(&mut self, service: &Service) -> Result<Rc<Image>, String> {
+        let name = service.image.clone().unwrap_or_default();
+        let place = self.places.get(&name).unwrap_or(&name);
+        if !self.known.contains_key(place) {
+            let image =
+                Image::read(place, &self.folder).map_err(|error| format!("image `{place}`: {error}"))?;
+            self.known.insert(place.clone(), image.into());
+        }
+        Ok(self.known[place].clone())
+    }
+
+    /// Returns what an image alone gives to a node.
+    pub(crate) fn base(&mut self, name: &str, user: Option<String>) -> Result<Base, String> {
+        let service = Service { image: Some(name.to_owned()), user, ..Service::default() };
+        process::base(&service, &*self.of(&service)?, &Sharing::default())
+    }
+
+    /// Reads a Compose file and its images. The services in `wanted` are active whatever their profiles.
+    pub(crate) fn services(&mut self, path: &Path, wanted: &[&str]) -> Result<Services, String> {
+        let project = Project::read(path, wanted)?;
+        let active = || project.services.iter().filter(|(_, service)| service.scale != Some(0));
+        let at = |name: &str, why| {
+            format!("{}:{}: service `{name}`: {why}", path.display(), project.services[name].line)
+        };
+        let (mut sharing, mut services) = (Sharing::default(), Services::new());
+        for (name, service) in active() {
+            sharing.add(service, &*self.of(service).map_err(|why| at(name, why))?);
+        }
+        for (name, service) in active() {
+            let mut base =
+                process::base(service, &*self.of(service)?, &sharing).map_err(|why| at(name, why))?;
+            let default = service.networks.is_empty().then_some("default");
+            let mut networks = service.networks.keys().map(String::as_str).chain(default);
+            base.subnet = networks.find_map(|network| project.subnets.get(network).copied());
+            let replica = |index| {
+                let mut base = base.clone();
+                base.container.aliases = aliases(&project, name, index);
+                base
+            };
+            services.insert(name.clone(), (1..=service.scale.unwrap_or(1)).map(replica).collect());
+        }
+        Ok(services)
+    }
+}
+
+/// Returns the names that Docker resolves to a replica of a service.
+fn aliases(project: &Project, name: &str, index: u32) -> Vec<String> {
+    let service = &project.services[name];
+    let container =
+        service.container_name.clone().unwrap_or_else(|| format!("{}-{name}-{index}", project.name));
+    let qualified =
+        service.domainname.iter().map(|it| format!("{}.{it}", service.hostname.as_deref().unwrap_or(name)));
+    let links =
+        project.services.values().flat_map(|other| &other.links).filter(|(_, target)| *target == name);
+    let given =
+        service.networks.values().flat_map(|network| &network.aliases).chain(links.map(|(alias, _)| alias));
+    [name.to_owned(), container].into_iter().chain(qualified).chain(given.cloned()).collect()
+}
+
+/// Returns how a Compose file is read. Needs none of its images.
+pub(crate) fn describe(path: &Path) -> Result<serde_json::Value, String> {
+    serde_json::to_value(Project::read(path, &[])?).map_err(|error| error.to_string())
+}

@@ -1,0 +1,57 @@
+//! A node or client that runs in an image.
+
+use std::path::Path;
+
+use super::{Command, Member};
+use crate::story_file::base::{Base, Milestone};
+use crate::story_file::placeholders::Host;
+use crate::story_file::schema::{Condition, File, Group};
+
+pub(super) fn base_of<'a>(file: &'a File, host: &Host) -> Option<&'a Base> {
+    let is_own =
+        |it: &&Group| *it.name.get_ref() == host.group && it.count.is_some() == (host.name != host.group);
+    let bases = &file.node.iter().chain(&file.client).find(is_own)?.bases;
+    bases.get(host.index as usize - 1).or(bases.first())
+}
+
+impl Command {
+    /// Takes the words as they are: only those of a story file have placeholders.
+    pub(super) fn in_image(words: &[String]) -> Option<Command> {
+        let (name, arguments) = words.split_first()?;
+        Some(Command { name: name.clone(), executable: None, arguments: arguments.to_vec() })
+    }
+}
+
+impl Member {
+    /// Takes from an image or a service what its table does not give.
+    pub(super) fn inherit(&mut self, mut base: Base, group: &Group, folder: &Path) -> Result<(), String> {
+        for (target, file) in &self.files {
+            base.add_file(
+                target,
+                &std::fs::canonicalize(folder.join(&file.source)).map_err(|it| it.to_string())?,
+            )?;
+        }
+        self.readable.iter().try_for_each(|path| base.add_file(path, path))?;
+        let host_name = base.container.host_name.as_ref().unwrap_or(&self.host.name);
+        for (name, value) in base.environment.iter().chain([(&"HOSTNAME".to_owned(), host_name)]) {
+            self.environment.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+        base.environment.clone_from(&self.environment);
+        self.user = Some(base.user);
+        self.memory = base.memory.filter(|_| group.memory.is_none()).or(self.memory);
+        self.started = self.started.take().or_else(|| Command::in_image(base.started.as_ref()?));
+        self.ready =
+            self.ready.take().or_else(|| Command::in_image(base.health.as_ref()?).map(Condition::Command));
+        let first = &self.setup.as_ref().unwrap_or(&self.run).name;
+        if self.on.is_none() && !base.may_have(first) {
+            return Err(format!("the image `{}` has no program `{first}`", base.image));
+        }
+        self.base = Some(base);
+        Ok(())
+    }
+
+    /// Returns what another must have reached before its own first start.
+    pub(in crate::story_file) fn need_of(&self, other: &Member) -> Option<Milestone> {
+        self.base.as_ref()?.needs.get(&other.host.group).copied()
+    }
+}

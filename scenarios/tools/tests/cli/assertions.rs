@@ -1,0 +1,102 @@
+//! The assertions of programs, as the lines that the Antithesis SDKs write.
+
+use serde_json::json;
+
+use crate::Test;
+use crate::executables::{run, story};
+use crate::shell::call;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("assertions::each_kind_passes_and_fails", each_kind_passes_and_fails),
+    ("assertions::parts_are_checked_together", parts_are_checked_together),
+    ("assertions::a_power_loss_loses_none", a_power_loss_loses_none),
+    ("assertions::all_ways_of_writing_are_heard", all_ways_of_writing_are_heard),
+    ("assertions::the_story_waits_for_the_setup", the_story_waits_for_the_setup),
+];
+
+const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
+const NODE: &str = "[[node]]\nname = 'n'\nrun = ['sh', 'c.sh']\n";
+
+/// Returns a message; without a condition, an entry of a catalog.
+fn message(kind: &str, condition: Option<bool>) -> String {
+    let assert_type = ["always", "sometimes"].into_iter().find(|it| kind.to_lowercase().starts_with(it));
+    let fields = json!({
+        "assert_type": assert_type.unwrap_or("reachability"), "must_hit": !kind.ends_with("Unreachable"),
+        "message": "it is so", "hit": condition.is_some(), "condition": condition == Some(true),
+        "details": { "n": 7 }, "location": { "file": "a.go", "begin_line": 3, "function": "f" },
+    });
+    json!({ "antithesis_assert": fields }).to_string()
+}
+
+fn send(kind: &str, condition: Option<bool>) -> String {
+    format!("echo '{}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl", message(kind, condition))
+}
+
+fn each_kind_passes_and_fails() {
+    // The exit codes if it is not reached, true, and false.
+    for (kind, codes) in [
+        ("Always", [3, 0, 1]),
+        ("AlwaysOrUnreachable", [0, 0, 1]),
+        ("Sometimes", [3, 0, 3]),
+        ("Reachable", [3, 0, 0]),
+        ("Unreachable", [0, 1, 1]),
+    ] {
+        for (condition, code) in [None, Some(true), Some(false)].into_iter().zip(codes) {
+            let Some(folder) = story(CLIENT, &send(kind, condition)) else { return };
+            let text = ["holds", "it is so", "", "never seen in 2 runs: it is so"][code as usize];
+            call(folder.path(), "fuzz s.toml --from 1 --seeds 2 --jobs 1").code(code).stdout(text);
+        }
+    }
+}
+
+fn parts_are_checked_together() {
+    let [missed, seen] = [false, true].map(|condition| send("Sometimes", Some(condition)));
+    let coin = format!("{missed}; [ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] || {seen}");
+    for (script, code) in [(missed, 3), (coin, 0)] {
+        let Some(folder) = story(CLIENT, &script) else { return };
+        for part in 1..=2 {
+            call(
+                folder.path(),
+                &format!("fuzz s.toml --from 1 --seeds 12 --shard {part}/2 --json {part}.json"),
+            )
+            .code(0);
+        }
+        call(folder.path(), "merge 1.json 2.json").code(code);
+    }
+}
+
+fn a_power_loss_loses_none() {
+    let toml = format!(
+        "{NODE}[faults]\nsequence = [{{ at = '1s', kind = 'power-losses', nodes = ['n'], for = '1s' }}]"
+    );
+    let (before, after) = (send("Reachable", Some(true)), send("Unreachable", Some(false)));
+    let Some(folder) = story(&toml, &format!("[ -e once ] && {after}; touch once; sync; {before}; sleep 99"))
+    else {
+        return;
+    };
+    let result = call(folder.path(), "run s.toml --seed 1 --json").code(1).stdout("was reached on n");
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&result.out).unwrap()["seen"]["it is so"], 1);
+}
+
+fn all_ways_of_writing_are_heard() {
+    let (line, file) = (message("Always", Some(false)), "$ANTITHESIS_SDK_LOCAL_OUTPUT");
+    let (start, end) = line.split_at(30);
+    for script in [
+        format!("truncate -s 0 {file} && sync {file} && printf '{line}' > {file}"),
+        format!("{{ printf '{start}'; echo other >> {file}; printf '{end}\\r\\n'; }} > {file}"),
+        format!("echo '{}' > {file}", line.replace(":7", ":7,\"x\":-Infinity")),
+        format!("echo '{line}'"),
+    ] {
+        let Some(ran) = run(CLIENT, &script) else { return };
+        ran.code(1).stdout("on c, at a.go:3, in f").stdout("details: {\"n\":7");
+    }
+    run(CLIENT, &format!("echo '{start}' > {file}")).unwrap().code(70).stdout("one valid line of JSON");
+}
+
+fn the_story_waits_for_the_setup() {
+    let done = r#"echo '{"antithesis_setup":{"status":"complete"}}' > $ANTITHESIS_SDK_LOCAL_OUTPUT"#;
+    let toml = format!("{NODE}[[client]]\nname = 'c'\non = 'n'\nrun = ['test', '-e', 'done']");
+    let Some(ran) = run(&toml, &format!("sleep 50; touch done; {done}; sleep 999")) else { return };
+    ran.code(0);
+    run(&toml, &format!("sleep 999; {done}")).unwrap().code(2).stdout("n has not sent `antithesis_setup`");
+}

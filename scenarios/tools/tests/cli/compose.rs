@@ -1,0 +1,126 @@
+//! A Compose file gives the nodes.
+
+use std::fs;
+
+use crate::Test;
+use crate::image_files::Project;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("compose::services_have_their_names_and_addresses", services_have_their_names_and_addresses),
+    ("compose::services_start_in_order_and_jobs_run_once", services_start_in_order_and_jobs_run_once),
+    ("compose::a_policy_restarts_a_service", a_policy_restarts_a_service),
+    ("compose::writes_never_reach_the_machine", writes_never_reach_the_machine),
+    ("compose::a_shared_volume_is_one_file_system", a_shared_volume_is_one_file_system),
+    ("compose::a_power_loss_takes_what_was_not_synced", a_power_loss_takes_what_was_not_synced),
+];
+
+/// Returns a project whose service `c` is a client. Each service runs the function of its name in the script.
+fn project(services: &[(&str, &str)], script: &str, toml: &str) -> Option<Project> {
+    let project = Project::new(
+        &format!("compose = 'compose.yaml'\n[[client]]\nname = 'c'\n{toml}"),
+        &format!("{script}\n$1"),
+    )?;
+    let mut text = "name: shop\nconfigs: { script: { file: c.sh } }\nvolumes: { v: {}, w: {} }\n\
+        networks: { default: { ipam: { config: [subnet: 10.0.0.0/24] } } }\nservices:\n"
+        .to_owned();
+    for (name, keys) in services {
+        text += &format!(
+            "  {name}: {{ image: 'oci:box', configs: [script], command: sh -e /script {name}, {keys} }}\n"
+        );
+    }
+    project.write("compose.yaml", text);
+    Some(project)
+}
+
+fn services_have_their_names_and_addresses() {
+    let services = [
+        (
+            "a",
+            "hostname: first, container_name: box, networks: { default: { aliases: [db.local], ipv4_address: 10.0.0.3 } }",
+        ),
+        ("b", "deploy: { replicas: 2 }"),
+        ("c", "links: ['a:linked'], extra_hosts: ['extra:10.0.0.3'], init: true, ulimits: { nofile: 99 }"),
+    ];
+    let script = "a() { nc -ll -p 1 -e sh -c hostname; }; b() { a; }
+        c() { sleep 1; echo $(for n in a first box db.local 10.0.0.3 linked extra b shop-b-2; do nc $n 1; done) $$ $(ulimit -n); }";
+    let Some(project) = project(&services, script, "") else { return };
+    project.run().code(0).stderr(&format!("c: {}b1 b2 2 99\n", "first ".repeat(7)));
+}
+
+fn services_start_in_order_and_jobs_run_once() {
+    let services = [
+        ("a", "volumes: ['v:/v'], depends_on: { b: { condition: service_healthy } }"),
+        (
+            "b",
+            "volumes: ['v:/v'], depends_on: { job: { condition: service_completed_successfully } }, healthcheck: { test: test -e /v/b }",
+        ),
+        ("c", "volumes: ['v:/v'], depends_on: [a]"),
+        ("job", "volumes: ['v:/v']"),
+    ];
+    let script =
+        "job() { sleep 3; mkdir /v/job; sync; }; b() { ls /v/job; sleep 3; touch /v/b; sync; sleep 999; }
+        a() { ls /v/b; sleep 999; }; c() { a; }";
+    let Some(project) = project(&services, script, "[[client]]\nname = 'job'") else { return };
+    project.call("fuzz compose.yaml --from 1 --seeds 4").code(0).stdout("faults: ");
+    project.run().code(64).stderr("`b` depends on `job`, which must be a node");
+}
+
+fn a_policy_restarts_a_service() {
+    let script =
+        "a() { mkdir /t/new; echo >> /starts; [ $(wc -l < /starts) = 3 ]; sleep 99; }; c() { sleep 9; }";
+    for (policy, code) in [("no", 1), ("on-failure:1", 1), ("on-failure:2", 0), ("always", 0)] {
+        let Some(project) =
+            project(&[("a", &format!("tmpfs: /t, restart: '{policy}'")), ("c", "")], script, "")
+        else {
+            return;
+        };
+        project.run().code(code);
+    }
+}
+
+fn writes_never_reach_the_machine() {
+    let script = "c() { echo $(ls /seed); echo more >> /seed/f; cat /seed/f; rm /seed/f; touch /new/f; touch /f || rm /ro/f || echo refused; }";
+    let keys = "read_only: true, volumes: ['./data:/seed', './missing:/new', './other:/ro:ro']";
+    let Some(project) = project(&[("c", keys)], script, "") else { return };
+    project.write("data/f", "old ");
+    project.write("other/f", "");
+    project
+        .run()
+        .code(0)
+        .stderr("c: f\n")
+        .stderr("c: old more\n")
+        .stderr("Read-only file system")
+        .stderr("c: refused");
+    assert_eq!(fs::read_to_string(project.path().join("data/f")).unwrap(), "old ");
+    assert!(!project.path().join("missing").exists());
+}
+
+fn a_shared_volume_is_one_file_system() {
+    let services = [
+        ("a", "volumes: ['v:/seed', './data/a:/mine', '/seed/own', './one:/one']"),
+        ("c", "volumes: ['v:/there', './data:/all', './one:/one']"),
+    ];
+    let script = "a() { cd /seed; mkdir d; echo 1 > /tmp; mv /tmp d/x; ln d/x y; ln -s y z; mv d e; touch own/o
+          echo 2 > /mine/f; sleep 2; echo ' and a' >> first; echo 4 >> /one; sleep 99; }
+        c() { cd /there; sleep 1; exec 3< first; sleep 2; echo $(find | sort) $(cat z /all/a/f /all/g /one - <&3); ! ln y /y; }";
+    let Some(project) = project(&services, script, "") else { return };
+    project.write("data/g", "3\n");
+    project.write("one", "0");
+    project.run().code(0).stderr("c: . ./e ./e/x ./first ./y ./z 1 2 3 04 of the image and a\n");
+}
+
+fn a_power_loss_takes_what_was_not_synced() {
+    let services = [("a", "volumes: ['v:/shared', 'w:/own']"), ("c", "volumes: ['v:/shared']")];
+    let faults = "[faults]\nsequence = [{ at = '2s', kind = 'power-losses', nodes = ['a'], for = '1s' }]";
+    for (file, sync, code) in
+        [("/own/f", "", 1), ("/shared/f", "", 1), ("/own/f", "sync;", 0), ("/shared/f", "sync;", 0)]
+    {
+        let script = format!(
+            "a() {{ if mkdir /once; then sync; sleep 1; echo x > {file}; {sync} fi; grep x {file}; sleep 99; }}
+             c() {{ sleep 0.5; echo x > /shared/c; sleep 9; grep x /shared/c; }}"
+        );
+        let Some(project) = project(&services, &script, faults) else { return };
+        let ran = project.call("fuzz s.toml --from 1 --seeds 6").code(code);
+        assert!(!ran.out.contains("the client c"), "{}", ran.out);
+    }
+}

@@ -1,0 +1,111 @@
+//! An image is the root of a node.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use serde_json::{Value, json};
+use tar::EntryType;
+
+use crate::Test;
+use crate::image_files::{Project, archive, header};
+
+pub(crate) const TESTS: &[Test] = &[
+    ("images::it_runs_as_its_configuration_says", it_runs_as_its_configuration_says),
+    ("images::layers_are_stacked", layers_are_stacked),
+    ("images::the_first_process_is_init", the_first_process_is_init),
+    ("images::a_wrong_one_is_refused", a_wrong_one_is_refused),
+    ("images::a_name_is_taken_from_an_engine", a_name_is_taken_from_an_engine),
+];
+
+const CLIENT: &str = "[[client]]\nname = 'c'\nimage = 'oci:box:v1'\n";
+const RUN: &str = "run = ['sh', '-e', 'c.sh']\n";
+
+fn it_runs_as_its_configuration_says() {
+    let Some(project) = Project::new(CLIENT, "") else { return };
+    let script = "echo $$ $PPID $(id -u) $(id -G) $PWD $HOME $HOSTNAME $A; touch own; ! touch /etc/new";
+    let config = json!({ "Entrypoint": ["sh", "-ec"], "Cmd": [script], "Env": ["A=b=c"], "User": "app", "WorkingDir": "/home/app" });
+    project.build("amd64", &config, &[]);
+    project.run().code(0).stderr("c: 1 0 70 71 72 /home/app /home/app c b=c\n");
+    project.write(
+        "s.toml",
+        CLIENT.replace("oci:box:v1", "docker-archive:box.tar") + "user = '70:9'\nenv.A = 'd'",
+    );
+    project.run().code(0).stderr("c: 1 0 70 9 /home/app /home/app c d\n");
+    project.write("s.toml", format!("{CLIENT}run = ['python3']"));
+    project.run().code(64).stderr("has no program `python3`");
+}
+
+fn layers_are_stacked() {
+    let script =
+        "echo $(find /a /b | sort) $(cat /a/hard /out/file); echo $(ls /usr /usr/bin); ! cat /up/$OWN/s.toml";
+    let Some(project) = Project::new("", script) else { return };
+    let own = project.path().display();
+    project.write("s.toml", format!("{CLIENT}{RUN}env.OWN = '{own}'"));
+    let lower = archive(&[
+        ("a/gone", b"1"),
+        ("a/hard => a/gone", b""),
+        ("b/old", b""),
+        (&format!("out -> {own}"), b""),
+        ("up -> ../../..", b""),
+    ]);
+    let upper = archive(&[
+        ("a/", b""),
+        ("a/.wh.gone", b""),
+        ("b/new", b""),
+        ("b/.wh..wh..opq", b""),
+        ("out/file", b"2"),
+    ]);
+    project.build("amd64", &Value::Null, &[lower, upper]);
+    project
+        .run()
+        .code(0)
+        .stderr("c: /a /a/hard /b /b/new 12\n")
+        .stderr("c: /usr: bin /usr/bin: busybox sh\n");
+    assert!(!project.path().join("file").exists());
+}
+
+fn the_first_process_is_init() {
+    let script = "kill 1; kill -9 1; trap 'echo caught' TERM; kill 1; (sleep 9 & echo $! > p); grep PPid /proc/$(cat p)/status; cat /proc/1/comm";
+    let Some(project) = Project::new(&format!("{CLIENT}{RUN}"), script) else { return };
+    project.run().code(0).stderr("c: caught\n").stderr("PPid:    1\n").stderr("c: sh\n");
+}
+
+fn a_wrong_one_is_refused() {
+    let Some(project) = Project::new(&format!("{CLIENT}{RUN}"), "") else { return };
+    project.run().code(0);
+    for blob in fs::read_dir(project.path().join("box/blobs/sha256")).unwrap().map(|it| it.unwrap().path()) {
+        let whole = fs::read(&blob).unwrap();
+        fs::write(&blob, &whole[..whole.len() - 1]).unwrap();
+        project.run().code(64).stderr("s.toml:3: image `oci:box:v1`").stderr("it is damaged");
+        fs::write(&blob, whole).unwrap();
+    }
+    for (architecture, layer, expected) in [
+        ("arm64", archive(&[]), "its architecture is linux/arm64"),
+        ("amd64", archive(&[("a/../../x", b"")]), "`a/../../x` leads outside of the image"),
+        ("amd64", archive(&[("x => /etc/hostname", b"")]), "a hard link to no file of the image"),
+        ("amd64", archive(&[("x -> x", b""), ("x/y", b"")]), "a cycle of links"),
+        ("amd64", header("x", EntryType::Regular, 9 << 30).as_bytes().to_vec(), "limit of 8 GiB"),
+    ] {
+        project.build(architecture, &Value::Null, &[layer]);
+        project.run().code(64).stderr(expected);
+    }
+    project.write("s.toml", CLIENT.replace("v1", "v2"));
+    project.run().code(64).stderr("no tag `v2`; its tags: v1");
+}
+
+fn a_name_is_taken_from_an_engine() {
+    let Some(project) = Project::new(&(CLIENT.replace("oci:box:v1", "shop/web:1") + RUN), "") else { return };
+    let mock = |name: &str, script: &str| {
+        project.write(name, format!("#!/bin/sh\n{script}"));
+        fs::set_permissions(project.path().join(name), fs::Permissions::from_mode(0o755)).unwrap();
+    };
+    project.run().code(64).stderr("podman is not installed").stderr("docker save -o image.tar shop/web:1");
+    mock("mocks/docker", "echo no daemon >&2; exit 1");
+    project.run().code(64).stderr("docker: no daemon");
+    mock("mocks/skopeo", "echo $2 >> log; /bin/cp box.tar ${3#docker-archive:}");
+    project.run().code(0);
+    mock("mocks/podman", "if [ $1 = save ]; then echo $4 >> log; /bin/cp box.tar $3; else echo id; fi");
+    project.run().code(0);
+    project.run().code(0);
+    assert_eq!(fs::read_to_string(project.path().join("log")).unwrap(), "docker://shop/web:1\nshop/web:1\n");
+}

@@ -1,0 +1,55 @@
+//! The file [`REPORTS`], whose writes go to the test at once, and so escape every fault of the disk.
+
+use std::rc::Rc;
+
+use super::mounts::Mount;
+use super::place::{Entry, Place, parent};
+use super::pseudo::Pseudo;
+use super::status::{Status, ino_of_path};
+use super::{Files, PseudoFile};
+use crate::engine::with_world;
+use crate::guard;
+use crate::linux::kernel::failure::Result;
+use crate::linux::kernel::file::File;
+use crate::linux::kernel::{Kernel, running_node};
+use crate::model::disk::Volume;
+use crate::process::REPORTS;
+use crate::process::exec::ReportReader;
+
+impl Kernel {
+    /// Gives the running node the file, in a directory of its disk.
+    pub(crate) fn provide_reports(&self, reader: &ReportReader) -> Result<()> {
+        self.files.reports.get_or_init(|| reader.clone());
+        self.files.provide_shared(parent(REPORTS), Volume::Root).map(drop)
+    }
+}
+
+impl Files {
+    pub(super) fn reports_at(&self, path: &str) -> Option<Place> {
+        let reader = self.reports.get().filter(|_| path == REPORTS)?;
+        let status = Status::new(Mount::Dev, ino_of_path(path), libc::S_IFREG | 0o666);
+        Some(Place {
+            path: path.to_owned(),
+            entry: Entry::Pseudo(Pseudo::Reports(reader.clone(), 0)),
+            status,
+        })
+    }
+
+    pub(super) fn open_reports(&self, place: &Place, reader: &ReportReader, flags: i32) -> Rc<File> {
+        // Each start of a node counts from 0 again.
+        let starts = with_world(|world| world.nodes[running_node().index()].starts);
+        let entry = Entry::Pseudo(Pseudo::Reports(reader.clone(), starts << 40 | self.next_serial()));
+        PseudoFile::open(Place { entry, ..place.clone() }, flags)
+    }
+}
+
+impl Place {
+    pub(super) fn is_reports(&self) -> bool {
+        matches!(self.entry, Entry::Pseudo(Pseudo::Reports(..)))
+    }
+}
+
+pub(super) fn write(reader: &ReportReader, serial: u64, bytes: &[u8]) -> usize {
+    guard::inside(|| reader(serial, bytes));
+    bytes.len()
+}
