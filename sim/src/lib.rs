@@ -130,6 +130,8 @@ mod config;
 mod engine;
 pub mod fs;
 pub mod guard;
+#[doc(hidden)]
+pub mod inputs;
 #[cfg(has_kernel)]
 mod linux;
 #[cfg(not(has_kernel))]

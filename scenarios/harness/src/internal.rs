@@ -9,6 +9,7 @@ pub use crate::cli::run::{describe, run_one};
 pub use crate::cli::save_failure::{Saved, save_failure};
 pub use crate::cli::search::{Search, repeat, search};
 pub use crate::cli::second_run::repeats;
+pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
 pub use crate::cli::{Harness, USAGE, exit_code, parse, parse_words, test_command};
 pub use crate::outcome::{EXEC, Tested, UNTESTED};
 pub use crate::page::{HistoryPage, Operation, Page, circle};
@@ -27,6 +28,12 @@ pub use crate::support::test_program::TestProgram;
 pub use crate::support::units::{bytes, date, duration, span};
 pub use crate::support::wall::Stopwatch;
 pub use crate::testing::story_test::{Settings, StoryTest};
+
+/// The recorded inputs of findings.
+pub mod recording {
+    pub use crate::recording::changes::is_installed;
+    pub use crate::recording::{FOLDER, Manifest, end, is_hash, is_of_bundle};
+}
 
 /// What `#[stormglass::story]` expands to.
 #[doc(hidden)]

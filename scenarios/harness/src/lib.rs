@@ -13,6 +13,7 @@ pub mod internal;
 mod mutants;
 mod outcome;
 mod page;
+mod recording;
 mod report;
 mod run;
 mod shrink;

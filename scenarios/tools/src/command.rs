@@ -1,7 +1,7 @@
 //! The command line: that of the harness, and one subcommand for each front end.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
@@ -9,10 +9,10 @@ use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EXEC, FrontEnd, Harness, Hashes, Unit, exit_code, is_story_file,
-    parse, parse_words, print_json, printable,
+    parse, parse_words, print_json, printable, recording,
 };
 
-use crate::{cargo, check, containers, exec, maelstrom, story_file};
+use crate::{bundle, cargo, check, containers, exec, inspect, maelstrom, story_file};
 
 #[derive(Subcommand)]
 enum Command {
@@ -20,6 +20,10 @@ enum Command {
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
     Check(Box<check::Check>),
+    /// Stop a run of executables at a moment, and run a command on a node or copy its files
+    Inspect(Box<inspect::Inspect>),
+    /// Pack a finding with its programs and files into one file that replays elsewhere, or list such a file
+    Bundle(bundle::Bundle),
     /// Print how a Compose file is read, as JSON, or name what it has that is not supported
     Compose {
         /// The Compose file. Its images are not needed
@@ -49,6 +53,14 @@ impl FrontEnd for Executables {
         story_file::hashes(path)
     }
 
+    fn installed(&self, path: &str) -> Vec<String> {
+        story_file::installed(path)
+    }
+
+    fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
+        bundle::unpack(bundle, folder)
+    }
+
     fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>> {
         if let Some(command) = &unit.command {
             let command = exec::story::Command::deserialize(command).map_err(|error| error.to_string());
@@ -68,11 +80,19 @@ pub fn command_line() -> clap::Command {
 
 /// Runs the subcommand that clap has parsed.
 pub fn execute(matches: &ArgMatches, stories: Vec<Story>) -> CommandResult {
+    let result = dispatch(matches, &Catalog::new(stories).with(&Executables));
+    recording::end();
+    result
+}
+
+fn dispatch(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
     if !matches.subcommand_name().is_some_and(Command::has_subcommand) {
-        return Harness::execute(matches, &Catalog::new(stories).with(&Executables));
+        return Harness::execute(matches, stories);
     }
     match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
-        Command::Exec(exec) => exec.execute(&Catalog::new(stories).with(&Executables)),
+        Command::Exec(exec) => exec.execute(stories),
+        Command::Inspect(inspect) => inspect.execute(stories),
+        Command::Bundle(bundle) => bundle.execute(stories),
         Command::Check(check) => check.execute(),
         Command::Compose { file } => {
             print_json(&containers::describe(&file).map_err(|why| CommandError::usage(printable(&why)))?)?;

@@ -2,6 +2,7 @@
 //! `maelstrom` and `cargo`. Users depend on the crate `stormglass`.
 
 mod assertions;
+mod bundle;
 mod cargo;
 mod check;
 mod command;
@@ -9,6 +10,7 @@ mod command;
 mod containers;
 mod exec;
 mod generator;
+mod inspect;
 mod maelstrom;
 mod output;
 mod story_file;

@@ -31,7 +31,7 @@ pub(crate) mod options;
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Usage};
 pub use exec::{Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to};
 #[doc(hidden)]
-pub use exec::{REPORTS, container};
+pub use exec::{Guest, REPORTS, container};
 pub(crate) use linked::stacks;
 pub use options::Options;
 

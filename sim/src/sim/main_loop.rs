@@ -17,6 +17,7 @@ use crate::{NodeId, guard, world};
 /// Runs the world until `main` completes or the run must stop. Panics unwind to here, so that no poll pays for
 /// catching them. `main` has no type parameter, so that this module is compiled only once.
 pub(super) fn drive(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, limits: Limits) {
+    let turn = if limits.visit.is_some() { turn::<true> } else { turn::<false> };
     loop {
         match catch_unwind(AssertUnwindSafe(|| turn(context, main.as_mut(), limits))) {
             Ok(()) if candidates::begin_next_schedule(context) => {}
@@ -29,14 +30,19 @@ pub(super) fn drive(context: &ThreadContext, mut main: Pin<&mut dyn Future<Outpu
     }
 }
 
-/// Polls tasks and handles events until `main` completes or the run must stop.
-fn turn(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, limits: Limits) {
+/// Polls tasks and handles events until `main` completes or the run must stop. `VISITED` is a constant, so that
+/// only a run with a visit pays for it.
+fn turn<const VISITED: bool>(
+    context: &ThreadContext,
+    mut main: Pin<&mut dyn Future<Output = ()>>,
+    limits: Limits,
+) {
     let Some(mut steps) = scheduled_turns(context, main.as_mut(), limits) else { return };
     loop {
         let picked = {
             let exec = &mut *context.executor.borrow_mut();
             let world = &mut *context.world.borrow_mut();
-            next(context, exec, world, limits, &mut steps).map(|slot| begin(context, world, slot))
+            next::<VISITED>(context, exec, world, limits, &mut steps).map(|slot| begin(context, world, slot))
         };
         let continues = match picked {
             Ok(picked) => step(context, main.as_mut(), limits, &mut steps, picked),
@@ -159,12 +165,14 @@ enum Other {
     Deadlock,
     /// A limit is reached.
     Limit,
+    /// The next event comes after the time of the visit.
+    Visit,
 }
 
 /// Determines the next action. Returns the task to poll: a ready one, or else the one that the next event
 /// wakes. An event resets `steps`, the number of steps at one instant.
 #[inline(always)]
-fn next<'a>(
+fn next<'a, const VISITED: bool>(
     context: &ThreadContext,
     exec: &'a mut Executor,
     world: &mut WorldState,
@@ -182,7 +190,10 @@ fn next<'a>(
     *steps = 0;
     // If there are wakers, code of a node closed something that other tasks wait for.
     while world.wakers.is_empty() {
-        let Some(woken) = next_event(context, world) else { return Err(Other::Deadlock) };
+        let visit = limits.visit.filter(|time| VISITED && *time != NEVER);
+        let Some(woken) = next_event(context, world, visit) else {
+            return Err(visit.map_or(Other::Deadlock, |_| Other::Visit));
+        };
         if exceeds(world, limits) {
             world.wakers.extend(woken);
             return Err(Other::Limit);
@@ -210,6 +221,10 @@ fn next_scheduled(context: &ThreadContext, limits: Limits, steps: &mut u64) -> R
     let chosen = candidates::take(context);
     let world = &mut *context.world.borrow_mut();
     if let Some((at, planned)) = chosen {
+        if limits.visit.is_some_and(|visit| at > visit) {
+            world.queue.push(at, planned);
+            return Err(Other::Visit);
+        }
         // The event may turn out to be stale; then the strategy chooses again.
         let woken = happens(context, world, at, planned).flatten();
         world.wakers.extend(woken);
@@ -235,6 +250,11 @@ fn follow(context: &ThreadContext, next: Other, limits: Limits) -> bool {
             false
         }
         Other::Limit => reach_limit(context, limits),
+        Other::Visit => {
+            let world = &mut *context.world.borrow_mut();
+            world.now = world.now.max(limits.visit.unwrap_or(0));
+            false
+        }
     }
 }
 
@@ -259,11 +279,15 @@ fn begin(context: &ThreadContext, world: &mut WorldState, slot: &mut Slot) -> Pi
 }
 
 /// Handles the next planned event. Returns the waker of the task that it wakes, as [`happens`] does; `None` if there
-/// is no event.
+/// is no event, or none until `latest`.
 #[inline(always)]
-fn next_event(context: &ThreadContext, world: &mut WorldState) -> Option<Option<Waker>> {
+fn next_event(context: &ThreadContext, world: &mut WorldState, latest: Option<u64>) -> Option<Option<Waker>> {
     loop {
-        let (at, planned) = world.queue.pop(|planned| world.timers.is_stale(planned))?;
+        let is_stale = |planned| world.timers.is_stale(planned);
+        let (at, planned) = match latest {
+            Some(latest) => world.queue.pop_until(latest, is_stale)?,
+            None => world.queue.pop(is_stale)?,
+        };
         if at == NEVER {
             return None;
         }

@@ -2,6 +2,7 @@
 
 mod broken_steps;
 mod main_loop;
+mod visit;
 
 use std::future::Future;
 use std::marker::PhantomData;
@@ -9,6 +10,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::Weak;
 use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
 
 use crate::config::Config;
 use crate::engine::candidates::Candidates;
@@ -40,6 +43,7 @@ use main_loop::drive;
 pub struct Sim {
     seed: Seed,
     limits: Limits,
+    visitor: Option<AssertUnwindSafe<LocalBoxFuture<'static, ()>>>,
     /// Makes the type `!Send`: a world cannot leave its thread.
     here: PhantomData<*const ()>,
 }
@@ -50,6 +54,8 @@ struct Limits {
     end: u64,
     events: u64,
     steps_at_once: u64,
+    /// The time of [`Sim::visit_at`].
+    visit: Option<u64>,
 }
 
 impl Sim {
@@ -109,8 +115,9 @@ impl Sim {
             end: limit(config.ends_at),
             events: config.max_events.unwrap_or(u64::MAX),
             steps_at_once: config.max_steps_at_once,
+            visit: None,
         };
-        Sim { seed, limits, here: PhantomData }
+        Sim { seed, limits, visitor: None, here: PhantomData }
     }
 
     /// Leaves the backtraces of panics empty. The first one of a process takes longer than most runs.
@@ -136,6 +143,9 @@ impl Sim {
                 Ok(main) => {
                     let mut main = pin!(Some(async { value = Some(main.await) }));
                     drive(context, main.as_mut().as_pin_mut().expect("it is set above"), self.limits);
+                    if let Some(visitor) = self.visitor.take() {
+                        visit::visit(context, visitor.0, self.limits);
+                    }
                     drop_test(context, &mut || main.set(None));
                 }
                 Err(payload) => panicked(context, payload),

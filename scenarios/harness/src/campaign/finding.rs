@@ -11,8 +11,11 @@ use stormglass_sim::chance::Overrides;
 use super::reworded::is_same_failure;
 use super::{Unit, build, write_atomically};
 use crate::outcome::{Outcome, is_default};
-use crate::support::inputs::{self, Hashes};
+use crate::recording::{self, Store};
+use crate::run::catalog::{Catalog, is_story_file};
+use crate::support::inputs::Hashes;
 use crate::support::streams::STYLE;
+use crate::support::terminal::print_note;
 
 /// The format of findings. In format 1 no storm had episodes, and until format 2 each seed had its own start.
 const FORMAT: u32 = 3;
@@ -57,9 +60,24 @@ pub struct Finding {
 struct Stored<'a> {
     #[serde(flatten)]
     finding: &'a Finding,
-    /// What a story file ran.
+    #[serde(flatten)]
+    attachments: Attachments,
+}
+
+/// What the file has in addition if the story is a file.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Attachments {
     #[serde(skip_serializing_if = "Option::is_none")]
-    programs: Option<&'a Hashes>,
+    pub(crate) programs: Option<Hashes>,
+    /// The hash of the manifest of its recorded inputs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) inputs: Option<String>,
+}
+
+impl Attachments {
+    pub(crate) fn read(finding: &Path) -> Attachments {
+        fs::read(finding).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+    }
 }
 
 impl Finding {
@@ -102,7 +120,7 @@ impl Finding {
         if self.format == 1 {
             overrides.calm(STYLE.to_string());
         }
-        if self.format < 3 && crate::run::catalog::is_story_file(&self.story) {
+        if self.format < 3 && is_story_file(&self.story) {
             overrides.calm(crate::run::start::SHARED_START);
         }
         Unit { overrides, until_ns: self.until_ns, ..unit }
@@ -133,28 +151,31 @@ impl Finding {
 
     /// Writes the finding into `folder`, which is created if it does not exist.
     pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
-        self.save_with(folder, None)
-    }
-
-    /// Does the same, and records what a story file ran.
-    pub(crate) fn save_with(&self, folder: &Path, programs: Option<&Hashes>) -> io::Result<PathBuf> {
         let path = folder.join(self.file_name());
-        write_atomically(&path, &self.text(programs)?)?;
+        write_atomically(&path, &self.text(None)?)?;
         Ok(path)
     }
 
     /// Returns the content of the file.
-    pub(crate) fn text(&self, programs: Option<&Hashes>) -> io::Result<Vec<u8>> {
-        let mut text = serde_json::to_vec_pretty(&Stored { finding: self, programs })?;
+    pub(crate) fn text(&self, attachments: Option<Attachments>) -> io::Result<Vec<u8>> {
+        let stored = Stored { finding: self, attachments: attachments.unwrap_or_default() };
+        let mut text = serde_json::to_vec_pretty(&stored)?;
         text.push(b'\n');
         Ok(text)
     }
 
-    /// Names the programs and files that have changed since the finding at `path` was written.
-    pub(crate) fn changed_programs(path: &Path, now: Option<&Hashes>) -> Option<String> {
-        let now = now?;
-        let mut file: serde_json::Value = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
-        inputs::changes(&serde_json::from_value(file.get_mut("programs")?.take()).ok()?, now)
+    /// Returns the content of the file at `path`, and stores the inputs of a story file next to it. A stream gets none.
+    #[doc(hidden)]
+    pub fn text_with_inputs(&self, stories: &Catalog, path: &Path) -> io::Result<Vec<u8>> {
+        let programs = stories.hashes(&self.story).cloned();
+        let is_stream = path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|it| !it.is_file());
+        let save = || recording::save(&self.story, &Store::next_to(path)?);
+        // The finding matters more than its inputs.
+        let warn =
+            |error: &_| print_note(format!("{}: its inputs are not recorded: {error}", path.display()));
+        let inputs =
+            (is_story_file(&self.story) && !is_stream).then(save).and_then(|it| it.inspect_err(warn).ok());
+        self.text(Some(Attachments { programs, inputs }))
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.

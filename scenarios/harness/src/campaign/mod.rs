@@ -64,6 +64,7 @@ use crate::support::error::CommandError;
 
 use corpus::Corpus;
 pub(crate) use corpus::unused_streams;
+pub(crate) use finding::Attachments;
 pub use finding::Finding;
 pub(crate) use job_array::shard_of_environment;
 pub use limits::{Limits, Workers, cores};
@@ -338,9 +339,10 @@ impl Campaign {
     }
 
     fn save(&self, finding: &Finding) -> Result<PathBuf, CommandError> {
-        finding
-            .save_with(&self.folder, self.stories.hashes(&finding.story))
-            .map_err(|error| cannot_write(&self.folder, &error))
+        let path = self.folder.join(finding.file_name());
+        let saved =
+            finding.text_with_inputs(&self.stories, &path).and_then(|text| write_atomically(&path, &text));
+        saved.map(|()| path).map_err(|error| cannot_write(&self.folder, &error))
     }
 }
 

@@ -36,6 +36,7 @@ pub(super) fn command(program: &Path, limits: Limits) -> Command {
     arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
     let mut command = Command::new(program);
     pass_arguments(&mut command, &arguments);
+    crate::recording::pass_to(&mut command);
     command.arg0(std::env::args_os().next().unwrap_or_else(|| "stormglass".into()));
     command
 }

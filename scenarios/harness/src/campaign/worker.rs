@@ -21,13 +21,10 @@ use crate::run::branch::Trunks;
 use crate::run::catalog::Catalog;
 use crate::run::fork::{self, Forks};
 use crate::run::way::{self, Attempt, Way};
-use crate::run::{Fork, Unit};
+use crate::run::{Fork, MAX_LOOPS, Unit};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
 use crate::support::wall::cpu_time;
-
-/// How often a run starts again because an executable is in an endless loop.
-const MAX_LOOPS: usize = 8;
 
 /// The interval at which the processor time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -42,6 +39,7 @@ type InProgress = Mutex<Option<(u64, Duration)>>;
 /// once, even if a run hangs.
 pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandError> {
     limit_memory(limits.memory)?;
+    crate::recording::join()?;
     if send(READY).is_err() {
         return Ok(0);
     }

@@ -10,15 +10,17 @@ use clap::Args;
 use stormglass_sim::guard;
 
 use super::CommandResult;
-use super::replay::subject;
+use super::debug_files::Copies;
 use super::run::describe;
 use super::select;
-use crate::campaign::{Limits, Schedules, Unit};
+use super::subject::{Named, Source, Subject};
+use crate::campaign::{Limits, Unit};
 use crate::run::catalog::Catalog;
 use crate::run::{self, way};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
 use crate::support::prefix::prefix;
+use crate::support::shell::shell_word;
 use crate::support::terminal::{print_line, printable};
 use crate::support::test_program::pass_arguments;
 
@@ -39,13 +41,8 @@ const SETUP: [&str; 11] = [
 
 #[derive(Args)]
 pub(crate) struct Debug {
-    /// STORY:SEED, STORY:SEED:BUG, or a file from findings/
-    #[arg(value_name = "STORY:SEED[:BUG] | FILE")]
-    what: String,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
-    /// [default: random]
-    #[arg(long, value_name = "NAME")]
-    schedule: Option<Schedules>,
+    #[command(flatten)]
+    run: Named,
     /// Write core files of the executables to DIR, and print the backtraces of their threads [default for a story file: cores]
     #[arg(long, value_name = "DIR")]
     cores: Option<PathBuf>,
@@ -61,12 +58,12 @@ pub(crate) struct Debug {
 
 impl Debug {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let unit = subject(stories, &self.what)?.under(self.schedule)?.unit;
+        let Subject { unit, source, .. } = self.run.subject(stories)?;
         let has_only_executables =
             stories.iter().all(|story| story.name() != unit.story) || !prefix().is_empty();
         match (&self.here, self.cores.as_deref().or(has_only_executables.then_some(Path::new("cores")))) {
             (Some(how), _) => self.run_here(select::story(stories, &unit.story)?, unit, how == THREADS),
-            (None, Some(folder)) => self.write_cores(unit, folder),
+            (None, Some(folder)) => self.write_cores(unit, &source, folder),
             (None, None) => Err(self.start_gdb(&unit)?),
         }
     }
@@ -77,8 +74,8 @@ impl Debug {
             self.limits.pool(1).run_all(vec![Unit { is_first_attempt: true, ..unit.clone() }])?;
         let how = if way::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
         let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
-        arguments.extend(self.schedule.map(|schedule| format!("--schedule={schedule}").into()));
-        arguments.push(OsString::from(&self.what));
+        arguments.extend(self.run.schedule.map(|schedule| format!("--schedule={schedule}").into()));
+        arguments.push(OsString::from(&self.run.what));
         let mut gdb = Command::new("gdb");
         // Each thread of a process is then one that gdb lists.
         gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q").args(SETUP.iter().flat_map(|line| ["-ex", line]));
@@ -96,7 +93,7 @@ impl Debug {
         let way = if has_threads { way::Way::Threads } else { way::Way::Tasks };
         let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, way, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
-        print_line(&describe(&outcome, &self.what))?;
+        print_line(&describe(&outcome, &self.run.what))?;
         // A history is checked after the run.
         if outcome.fall.as_ref().is_some_and(|violation| violation.oracle == "linearizable") {
             stormglass_sim::property::stormglass_failure();
@@ -104,7 +101,7 @@ impl Debug {
         Ok(outcome.verdict.exit_code())
     }
 
-    fn write_cores(&self, unit: Unit, folder: &Path) -> CommandResult {
+    fn write_cores(&self, unit: Unit, source: &Source, folder: &Path) -> CommandResult {
         let unusable = |error| CommandError::usage(format!("--cores {}: {error}", folder.display()));
         std::fs::create_dir_all(folder).map_err(unusable)?;
         // A new folder, so that it has only the files of this run.
@@ -114,7 +111,7 @@ impl Debug {
             .map_err(unusable)?;
         let unit = Unit { cores: Some(std::path::absolute(own.path())?), ..unit };
         let outcome = self.limits.pool(1).run_all(vec![unit])?.remove(0);
-        print_line(&describe(&outcome, &self.what))?;
+        print_line(&describe(&outcome, &self.run.what))?;
         let files = std::fs::read_dir(own.path())?.map(|entry| Ok(entry?.path()));
         let mut cores = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
         cores.retain(|path| path.extension().is_some_and(|extension| extension == "core"));
@@ -123,14 +120,21 @@ impl Debug {
             return Ok(outcome.verdict.exit_code());
         }
         cores.sort();
+        let copies = Copies::provide(source, own.path())?;
         print_line(&format!("  cores:   {}", own.keep().display()))?;
         for core in cores {
             let link = core.with_extension("program");
+            let mut words = Vec::new();
+            if let Some(copies) = &copies {
+                copies.redirect(&link)?;
+                words = copies.gdb_arguments();
+            }
+            let options = String::from_iter(words.iter().map(|word| shell_word(word) + " "));
             let program = std::fs::read_link(&link)?;
-            print_line(&printable(&format!("\n$ gdb {} {}", program.display(), core.display())))?;
+            print_line(&printable(&format!("\n$ gdb {options}{} {}", program.display(), core.display())))?;
             let mut gdb = Command::new("gdb");
             gdb.args(["-q", "-batch", "-ex", "thread apply all -ascending backtrace"]).args(&self.gdb);
-            let output = gdb.arg(link).arg(&core).output().map_err(|error| no_gdb(&error))?;
+            let output = gdb.args(words).arg(link).arg(&core).output().map_err(|error| no_gdb(&error))?;
             let text = String::from_utf8_lossy(&output.stdout);
             let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("[New LWP")).collect();
             print_line(&printable(&lines.join("\n")))?;

@@ -9,7 +9,7 @@ use owo_colors::OwoColorize;
 
 use super::args;
 use super::progress::Progress;
-use super::replay::subject;
+use super::subject::Named;
 use super::trace_diff::{DifferenceReport, Recording, trace_diff};
 use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
@@ -121,7 +121,10 @@ impl Determinism {
             && (what.contains(':') || Path::new(what).is_file())
         {
             return match bug {
-                None => Ok(vec![subject(stories, what)?.under(self.schedule)?.unit]),
+                None => {
+                    let run = Named { what: what.clone(), schedule: self.schedule, inputs: None };
+                    Ok(vec![run.subject(stories)?.unit])
+                }
                 Some(bug) => Err(CommandError::usage(format!(
                     "--bug {bug}: name the bug of a single run as STORY:SEED:BUG"
                 ))),

@@ -11,8 +11,8 @@ use super::html::{
     WITHOUT_FAULTS, print_cause, repeat_with_trace, run_without_faults, write_page, write_page_of_trace,
 };
 use super::progress::Progress;
-use super::replay::subject;
-use crate::campaign::{Limits, Schedules, Unit, Workers};
+use super::subject::Named;
+use crate::campaign::{Limits, Unit, Workers};
 use crate::cli::output::{output_file, write_output};
 use crate::explain::{DecisiveStep, Effort, Explanation, Moment, explain, plot};
 use crate::page::Page;
@@ -24,17 +24,11 @@ use crate::support::units::span;
 
 #[derive(Args)]
 pub(crate) struct Explain {
-    /// STORY:SEED, STORY:SEED:BUG, or a file from findings/. With --html also a trace, for a page without the
-    /// search
-    #[arg(value_name = "STORY:SEED[:BUG] | FILE")]
-    what: String,
+    #[command(flatten)]
+    run: Named,
     /// Has no effect; accepted for older scripts
     #[arg(long, hide = true)]
     when: bool,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
-    /// [default: random]
-    #[arg(long, value_name = "NAME")]
-    schedule: Option<Schedules>,
     /// Number of moments at which the probability of the failure is estimated
     #[arg(long, value_name = "N", default_value_t = 24, value_parser = clap::value_parser!(u64).range(1..=1000))]
     moments: u64,
@@ -44,7 +38,8 @@ pub(crate) struct Explain {
     /// Write the curve to FILE as JSON; - is stdout
     #[arg(long, short, value_name = "FILE", value_parser = output_file())]
     output: Option<PathBuf>,
-    /// Write a page to FILE that shows the run, the decision, and a passing run for comparison
+    /// Write a page to FILE that shows the run, the decision, and a passing run for comparison. For a page without the
+    /// search, give a trace in place of the run
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Print the curve as JSON
@@ -69,11 +64,11 @@ struct Report<'a> {
 
 impl Explain {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        if let Some(path) = self.html.as_ref().filter(|_| self.what.ends_with(".jsonl")) {
-            write_page_of_trace(path, Path::new(&self.what))?;
+        if let Some(path) = self.html.as_ref().filter(|_| self.run.what.ends_with(".jsonl")) {
+            write_page_of_trace(path, Path::new(&self.run.what))?;
             return Ok(0);
         }
-        let subject = subject(stories, &self.what)?.under(self.schedule)?;
+        let subject = self.run.subject(stories)?;
         let unit = subject.unit.clone();
         let effort = Effort { workers: self.workers, moments: self.moments, futures: self.futures };
         let progress = Progress::searching();
@@ -94,7 +89,7 @@ impl Explain {
             write_output(path, &text)
                 .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         }
-        let replay = if subject.file.is_some() { self.what } else { outcome.reference() };
+        let replay = if subject.file.is_some() { self.run.what } else { outcome.reference() };
         let limits = Limits::default();
         let (_, trace) = repeat_with_trace(unit.clone(), limits, None)?;
         let summary = subject.file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());

@@ -4,6 +4,7 @@ pub(crate) mod args;
 mod bugs;
 mod campaign_pages;
 mod debug;
+mod debug_files;
 mod determinism;
 mod explain;
 mod explore;
@@ -24,6 +25,7 @@ pub(crate) mod search;
 pub(crate) mod second_run;
 mod select;
 mod shrink;
+pub(crate) mod subject;
 mod trace_diff;
 
 use std::ffi::OsString;

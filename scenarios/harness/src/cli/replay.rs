@@ -4,16 +4,18 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::args;
 use super::html::{
     WITHOUT_FAULTS, print_cause, run_with_logs, run_with_trace, run_without_faults, write_page,
 };
 use super::run::{describe, run_traced};
-use super::{CommandResult, INTERNAL, select};
-use crate::campaign::{Finding, Limits, Schedules, Unit, build, unused_streams};
+use super::second_run::repeats;
+use super::subject::{Named, Source, Subject};
+use super::{CommandResult, INTERNAL};
+use crate::campaign::{Finding, Limits, Unit, Workers, build, unused_streams};
 use crate::cli::output::{is_stdout, output_file};
 use crate::outcome::{Outcome, Verdict};
 use crate::page::Page;
+use crate::recording::changes::read_here;
 use crate::run::catalog::{Catalog, is_story_file};
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line, print_note};
@@ -21,13 +23,8 @@ use crate::support::units::span;
 
 #[derive(Args)]
 pub(crate) struct Replay {
-    /// STORY:SEED, STORY:SEED:BUG, or a file from findings/
-    #[arg(value_name = "STORY:SEED[:BUG] | FILE")]
-    what: String,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
-    /// [default: random]
-    #[arg(long, value_name = "NAME")]
-    schedule: Option<Schedules>,
+    #[command(flatten)]
+    run: Named,
     /// Write the trace to FILE; - is stdout. By default it goes next to the replayed file, or into findings/
     #[arg(long, value_name = "FILE", value_parser = output_file())]
     trace: Option<PathBuf>,
@@ -47,71 +44,9 @@ pub(crate) struct Replay {
     limits: Limits,
 }
 
-/// The run that a command is about.
-pub(super) struct Subject {
-    pub(super) unit: Unit,
-    /// The file that describes the run, and its content, unless the run is named as `STORY:SEED[:BUG]`.
-    pub(super) file: Option<(PathBuf, Finding)>,
-}
-
-/// Returns the run that `what` names: a file, or `STORY:SEED[:BUG]`. Fails if its story or its bug does not
-/// exist.
-pub(super) fn subject(stories: &Catalog, what: &str) -> Result<Subject, CommandError> {
-    let path = Path::new(what);
-    if is_story_file(what) {
-        return Err(CommandError::usage(format!("`{what}` is a story; a run of it is written {what}:SEED")));
-    }
-    let mut subject = if path.is_file() {
-        let mut finding = Finding::load(path).map_err(CommandError::Usage)?;
-        finding.story = story_near(path, finding.story);
-        Subject { unit: finding.unit(), file: Some((path.to_owned(), finding)) }
-    } else {
-        Subject { unit: reference(what)?, file: None }
-    };
-    let story = select::story(stories, &subject.unit.story)?;
-    select::with_bug(stories, vec![story], subject.unit.bug.as_deref())?;
-    subject.unit.story = story.name().into();
-    if let Some(changes) = Finding::changed_programs(path, stories.hashes(story.name())) {
-        print_note(format!("changed since {what} was written: {changes}"));
-    }
-    Ok(subject)
-}
-
-/// Returns the story of a finding. A story file that is not where the finding says is searched from the folders above
-/// the finding, since the command may run in another folder than the campaign did.
-fn story_near(finding: &Path, story: String) -> String {
-    if !is_story_file(&story) || Path::new(&story).is_file() {
-        return story;
-    }
-    let finding = std::path::absolute(finding).unwrap_or_default();
-    let found = finding.ancestors().skip(1).map(|folder| folder.join(&story)).find(|path| path.is_file());
-    found.and_then(|path| path.to_str().map(str::to_owned)).unwrap_or(story)
-}
-
-impl Subject {
-    /// Applies the option `--schedule`.
-    ///
-    /// # Errors
-    /// If the run comes from a file, which names its own schedule.
-    pub(super) fn under(self, schedules: Option<Schedules>) -> Result<Subject, CommandError> {
-        match (schedules, &self.file) {
-            (None, _) => Ok(self),
-            (Some(schedules), None) => {
-                let schedule = schedules.of(self.unit.seed);
-                Ok(Subject { unit: self.unit.under(schedule), ..self })
-            }
-            (Some(schedules), Some((path, finding))) => Err(CommandError::usage(format!(
-                "--schedule {schedules}: {} describes a run under {}; leave out --schedule",
-                path.display(),
-                finding.schedule
-            ))),
-        }
-    }
-}
-
 impl Replay {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let Subject { unit, file } = subject(stories, &self.what)?.under(self.schedule)?;
+        let Subject { unit, file, source } = self.run.subject(stories)?;
         let unit = Unit { traces_packets: self.pcap.is_some(), ..unit };
         let trace = self.trace.unwrap_or_else(|| match &file {
             Some((path, _)) => path.with_extension("trace.jsonl"),
@@ -131,7 +66,7 @@ impl Replay {
         if let Some(path) = &self.pcap {
             super::pcap::write(path, text.as_deref())?;
         }
-        let replay = if file.is_some() { self.what } else { outcome.reference() };
+        let replay = if file.is_some() { self.run.what } else { outcome.reference() };
         if self.json {
             print_json(&outcome)?;
         } else {
@@ -139,6 +74,9 @@ impl Replay {
             if let Some(summary) = summary {
                 print_line(&format!("  all it takes: {summary}"))?;
                 print_cause(&outcome, Some(summary), text.as_deref())?;
+            }
+            if let Some(manifest) = &source.manifest {
+                print_line(&format!("  inputs:  as recorded, {} files", manifest.contents().count()))?;
             }
             print_line(&trace_lines(&outcome, &trace)?)?;
         }
@@ -149,8 +87,7 @@ impl Replay {
             write_page(path, stories, &replay, text.as_deref(), page)?;
         }
         let Some((path, finding)) = file else { return Ok(outcome.verdict.exit_code()) };
-        let has_same_programs = Finding::changed_programs(&path, stories.hashes(&unit.story)).is_none();
-        let Some(mut difference) = difference(&finding, &outcome, has_same_programs) else {
+        let Some(mut difference) = difference(&finding, &outcome, !source.differs) else {
             return Ok(outcome.verdict.exit_code());
         };
         if let Some(removed) = removed_schedule(&path, &finding) {
@@ -170,8 +107,36 @@ impl Replay {
             ));
         }
         print_note(difference);
+        if is_story_file(&unit.story) && !source.differs && finding.stormglass == build() {
+            print_likely_source(&unit, &outcome, &source, self.limits)?;
+        }
         Ok(if is_fixed(&finding, &outcome) { outcome.verdict.exit_code() } else { INTERNAL })
     }
+}
+
+/// Says why executables have run differently, although no change of them is known.
+fn print_likely_source(
+    unit: &Unit,
+    outcome: &Outcome,
+    source: &Source,
+    limits: Limits,
+) -> Result<(), CommandError> {
+    if !repeats(Workers::with(limits), unit, outcome)? {
+        return Ok(());
+    }
+    let likely = match &source.manifest {
+        None => "a library or a setting of this machine, since no recorded inputs were used".to_owned(),
+        Some(manifest) => {
+            let machine = manifest.other_machine().map(|both| format!("the machine: {both}"));
+            let files = read_here(&unit.story, |_| true)
+                .map(|paths| format!("files that were not recorded: {paths}"));
+            machine
+                .or(files)
+                .unwrap_or_else(|| "another --memory, or a file that changed during the first run".to_owned())
+        }
+    };
+    print_note(format!("here the run repeats; the likely source of the difference is {likely}"));
+    Ok(())
 }
 
 /// Returns the last lines of the output: the size of the run, and where its trace is and how to read it.
@@ -186,23 +151,6 @@ fn trace_lines(outcome: &Outcome, trace: &Path) -> Result<String, CommandError> 
     }
     text.push_str("\n  It has one event per line: `at` (ns), `node`, `event`, and `cause`, the `id` of the event that led to it");
     Ok(text)
-}
-
-/// Parses `STORY:SEED[:BUG]`.
-fn reference(text: &str) -> Result<Unit, CommandError> {
-    if let Some((file, seed)) = text.rsplit_once(':').filter(|(file, _)| is_story_file(file)) {
-        let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
-        return Ok(Unit::new(file, seed, None));
-    }
-    let mut parts = text.splitn(3, ':');
-    let (story, seed, bug) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
-    let Some(seed) = seed else {
-        return Err(CommandError::usage(format!(
-            "`{text}`: no such file, and not a run, which is written STORY:SEED or STORY:SEED:BUG"
-        )));
-    };
-    let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
-    Ok(Unit::new(story, seed, bug))
 }
 
 /// Returns the schedule that the file names, if this version has replaced it by another.
@@ -252,7 +200,9 @@ fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> 
         };
         return Some(format!("it no longer fails ({failure}), {why}"));
     }
-    let why = if is_same_build {
+    let why = if is_same_build && is_story_file(&finding.story) {
+        "neither the story nor its programs have changed".to_owned()
+    } else if is_same_build {
         "this program wrote the file, so the run is not deterministic: `determinism` finds out why".to_owned()
     } else if !has_same_programs {
         "with other programs or files the seed means another run".to_owned()
@@ -260,18 +210,4 @@ fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> 
         format!("another build wrote the file ({}), and the code may have changed since", finding.stormglass)
     };
     Some(format!("the run differs from its file: {what} was {then}, is {now}; {why}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_run_reference_is_parsed_with_its_bug() {
-        let unit = reference("kv/x:0x1a1:late-ack").unwrap();
-        assert_eq!((unit.story.as_str(), unit.seed, unit.bug.as_deref()), ("kv/x", 417, Some("late-ack")));
-        for bad in ["kv/x", "kv/x:", "kv/x:y"] {
-            assert!(matches!(reference(bad), Err(CommandError::Usage(_))), "{bad}");
-        }
-    }
 }

@@ -43,6 +43,8 @@ pub fn save_failure(
 ) -> Result<Saved, CommandError> {
     let unit = Unit::new(&outcome.story, outcome.seed, None);
     let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
+    stories.file(&unit.story).map_err(CommandError::Usage)?;
+    // This run also records the inputs.
     if is_repeatable {
         let again = workers.one().run_all(vec![unit.clone()])?.remove(0);
         if again.verdict == outcome.verdict {
@@ -50,7 +52,8 @@ pub fn save_failure(
         }
     }
     let write = |path: &Path, finding: &Finding| {
-        write_atomically(path, &finding.text(stories.hashes(&finding.story))?)
+        let text = if is_repeatable { finding.text_with_inputs(stories, path) } else { finding.text(None) };
+        write_atomically(path, &text?)
     };
     let path = folder.join(format!("{name}-{}.json", unit.seed));
     write(&path, &Finding::new(outcome, Overrides::default()))?;

@@ -1,8 +1,10 @@
 //! The second run of a seed, which shows whether executables use something that a world does not control.
 
-use super::trace_diff::{Recording, trace_diff};
+use super::trace_diff::{Recording, TraceDiff, trace_diff};
 use crate::campaign::{Plan, Unit, Workers};
 use crate::outcome::Outcome;
+use crate::recording;
+use crate::recording::changes::read_here;
 use crate::run::catalog::is_story_file;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
@@ -17,19 +19,24 @@ pub fn repeats(workers: Workers, unit: &Unit, first: &Outcome) -> Result<bool, C
     {
         return Ok(true);
     }
+    recording::read_for(&unit.story);
     let folder = tempfile::tempdir()?;
     let record = |name: &str| -> Result<Recording, CommandError> {
         let path = folder.path().join(name);
         let (_, decisions) = workers.one().record(Unit { trace: Some(path.clone()), ..unit.clone() })?;
         Ok(Recording { trace: std::fs::read_to_string(path).unwrap_or_default(), decisions })
     };
-    let difference = trace_diff(&record("first")?, &record("second")?).map(|found| found.describe());
+    let difference = trace_diff(&record("first")?, &record("second")?);
+    let program = difference.as_ref().and_then(TraceDiff::program).unwrap_or_else(|| "a program".to_owned());
+    let source = match read_here(&unit.story, |noted| noted.has_changed) {
+        Some(paths) => format!("a file that has changed between them: {paths}"),
+        None => "an instruction that a world does not control, such as `rdrand` in generated code, `lsl` or `xbegin`".to_owned(),
+    };
     print_note(format!(
-        "seed {} of {} gave two different runs: a program uses something that a world does not control, such as \
-         `rdrand`, or a file that it reads has changed\n{}",
+        "seed {} of {} gave two different runs, first in {program}. The likely source is {source}\n{}",
         unit.seed,
         unit.story,
-        difference.unwrap_or_default().trim_end()
+        difference.map(|found| found.describe()).unwrap_or_default().trim_end()
     ));
     Ok(false)
 }

@@ -10,8 +10,8 @@ use stormglass_sim::chance::Overrides;
 use super::CommandResult;
 use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
-use super::replay::subject;
-use crate::campaign::{Finding, Schedules, Workers};
+use super::subject::Named;
+use crate::campaign::{Finding, Workers};
 use crate::cli::output::{is_stdout, output_file, write_output};
 use crate::run::catalog::{Catalog, is_story_file};
 use crate::shrink::{Effort, shrink};
@@ -22,13 +22,8 @@ use crate::{page, report};
 
 #[derive(Args)]
 pub(crate) struct Shrink {
-    /// STORY:SEED, STORY:SEED:BUG, or a file from findings/
-    #[arg(value_name = "STORY:SEED[:BUG] | FILE")]
-    what: String,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
-    /// [default: random]
-    #[arg(long, value_name = "NAME")]
-    schedule: Option<Schedules>,
+    #[command(flatten)]
+    run: Named,
     /// File for the smaller run; - is stdout [default: next to the given file, or in findings/]
     #[arg(long, short, value_name = "FILE", value_parser = output_file())]
     output: Option<PathBuf>,
@@ -73,7 +68,7 @@ pub(super) fn effort(story: &str, workers: Workers) -> Effort {
 
 impl Shrink {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let subject = subject(stories, &self.what)?.under(self.schedule)?;
+        let subject = self.run.subject(stories)?;
         let mut effort = effort(&subject.unit.story, self.workers);
         if let Some(budget) = self.budget {
             (effort.budget, effort.time) = (budget, Duration::MAX);
@@ -93,7 +88,7 @@ impl Shrink {
             }
         });
         let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
-        write_output(&path, &finding.text(stories.hashes(&finding.story))?)
+        write_output(&path, &finding.text_with_inputs(stories, &path)?)
             .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         if self.json {
             print_json(&Report {

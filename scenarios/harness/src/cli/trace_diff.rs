@@ -8,6 +8,7 @@ use serde_json::Value;
 use stormglass_sim::chance::Decision;
 
 use crate::report;
+use crate::support::terminal::printable;
 
 /// Number of decisions of a step that the text shows.
 const SHOWN: usize = 3;
@@ -105,6 +106,13 @@ fn decision_diff(a: &[Decision], b: &[Decision]) -> Option<DecisionDiff> {
 }
 
 impl TraceDiff {
+    /// Names the executable whose call differs, and its node.
+    pub(super) fn program(&self) -> Option<String> {
+        let name =
+            |event: &Value| Some(format!("{} on {}", event["program"].as_str()?, event["node"].as_str()?));
+        self.first.event.iter().chain(&self.second.event).find_map(name).map(|text| printable(&text))
+    }
+
     /// Returns the difference as text.
     pub(super) fn describe(&self) -> String {
         let mut text = format!("  line {}: {}\n", self.line, self.first.place);

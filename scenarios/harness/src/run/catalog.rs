@@ -1,9 +1,10 @@
 //! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command line.
 
 use std::ops::Deref;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::Unit;
+use crate::recording;
 use crate::story::Story;
 use crate::support::inputs::{Hashes, hash_text};
 
@@ -14,6 +15,12 @@ pub trait FrontEnd: Sync {
 
     /// Returns the hashes of a story file, its programs and their files.
     fn hashes(&self, path: &str) -> Option<&'static Hashes>;
+
+    /// Returns the keys of those hashes that are of programs of the system's packages.
+    fn installed(&self, path: &str) -> Vec<String>;
+
+    /// Unpacks a bundle into an empty folder, and returns the path of its finding.
+    fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String>;
 
     /// Returns the story that a worker runs for a unit; `None` if it is one that is compiled in.
     fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>>;
@@ -47,12 +54,27 @@ impl Catalog {
     pub(crate) fn file(&self, path: &str) -> Result<&'static Story, String> {
         let missing =
             || format!("{path}: this program does not read story files: use the command `stormglass`");
-        self.front_end.ok_or_else(missing)?.file(path)
+        self.reader_of(path).ok_or_else(missing)?.file(path)
+    }
+
+    pub(crate) fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
+        self.front_end
+            .ok_or("this program does not read bundles: use the command `stormglass`")?
+            .unpack(bundle, folder)
+    }
+
+    /// Returns the front end, ready to read a story file.
+    fn reader_of(&self, name: &str) -> Option<&'static dyn FrontEnd> {
+        self.front_end.filter(|_| is_story_file(name)).inspect(|_| recording::read_for(name))
+    }
+
+    pub(crate) fn installed(&self, name: &str) -> Vec<String> {
+        self.reader_of(name).map(|front_end| front_end.installed(name)).unwrap_or_default()
     }
 
     /// Returns the hashes of what a story runs; `None` unless it is a file.
     pub(crate) fn hashes(&self, name: &str) -> Option<&'static Hashes> {
-        self.front_end.filter(|_| is_story_file(name))?.hashes(name)
+        self.reader_of(name)?.hashes(name)
     }
 
     /// Returns one hash of what all these stories run; `None` unless one of them is a file.
@@ -64,6 +86,8 @@ impl Catalog {
 
     /// Returns the story that a worker runs for a unit.
     pub(crate) fn story_of(&self, unit: &Unit) -> Result<Story, String> {
+        let has_inputs = is_story_file(&unit.story) || unit.command.is_some();
+        stormglass_sim::inputs::read_for(has_inputs.then(|| recording::key(&unit.story)));
         self.front_end.and_then(|front_end| front_end.story_of(unit)).unwrap_or_else(|| {
             let story = self.stories.iter().find(|story| story.name() == unit.story);
             story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", unit.story))

@@ -7,6 +7,7 @@ pub(crate) mod costs;
 pub(crate) mod fork;
 mod limits;
 pub(crate) mod start;
+pub(crate) mod visit;
 pub(crate) mod waits;
 pub(crate) mod way;
 
@@ -33,6 +34,9 @@ use crate::story::stage::{FinalCheck, Record, Stage};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
+
+/// How often a run starts again because an executable is in an endless loop.
+pub(crate) const MAX_LOOPS: usize = 8;
 
 /// The number of strikes that an outcome lists.
 const MAX_LISTED_FAULTS: usize = 12;
@@ -213,9 +217,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     unit.timeout.inspect(|timeout| sim.limit_processor_time(*timeout));
     unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
     sim.output(Output::Labelled);
-    if let Some(folder) = &unit.cores {
-        process::write_cores_to(folder);
-    }
+    unit.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
     let mut ran = way.run(&mut sim, |world| story.run(Stage::new(world, bug, shared)));
     let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
     let executables = sim.executables();

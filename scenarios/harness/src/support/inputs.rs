@@ -18,9 +18,10 @@ pub fn hash_text(content: impl Read) -> String {
 }
 
 /// Names what has changed, if anything has: `the program etcd, the file client.py`.
-pub(crate) fn changes(then: &Hashes, now: &Hashes) -> Option<String> {
+pub(crate) fn changes(then: &Hashes, now: &Hashes, except: &[String]) -> Option<String> {
     let names: BTreeSet<&String> = then.keys().chain(now.keys()).collect();
-    let changed = names.into_iter().filter(|name| then.get(*name) != now.get(*name));
+    let changed =
+        names.into_iter().filter(|name| then.get(*name) != now.get(*name) && !except.contains(name));
     let changed: Vec<String> = changed.map(|name| format!("the {}", printable(name))).collect();
     (!changed.is_empty()).then(|| changed.join(", "))
 }

@@ -38,8 +38,8 @@ impl Initial {
             return Ok(Initial::FirstRead);
         }
         if let Some(file) = text.strip_prefix('@').or(text.ends_with(".json").then_some(text)) {
-            let json = std::fs::read_to_string(file).map_err(|error| format!("{file}: {error}"))?;
-            let state = serde_json::from_str(&json).map_err(|error| format!("{file}: {error}"))?;
+            let json = stormglass_sim::inputs::read(file).map_err(|error| format!("{file}: {error}"))?;
+            let state = serde_json::from_slice(&json).map_err(|error| format!("{file}: {error}"))?;
             return Ok(Initial::of(state));
         }
         match serde_json::from_str(text) {

@@ -68,6 +68,10 @@ impl StoryCheck {
         self.check.subject_name()
     }
 
+    pub(crate) fn has_program(&self) -> bool {
+        self.check.subject.model_program.is_some()
+    }
+
     /// Completes "the history …".
     pub(crate) fn claim(&self) -> String {
         self.check.own_workload().map_or_else(

@@ -13,7 +13,7 @@ const MOST: u64 = 16 << 20;
 const SILENCE: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
 /// Reads the file of `--stdin`, or else what is redirected into this command.
-pub(super) fn read(path: Option<&Path>) -> io::Result<Vec<u8>> {
+pub(crate) fn read(path: Option<&Path>) -> io::Result<Vec<u8>> {
     let mut file = match path.filter(|path| *path != Path::new("-")) {
         Some(path) => File::open(path)?,
         None => File::from(io::stdin().as_fd().try_clone_to_owned()?),

@@ -3,7 +3,7 @@
 mod build_tools;
 mod failed_tests;
 mod hang;
-mod input;
+pub(crate) mod input;
 mod keep;
 pub(crate) mod saved;
 mod seeds;

@@ -1,6 +1,5 @@
 //! A command as a story file, `NAME.exec.toml`, to which its findings refer.
 
-use std::fs;
 use std::io;
 use std::path::Path;
 
@@ -30,7 +29,7 @@ pub(crate) fn story_of(unit: &Unit) -> Result<Story, String> {
 }
 
 fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
-    let Stored::<toml::Table> { format, command } = toml::from_str(&fs::read_to_string(path)?)?;
+    let Stored::<toml::Table> { format, command } = toml::from_slice(&stormglass_sim::inputs::read(path)?)?;
     if format != FORMAT {
         return Err(format!("format {format}, this version reads format {FORMAT}").into());
     }

@@ -1,8 +1,7 @@
 //! Hashes what a story file runs.
 
-use std::fs::File;
-
 use stormglass_harness::internal::{Hashes, UNREADABLE, hash_text};
+use stormglass_sim::inputs;
 
 use super::setup::Setup;
 
@@ -12,7 +11,7 @@ pub(super) fn of(setup: &Setup) -> Hashes {
         hashes.extend(member.base.iter().map(|base| (format!("image {}", base.image), base.digests.clone())));
         for command in member.all_commands() {
             let Some(path) = &command.executable else { continue };
-            let hash = || File::open(path).map_or_else(|_| UNREADABLE.to_owned(), hash_text);
+            let hash = || inputs::open(path).map_or_else(|_| UNREADABLE.to_owned(), hash_text);
             hashes.entry(format!("program {}", command.name)).or_insert_with(hash);
         }
         for file in member.files.values() {

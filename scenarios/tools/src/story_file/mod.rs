@@ -19,8 +19,8 @@ use std::collections::BTreeMap;
 use std::sync::{OnceLock, PoisonError};
 
 use stormglass_harness::Story;
-use stormglass_harness::internal::{Hashes, Unit, printable};
-use stormglass_sim::process;
+use stormglass_harness::internal::{Hashes, Unit, printable, recording};
+use stormglass_sim::{inputs, process};
 
 use setup::Setup;
 
@@ -29,20 +29,25 @@ struct Loaded {
     setup: &'static Setup,
     story: Story,
     hashes: OnceLock<Hashes>,
+    is_recorded: bool,
 }
 
-/// Reads a story file, once in each process.
+/// Reads a story file, once in each process, and again from a recording.
 fn load(name: &str) -> Result<&'static Loaded, String> {
     #[expect(clippy::disallowed_types, reason = "files are read outside every world")]
     static LOADED: std::sync::Mutex<BTreeMap<String, &Loaded>> = std::sync::Mutex::new(BTreeMap::new());
     let name = name.strip_prefix("./").unwrap_or(name);
     let mut all = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(loaded) = all.get(name) {
+    let is_recorded = inputs::has_recording();
+    if let Some(loaded) = all.get(name).filter(|loaded| loaded.is_recorded == is_recorded) {
         return Ok(loaded);
     }
     let setup = Box::leak(Box::new(Setup::read(name).map_err(|error| printable(&error))?));
-    let loaded = Loaded { setup, story: run::story(setup, &Unit::default()), hashes: OnceLock::new() };
-    Ok(all.entry(name.to_owned()).or_insert(Box::leak(Box::new(loaded))))
+    let loaded =
+        Loaded { setup, story: run::story(setup, &Unit::default()), hashes: OnceLock::new(), is_recorded };
+    let loaded = &*Box::leak(Box::new(loaded));
+    all.insert(name.to_owned(), loaded);
+    Ok(loaded)
 }
 
 /// Returns the story of a file.
@@ -61,6 +66,22 @@ pub(crate) fn story(name: &str) -> Result<&'static Story, String> {
 pub(crate) fn hashes(name: &str) -> Option<&'static Hashes> {
     let loaded = load(name).ok()?;
     Some(loaded.hashes.get_or_init(|| hashes::of(loaded.setup)))
+}
+
+/// Returns the keys of those [`hashes`] that are of programs of the system's packages.
+pub(crate) fn installed(name: &str) -> Vec<String> {
+    let members = load(name).into_iter().flat_map(|it| it.setup.nodes.iter().chain(&it.setup.clients));
+    let commands = members.flat_map(|member| member.all_commands());
+    let installed = commands.filter(|it| it.executable.as_deref().is_some_and(recording::is_installed));
+    installed.map(|command| format!("program {}", command.name)).collect()
+}
+
+/// Fails if a story cannot be part of a bundle.
+pub(crate) fn check_self_contained(name: &str) -> Result<(), String> {
+    match load(name).is_ok_and(|it| it.setup.check.as_ref().is_some_and(|check| check.has_program())) {
+        true => Err(format!("{name}: {}", setup::NOT_IN_BUNDLE)),
+        false => Ok(()),
+    }
 }
 
 /// Returns the story that a worker runs for a unit.

@@ -1,12 +1,12 @@
 //! A story file whose keys go together.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use stormglass_harness::internal::{date, duration};
+use stormglass_harness::internal::{date, duration, recording};
 use stormglass_harness::weather::Kind;
+use stormglass_sim::inputs;
 use toml::Spanned;
 
 use super::faults::Storm;
@@ -18,6 +18,9 @@ use crate::check::StoryCheck;
 
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;
+
+pub(super) const NOT_IN_BUNDLE: &str =
+    "a bundle cannot have a `model-program`, which runs outside of the world";
 
 const DEADLINE: Duration = Duration::from_secs(120);
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -45,8 +48,8 @@ impl Setup {
         if name.contains(char::is_control) {
             return Err(format!("{name:?}: the path of a story cannot have control characters"));
         }
-        let text = fs::read(name).map_err(|error| format!("{name}: {error}"))?;
-        let path = fs::canonicalize(name).map_err(|error| format!("{name}: {error}"))?;
+        let text = inputs::read(name).map_err(|error| format!("{name}: {error}"))?;
+        let path = inputs::canonicalize(name).map_err(|error| format!("{name}: {error}"))?;
         let folder = path.parent().unwrap_or(Path::new("/"));
         let file = super::services::parse(name, &text, folder)?;
         if file.node.is_empty() && file.client.is_empty() {
@@ -135,6 +138,7 @@ fn check(file: &File, folder: &Path) -> Result<Option<StoryCheck>, Mistake> {
         )
         .map(|()| None);
     };
+    forbid(table.get_ref().get("model-program").filter(|_| recording::is_of_bundle()), NOT_IN_BUNDLE)?;
     let mut options = Vec::new();
     for (key, given) in table.get_ref().iter().filter(|(key, _)| *key != PROGRESS) {
         if !StoryCheck::KEYS.contains(&key.as_str()) {

@@ -215,7 +215,9 @@ fn a_second_run_names_what_differs() {
         is_over.store(true, Ordering::Relaxed);
         ran
     });
-    _ = ran.map(|ran| ran.code(70).stderr("gave two different runs").stderr("called write("));
+    _ = ran.map(|ran| {
+        ran.code(70).stderr("two different runs, first in cat on ").stderr("/now\n").stderr("called write(")
+    });
 }
 
 fn no_program_outlives_a_killed_command() {

@@ -8,6 +8,7 @@ extern crate stormglass_harness as stormglass;
 
 mod assertions;
 mod branches;
+mod bundles;
 mod campaigns;
 mod causes;
 mod check_answers;
@@ -29,11 +30,13 @@ mod flaky;
 mod fragile;
 mod image_files;
 mod images;
+mod inspecting;
 mod old_names;
 mod parts;
 mod phases;
 mod preemption;
 mod real_runs;
+mod recorded;
 mod released;
 mod rough;
 mod schedules;
@@ -69,6 +72,9 @@ fn main() -> ExitCode {
     }
     let tests = [
         assertions::TESTS,
+        bundles::TESTS,
+        inspecting::TESTS,
+        recorded::TESTS,
         campaigns::TESTS,
         causes::TESTS,
         check_answers::TESTS,

@@ -40,7 +40,7 @@ impl Thread {
             libc::SYS_exit | libc::SYS_exit_group => Ok(0),
             _ => self.answer(call, &memory).await,
         };
-        memory.record(self.process.node, self.kernel.tid, call, &result);
+        memory.record(&self.process, self.kernel.tid, call, &result);
         let has_waited = self.note_call(call, &result);
         self.machine.deliver_output();
         // Another thread must not take the signal that has interrupted the call.

@@ -39,6 +39,9 @@ impl Machine {
     }
 
     fn start_job(self: &Rc<Machine>, handle: Rc<Handle>) -> Result<Rc<Job>> {
+        if handle.program.is_guest {
+            self.kernel.install(&handle.path);
+        }
         let process = (self.new_session)(&self.kernel);
         let job = Rc::new(Job {
             streams: Streams::new(&process, handle.clone()),

@@ -10,7 +10,7 @@ use rustc_hash::FxHasher;
 use super::space::Space;
 use crate::engine::trace::code;
 use crate::engine::with_world;
-use crate::linux::kernel::{Arguments, Call, Failure, Key, Memory, Result, argument_count};
+use crate::linux::kernel::{Arguments, Call, Failure, Key, Memory, Process, Result, argument_count};
 
 /// The most bytes of a call's input in the trace.
 const SHOWN: usize = 64;
@@ -43,7 +43,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Records that a call has returned.
-    pub(super) fn record(&self, node: crate::NodeId, tid: i32, call: Call, result: &Result) {
+    pub(super) fn record(&self, process: &Process, tid: i32, call: Call, result: &Result) {
         let value = match result {
             Ok(value) => *value,
             Err(Failure::Errno(number) | Failure::Absent { errno: number, .. }) => -i64::from(*number),
@@ -53,7 +53,7 @@ impl<'a> Recorder<'a> {
         let arguments = &call.arguments[..used_arguments(call)];
         with_world(|world| {
             let (what, outcome) = (hash((tid, call.number, arguments)), hash((self.read.get(), value)));
-            world.record(code::SYSCALL, node, what, outcome, |line, _| {
+            world.record(code::SYSCALL, process.node, what, outcome, |line, _| {
                 let mut text = format!("{}(", Call::name(call.number).unwrap_or("unknown"));
                 for (index, argument) in arguments.iter().enumerate() {
                     _ = write!(text, "{}{argument:#x}", if index > 0 { ", " } else { "" });
@@ -65,7 +65,9 @@ impl<'a> Recorder<'a> {
                 if self.read.get() != 0 {
                     _ = write!(text, " (input {:08x})", self.read.get() as u32);
                 }
-                line.field("thread", tid as u64).text("message", &text);
+                let program = process.name();
+                let program = program.rsplit('/').next().unwrap_or_default();
+                line.field("thread", tid as u64).text("program", program).text("message", &text);
             });
         });
     }

@@ -2,12 +2,14 @@
 
 pub mod container;
 mod exit;
+mod guest;
 mod handle;
 mod inspection;
 mod job;
 mod program;
 
 pub use exit::Exit;
+pub use guest::Guest;
 pub use inspection::{MappedCode, ThreadState};
 pub use job::Job;
 pub(crate) use program::ReportReader;

@@ -10,8 +10,8 @@ use std::time::Duration;
 use super::Exit;
 use super::container::Container;
 use super::inspection::Locate;
-use crate::guard;
 use crate::process::Options;
+use crate::{guard, inputs};
 
 /// The user of a program that names none. Many servers refuse to run as root.
 const USER: u32 = 1000;
@@ -55,6 +55,8 @@ pub struct Program {
     pub(crate) locate: Option<Locate>,
     pub(crate) memory: u64,
     pub(crate) is_strict: bool,
+    /// Whether its node sees its installation only once it starts.
+    pub(crate) is_guest: bool,
     pub(crate) has_input: bool,
     pub(crate) is_stdout_logged: bool,
     pub(crate) on_output: Vec<Reader>,
@@ -88,6 +90,7 @@ impl Program {
             locate: None,
             memory: 4 << 30,
             is_strict: false,
+            is_guest: false,
             has_input: false,
             is_stdout_logged: true,
             on_output: Vec::new(),
@@ -268,7 +271,7 @@ impl Program {
         }
         guard::suspend(|| {
             if !self.name.as_os_str().as_encoded_bytes().contains(&b'/') {
-                let folders = std::env::var_os("PATH").unwrap_or_default();
+                let folders = inputs::var("PATH").unwrap_or_default();
                 let mut paths = std::env::split_paths(&folders).map(|it| on_machine(&it).join(&self.name));
                 let found = paths.find(|path| check_executable(path).is_ok());
                 return found
@@ -294,9 +297,8 @@ impl Program {
 }
 
 fn check_executable(path: &Path) -> Result<(), String> {
-    let found = std::fs::metadata(path).map_err(|error| error.to_string())?;
-    #[cfg(unix)]
-    if std::os::unix::fs::MetadataExt::mode(&found) & 0o111 == 0 {
+    let found = inputs::metadata(path).map_err(|error| error.to_string())?;
+    if found.mode & 0o111 == 0 {
         return Err("it is not executable; use chmod +x".to_owned());
     }
     if found.is_file() { Ok(()) } else { Err("it is not a file".to_owned()) }
@@ -304,7 +306,7 @@ fn check_executable(path: &Path) -> Result<(), String> {
 
 /// Returns the absolute path that a path means for the test.
 fn on_machine(path: &Path) -> PathBuf {
-    normalized(&guard::suspend(std::env::current_dir).unwrap_or_default().join(path))
+    normalized(&guard::suspend(inputs::current_dir).unwrap_or_default().join(path))
 }
 
 /// Removes `.` and `..` from an absolute path.

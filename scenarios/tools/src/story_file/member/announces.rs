@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use stormglass_sim::inputs;
+
 use super::{Member, on_node, words_in};
 use crate::assertions::mentions_setup;
 use crate::story_file::schema::Condition;
@@ -42,8 +44,8 @@ impl Member {
                     .filter(|path| self.readable.iter().any(|top| path.starts_with(top))),
             );
             paths.extend(self.base.iter().flat_map(|base| words().flat_map(|word| base.stored(word))));
-            paths.retain(|path| std::fs::metadata(path).is_ok_and(|found| found.is_file()));
-            let of_files = paths.iter().flat_map(std::fs::read).map(|content| of_content(&content));
+            paths.retain(|path| inputs::metadata(path).is_ok_and(|found| found.is_file()));
+            let of_files = paths.iter().flat_map(inputs::read).map(|content| of_content(&content));
             self.announces = texts.map(of_content).chain(of_files).fold(Announces::No, Ord::max);
         }
     }

@@ -28,7 +28,8 @@ impl Member {
         for (target, file) in &self.files {
             base.add_file(
                 target,
-                &std::fs::canonicalize(folder.join(&file.source)).map_err(|it| it.to_string())?,
+                &stormglass_sim::inputs::canonicalize(folder.join(&file.source))
+                    .map_err(|it| it.to_string())?,
             )?;
         }
         self.readable.iter().try_for_each(|path| base.add_file(path, path))?;

@@ -7,11 +7,11 @@ mod announces;
 mod image;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use stormglass_harness::internal::bytes;
+use stormglass_sim::inputs;
 use stormglass_sim::process::Program;
 use toml::Spanned;
 
@@ -108,8 +108,9 @@ impl Reader<'_> {
         let arguments: Vec<String> = filled.collect::<Result<_, _>>()?;
         let own_script = self.base.and(Some(name.as_str())).filter(|name| name.contains('/'));
         let words = words_in(&arguments).chain(own_script);
-        for path in words.map(Path::new).filter(|path| path.is_relative() && self.folder.join(path).is_file())
-        {
+        let folder = self.folder;
+        let is_file = |path: &Path| inputs::metadata(folder.join(path)).is_ok_and(|it| it.is_file());
+        for path in words.map(Path::new).filter(|path| path.is_relative() && is_file(path)) {
             if !self.files.contains_key(&on_node(self.base, path)) {
                 copy(self.folder, path, &on_node(self.base, path), &mut self.files, 0).map_err(wrong)?;
             }
@@ -140,7 +141,7 @@ impl Reader<'_> {
 
     fn readable(&self, given: &Spanned<String>) -> Result<PathBuf, Mistake> {
         let path = self.fill(given.get_ref(), given)?;
-        fs::canonicalize(self.folder.join(&path))
+        inputs::canonicalize(self.folder.join(&path))
             .map_err(|error| Mistake::at(given, format!("`readable`: {path}: {error}")))
     }
 
@@ -296,17 +297,16 @@ fn copy(
 ) -> Result<(), String> {
     let path = folder.join(source);
     let failed = |why: &dyn std::fmt::Display| format!("cannot copy {}: {why}", path.display());
-    let found = fs::metadata(&path).map_err(|error| failed(&error))?;
+    let found = inputs::metadata(&path).map_err(|error| failed(&error))?;
     if found.is_file() {
-        let content = fs::read(&path).map_err(|error| failed(&error))?;
+        let content = inputs::read(&path).map_err(|error| failed(&error))?;
         files.insert(target.to_owned(), Copied { source: source.to_owned(), content });
         return Ok(());
     }
     if !found.is_dir() || depth == MAX_DEPTH {
         return Err(failed(&"it is no ordinary file or folder"));
     }
-    for entry in fs::read_dir(&path).map_err(|error| failed(&error))? {
-        let name = entry.map_err(|error| failed(&error))?.file_name();
+    for name in inputs::names(&path).map_err(|error| failed(&error))? {
         copy(folder, &source.join(&name), &target.join(&name), files, depth + 1)?;
     }
     Ok(())

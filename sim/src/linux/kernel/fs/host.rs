@@ -1,13 +1,12 @@
-//! Every read of this machine's files: metadata, listings, links and contents. Nothing here writes.
+//! Every read of this machine's files: metadata, listings, links and contents. All pass through [`inputs`].
 
-use std::ffi::OsString;
 use std::fs;
+use std::io::Read;
 use std::os::fd::{AsRawFd, RawFd};
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::{FileExt, MetadataExt};
-use std::path::PathBuf;
+use std::os::unix::fs::FileExt;
 
-use super::place::{decode, encode};
+use crate::inputs;
+use crate::inputs::encoding::{from_text, to_text};
 use crate::linux::kernel::failure::Result;
 use crate::model::disk::Timestamp;
 
@@ -21,43 +20,41 @@ pub(super) struct Metadata {
 /// A regular file that is open for reading.
 pub(super) struct File(fs::File);
 
-fn real(path: &str) -> PathBuf {
-    OsString::from_vec(decode(path)).into()
-}
-
 /// Describes a regular file, a directory or a symbolic link. Devices, sockets and FIFOs count as missing.
 pub(super) fn metadata(path: &str) -> Option<Metadata> {
-    let found =
-        fs::symlink_metadata(real(path)).ok().filter(|it| it.is_file() || it.is_dir() || it.is_symlink())?;
+    let found = inputs::symlink_metadata(from_text(path))
+        .ok()
+        .filter(|it| it.is_file() || it.is_dir() || it.is_symlink())?;
     Some(Metadata {
-        mode: found.mode(),
-        size: if found.is_dir() { 0 } else { found.len() },
-        modified: Timestamp { seconds: found.mtime(), nanos: found.mtime_nsec() as u32 },
+        mode: found.mode,
+        size: found.size,
+        modified: Timestamp { seconds: found.seconds, nanos: found.nanos },
     })
 }
 
-/// Returns the names in a directory, in any order.
+/// Returns the names in a directory.
 pub(super) fn names(directory: &str) -> Vec<String> {
-    let entries = fs::read_dir(real(directory)).into_iter().flatten().flatten();
-    entries.map(|entry| encode(entry.file_name().as_bytes())).collect()
+    inputs::names(from_text(directory)).into_iter().flatten().map(to_text).collect()
 }
 
 pub(super) fn read_link(path: &str) -> Result<String> {
-    Ok(encode(fs::read_link(real(path))?.as_os_str().as_bytes()))
+    Ok(to_text(inputs::read_link(from_text(path))?))
 }
 
 /// Returns a path without its symbolic links.
 pub(super) fn canonical(path: &str) -> Option<String> {
-    fs::canonicalize(real(path)).ok().map(|path| encode(path.as_os_str().as_bytes()))
+    inputs::canonicalize(from_text(path)).ok().map(to_text)
 }
 
 pub(super) fn read(path: &str) -> Result<Vec<u8>> {
-    Ok(fs::read(real(path))?)
+    let mut bytes = Vec::new();
+    File::open(path)?.0.read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 impl File {
     pub(super) fn open(path: &str) -> Result<File> {
-        Ok(File(fs::File::open(real(path))?))
+        Ok(File(inputs::open(from_text(path))?))
     }
 
     pub(super) fn read_at(&self, bytes: &mut [u8], offset: u64) -> Result<usize> {

@@ -79,6 +79,7 @@ pub(super) struct Files {
     programs: RefCell<BTreeMap<u64, Rc<File>>>,
     locks: Rc<locks::Locks>,
     mappings: mapping::Mappings,
+    origins: mapping::origins::Origins,
     watches: Rc<inotify::Watches>,
     fifos: RefCell<BTreeMap<FileId, Weak<Channel>>>,
     pub(super) terminals: Terminals,
@@ -128,6 +129,7 @@ impl Files {
     /// Gives the address space of a fork the program and the mapped files of its parent.
     pub(super) fn copy_space(&self, from: u64, to: u64) {
         self.mappings.copy(from, to);
+        self.origins.copy(from, to);
         let program = self.programs.borrow().get(&from).cloned();
         self.programs.borrow_mut().extend(program.map(|program| (to, program)));
     }
@@ -136,6 +138,7 @@ impl Files {
     pub(super) fn end_space(&self, process: &Process) {
         self.aio.end_space(process);
         self.mappings.end_process(process);
+        self.origins.end(process.family.space.get());
         self.programs.borrow_mut().remove(&process.family.space.get());
     }
 

@@ -5,12 +5,10 @@ use std::rc::Rc;
 use super::disks::{self, with_disk_of};
 use super::pseudo::Pseudo;
 use super::status::Status;
+pub(super) use crate::inputs::encoding::{decode, encode};
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::File;
 use crate::model::disk::Inode;
-
-/// Disks have names in UTF-8. Any other byte is stored as this character plus the byte.
-const ESCAPE: u32 = 0x10_ff00;
 
 /// A path without links, `.` and `..`, and what was there when it was looked up.
 #[derive(Clone)]
@@ -89,34 +87,6 @@ pub(super) fn last_name(path: &str) -> &str {
     names(path).next_back().unwrap_or("")
 }
 
-pub(super) fn encode(bytes: &[u8]) -> String {
-    let escape = |bytes: &[u8]| {
-        bytes.iter().filter_map(|byte| char::from_u32(ESCAPE + u32::from(*byte))).collect::<String>()
-    };
-    let mut text = String::new();
-    for chunk in bytes.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            match u32::from(character) {
-                ESCAPE.. => text += &escape(character.to_string().as_bytes()),
-                _ => text.push(character),
-            }
-        }
-        text += &escape(chunk.invalid());
-    }
-    text
-}
-
-pub(super) fn decode(text: &str) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    for character in text.chars() {
-        match u32::from(character).checked_sub(ESCAPE) {
-            Some(byte) => bytes.push(byte as u8),
-            None => bytes.extend(character.encode_utf8(&mut [0; 4]).bytes()),
-        }
-    }
-    bytes
-}
-
 pub(super) fn join(directory: &str, name: &str) -> String {
     [directory.trim_end_matches('/'), "/", name].concat()
 }
@@ -128,18 +98,4 @@ pub(super) fn trimmed(path: &str) -> &str {
 
 pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map(|(above, _)| above).filter(|above| !above.is_empty()).unwrap_or("/")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_name_survives_its_encoding() {
-        let escaped = encode(b"\xe9");
-        for name in [&b"plain"[..], "café".as_bytes(), b"caf\xe9", b"\xff\xfe", escaped.as_bytes()] {
-            assert_eq!(decode(&encode(name)), name);
-        }
-        assert_ne!(encode(escaped.as_bytes()), escaped);
-    }
 }

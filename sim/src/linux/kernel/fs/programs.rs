@@ -39,7 +39,7 @@ fn installation(program: &str) -> String {
         .parent()
         .filter(|it| ["bin", "sbin", "shims"].iter().any(|name| it.ends_with(name)));
     // Some, such as .NET, have their program at the top, and that directory in the test's `PATH`.
-    let searched = std::env::var_os("PATH").unwrap_or_default();
+    let searched = crate::inputs::var("PATH").unwrap_or_default();
     let top =
         Path::new(program).parent().filter(|it| std::env::split_paths(&searched).any(|entry| entry == *it));
     directory.and_then(Path::parent).or(top).and_then(Path::to_str).unwrap_or(program).to_owned()
@@ -145,6 +145,12 @@ impl Files {
 }
 
 impl Kernel {
+    /// Makes the installation of a further program visible.
+    pub(crate) fn install(&self, program: &Path) {
+        let tops = with_targets([program]).into_iter().map(|path| installation(&path));
+        self.files.lower.installed.borrow_mut().extend(tops.filter(|top| top != "/"));
+    }
+
     /// Prepares the disk of the running node for a linked process.
     pub(crate) fn mount_for_linked(&self) -> Result<()> {
         with_disk(|disk| disk.interrupts_between_blocks = true)?;

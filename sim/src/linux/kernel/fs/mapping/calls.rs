@@ -69,7 +69,16 @@ impl Caller<'_> {
         };
         if let Backing::Lower(lower) = &*inode.backing.borrow() {
             return match &lower.content {
-                Content::Host(real) => map(0, real.fd()),
+                Content::Host(real) => map(0, real.fd()).inspect(|start| {
+                    if !self.process.is_linked() {
+                        let addresses = pages(start.cast_unsigned(), length);
+                        self.kernel.files.origins.add(
+                            self.process.family.space.get(),
+                            addresses,
+                            lower.origin.clone(),
+                        );
+                    }
+                }),
                 Content::Bytes(bytes) => {
                     let copy = memory_file()?;
                     copy.write_all_at(bytes, 0)?;

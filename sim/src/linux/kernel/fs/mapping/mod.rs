@@ -23,6 +23,7 @@ use crate::linux::kernel::process::Process;
 use crate::model::disk::Disk;
 
 mod calls;
+pub(super) mod origins;
 
 pub(crate) use calls::Mapping;
 

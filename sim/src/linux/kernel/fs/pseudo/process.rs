@@ -69,6 +69,14 @@ impl Task {
         )
     }
 
+    fn maps(&self, caller: &Caller<'_>) -> Vec<u8> {
+        let maps = self.describe_space("maps");
+        match self.process.is_linked() {
+            true => maps,
+            false => caller.kernel.files.origins.rename(self.process.family.space.get(), &maps),
+        }
+    }
+
     /// Returns `maps` or `auxv`.
     fn describe_space(&self, file: &str) -> Vec<u8> {
         match self.process.is_linked() {
@@ -155,8 +163,8 @@ impl Caller<'_> {
 fn text_file(task: &Task, name: &str) -> Option<Pseudo> {
     Some(match name {
         "auxv" => Pseudo::Text(task.reader(|_, task| task.describe_space("auxv"))),
-        "maps" => Pseudo::Text(task.reader(|_, task| task.describe_space("maps"))),
-        "smaps" => Pseudo::Text(task.reader(|_, task| text::smaps(task, &task.describe_space("maps")))),
+        "maps" => Pseudo::Text(task.reader(|caller, task| task.maps(caller))),
+        "smaps" => Pseudo::Text(task.reader(|caller, task| text::smaps(task, &task.maps(caller)))),
         "cmdline" => Pseudo::Text(task.reader(|_, Task { process, .. }| {
             if process.has_ended.get() { Vec::new() } else { process.command_line.borrow().clone() }
         })),

@@ -1,0 +1,66 @@
+//! The recorded programs and libraries that gdb needs for core files, where this machine has others.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use stormglass_sim::inputs::{Answer, Kind};
+
+use super::subject::Source;
+use crate::recording::Manifest;
+
+/// One folder with each file under its hash and its last name. So no recorded path decides where a file is written.
+pub(super) struct Copies<'a> {
+    manifest: &'a Manifest,
+    folder: PathBuf,
+}
+
+fn is_elf(path: &Path) -> bool {
+    let mut start = [0; 4];
+    File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *b"\x7fELF"
+}
+
+impl<'a> Copies<'a> {
+    /// Makes the copies next to the core files, unless the machine's own files serve.
+    pub(super) fn provide(source: &'a Source, cores: &Path) -> io::Result<Option<Copies<'a>>> {
+        let Source { manifest: Some(manifest), changes, .. } = source else { return Ok(None) };
+        let files = Vec::from_iter(manifest.contents().filter(|it| is_elf(&manifest.store.path(it.hash))));
+        let differs = |path: PathBuf| changes.edited.contains(&path) || changes.missing.contains(&path);
+        if !files.iter().any(|file| differs(file.query.path())) {
+            return Ok(None);
+        }
+        let folder = std::path::absolute(cores.join("recorded"))?;
+        fs::create_dir(&folder)?;
+        for file in &files {
+            fs::copy(manifest.store.path(file.hash), folder.join(file.hash))?;
+        }
+        // Of two files with one name, the first keeps it.
+        let link = |path: PathBuf, target: &str| {
+            let target = folder.join(Path::new(target).file_name()?);
+            fs::hard_link(target, folder.join(path.file_name()?)).ok()
+        };
+        files.iter().for_each(|file| _ = link(file.query.path(), file.hash));
+        for (query, answer) in &manifest.answers {
+            if let (Kind::Link | Kind::Canonical, Answer::Text(target)) = (query.kind, answer) {
+                link(query.path(), target);
+            }
+        }
+        Ok(Some(Copies { manifest, folder }))
+    }
+
+    /// Points the link to a program at its copy.
+    pub(super) fn redirect(&self, link: &Path) -> io::Result<()> {
+        let program = fs::read_link(link)?;
+        let Some(file) = self.manifest.contents().find(|it| it.query.path() == program) else {
+            return Ok(());
+        };
+        fs::remove_file(link)?;
+        symlink(self.folder.join(file.hash), link)
+    }
+
+    pub(super) fn gdb_arguments(&self) -> Vec<String> {
+        let set = |name| ["-iex".to_owned(), format!("set {name} {}", self.folder.display())];
+        ["sysroot", "solib-search-path"].map(set).concat()
+    }
+}

@@ -1,0 +1,254 @@
+//! The run that a command is about, and the inputs with which it is repeated.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use stormglass_sim::World;
+
+use super::{args, select};
+use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit};
+use crate::outcome::Outcome;
+use crate::recording::changes::{Changes, listed};
+use crate::recording::{self, FOLDER, Manifest, Store};
+use crate::run::catalog::{Catalog, is_story_file};
+use crate::run::visit::visit;
+use crate::story::Threads;
+use crate::support::error::CommandError;
+use crate::support::inputs::changes;
+use crate::support::terminal::{print_note, printable};
+
+/// The arguments that name a run.
+#[derive(Args)]
+pub struct Named {
+    /// STORY:SEED, STORY:SEED:BUG, a file from findings/, or a bundle
+    #[arg(value_name = "STORY:SEED[:BUG] | FILE")]
+    pub what: String,
+    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
+    /// [default: random]
+    #[arg(long, value_name = "NAME")]
+    pub(super) schedule: Option<Schedules>,
+    /// The programs and files with which a finding of executables runs [default: recorded; current if you have changed the
+    /// story or one of your own programs or files]
+    #[arg(long, value_name = "WHICH")]
+    pub inputs: Option<Inputs>,
+}
+
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
+#[doc(hidden)]
+pub enum Inputs {
+    Recorded,
+    Current,
+}
+
+#[doc(hidden)]
+pub struct Subject {
+    pub unit: Unit,
+    /// The file that describes the run, and its content, unless the run is named as `STORY:SEED[:BUG]`.
+    pub file: Option<(PathBuf, Finding)>,
+    pub(super) source: Source,
+}
+
+/// Where the inputs of a run come from.
+#[derive(Default)]
+pub(super) struct Source {
+    /// The recording, if it is used.
+    pub(super) manifest: Option<Manifest>,
+    pub(super) changes: Changes,
+    /// Whether the run has other inputs than its finding had, as far as is known.
+    pub(super) differs: bool,
+}
+
+/// Returns whether a file is a bundle, by its name or its first bytes.
+pub fn is_bundle(path: &Path) -> bool {
+    const GZIP: [u8; 2] = [0x1f, 0x8b];
+    let mut start = [0; 2];
+    path.is_file()
+        && (path.extension().is_some_and(|it| it == "bundle")
+            || File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == GZIP)
+}
+
+/// Reads the manifest of a finding; `None` if it names none, or the store lacks it.
+pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
+    Attachments::read(finding).inputs.map_or(Ok(None), |hash| Store::next_to(finding)?.manifest(&hash))
+}
+
+impl Named {
+    /// Returns the run, and makes this command use its inputs. Fails if its story or its bug does not exist.
+    pub fn subject(&self, stories: &Catalog) -> Result<Subject, CommandError> {
+        let what = &self.what;
+        if is_story_file(what) {
+            return Err(CommandError::usage(format!(
+                "`{what}` is a story; a run of it is written {what}:SEED"
+            )));
+        }
+        let mut subject = match Path::new(what).is_file() {
+            true => self.open(stories)?,
+            false => Subject { unit: reference(what)?, file: None, source: Source::default() },
+        };
+        if self.inputs == Some(Inputs::Recorded) && subject.source.manifest.is_none() {
+            return Err(CommandError::usage(format!("--inputs recorded: {what} has no recorded inputs")));
+        }
+        let story = select::story(stories, &subject.unit.story)?;
+        select::with_bug(stories, vec![story], subject.unit.bug.as_deref())?;
+        subject.unit.story = story.name().into();
+        subject.under(self.schedule)
+    }
+
+    fn open(&self, stories: &Catalog) -> Result<Subject, CommandError> {
+        let (what, given) = (&self.what, Path::new(&self.what));
+        let unpacked = is_bundle(given).then(tempfile::tempdir).transpose()?;
+        let path = match &unpacked {
+            Some(folder) => stories.unpack(given, folder.path()).map_err(CommandError::Usage)?,
+            None => given.to_owned(),
+        };
+        let mut finding = Finding::load(&path).map_err(CommandError::Usage)?;
+        let damaged = |error| {
+            CommandError::usage(printable(&format!(
+                "{what}: {error}; `--inputs current` uses the files of this machine"
+            )))
+        };
+        let wanted = self.inputs.or(unpacked.as_ref().map(|_| Inputs::Recorded));
+        let manifest = match manifest_of(&path) {
+            Err(_) if wanted == Some(Inputs::Current) => None,
+            manifest => manifest.map_err(damaged)?,
+        };
+        let mut source = Source {
+            changes: manifest.as_ref().map(Changes::since).unwrap_or_default(),
+            ..Source::default()
+        };
+        let (here, Attachments { programs, inputs }) =
+            (story_near(given, &finding.story), Attachments::read(&path));
+        let changed = |except: &[String]| changes(programs.as_ref()?, stories.hashes(&here)?, except);
+        let tries_fix =
+            || source.changes.own().next().is_some() || changed(&stories.installed(&here)).is_some();
+        let different = source.changes.describe();
+        match manifest {
+            Some(manifest) if wanted.map_or_else(|| !tries_fix(), |it| it == Inputs::Recorded) => {
+                manifest.verify().map_err(damaged)?;
+                if let Some(paths) = different.or_else(|| wanted.is_none().then(|| changed(&[]))?) {
+                    print_note(format!(
+                        "using the recorded inputs; `--inputs current` uses this machine's, which differ: {paths}"
+                    ));
+                }
+                recording::replay_with(manifest.clone(), unpacked)?;
+                source.manifest = Some(manifest);
+            }
+            manifest => {
+                let changed = changed(&[]).or_else(|| listed(source.changes.own()));
+                source.differs = changed.is_some() || different.is_some();
+                changed.inspect(|names| print_note(format!("changed since {what} was written: {names}")));
+                if manifest.is_some() {
+                    let paths = different.map(|paths| format!(", which differ: {paths}")).unwrap_or_default();
+                    print_note(format!(
+                        "using the current inputs; `--inputs recorded` uses the finding's{paths}"
+                    ));
+                } else if inputs.is_some() && wanted.is_none() {
+                    print_note(format!(
+                        "using the current inputs: the folder {FOLDER} next to {what} lacks the recorded ones"
+                    ));
+                }
+                finding.story = here;
+            }
+        }
+        Ok(Subject { unit: finding.unit(), file: Some((given.to_owned(), finding)), source })
+    }
+}
+
+/// Returns the story of a finding. A story file that is not where the finding says is searched from the folders above
+/// the finding, since the command may run in another folder than the campaign did.
+fn story_near(finding: &Path, story: &str) -> String {
+    if !is_story_file(story) || Path::new(story).is_file() {
+        return story.to_owned();
+    }
+    let finding = std::path::absolute(finding).unwrap_or_default();
+    let found = finding.ancestors().skip(1).map(|folder| folder.join(story)).find(|path| path.is_file());
+    found.and_then(|path| path.to_str().map(str::to_owned)).unwrap_or_else(|| story.to_owned())
+}
+
+impl Subject {
+    /// Repeats the run, and returns it as a finding of this build. Fails unless it ends as its file says.
+    pub fn confirmed(&self, limits: Limits) -> Result<Finding, CommandError> {
+        let outcome = limits.pool(1).run_all(vec![self.unit.clone()])?.remove(0);
+        let new = Finding::new(outcome.clone(), self.unit.overrides.clone());
+        match &self.file {
+            None => Ok(new),
+            Some((_, old)) if old.has_failure_of(&outcome) => {
+                Ok(Finding { until_ns: old.until_ns, summary: old.summary.clone(), ..new })
+            }
+            Some((path, _)) => Err(CommandError::usage(format!(
+                "{}: the run does not end as the file says; `replay` shows how it differs",
+                path.display()
+            ))),
+        }
+    }
+
+    /// Repeats the run in this process until a time, or to its end, and then runs `visitor`.
+    pub fn visit(
+        self,
+        stories: &Catalog,
+        limits: Limits,
+        time: Duration,
+        visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
+    ) -> Result<Outcome, CommandError> {
+        let unit = Unit { memory: Some(limits.memory), ..self.unit };
+        let story = stories.story_of(&unit).map_err(CommandError::Usage)?;
+        if story.threads() == Threads::Always {
+            return Err(CommandError::usage("this story runs on threads of the test; `debug` looks into it"));
+        }
+        let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));
+        Ok(visit(&story, Unit { timeout, ..unit }, time, visitor))
+    }
+
+    /// Applies the option `--schedule`.
+    ///
+    /// # Errors
+    /// If the run comes from a file, which names its own schedule.
+    fn under(self, schedules: Option<Schedules>) -> Result<Subject, CommandError> {
+        match (schedules, &self.file) {
+            (None, _) => Ok(self),
+            (Some(schedules), None) => {
+                let schedule = schedules.of(self.unit.seed);
+                Ok(Subject { unit: self.unit.under(schedule), ..self })
+            }
+            (Some(schedules), Some((path, finding))) => Err(CommandError::usage(format!(
+                "--schedule {schedules}: {} describes a run under {}; leave out --schedule",
+                path.display(),
+                finding.schedule
+            ))),
+        }
+    }
+}
+
+/// Parses `STORY:SEED[:BUG]`.
+fn reference(text: &str) -> Result<Unit, CommandError> {
+    if let Some((file, seed)) = text.rsplit_once(':').filter(|(file, _)| is_story_file(file)) {
+        let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
+        return Ok(Unit::new(file, seed, None));
+    }
+    let mut parts = text.splitn(3, ':');
+    let (story, seed, bug) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
+    let Some(seed) = seed else {
+        return Err(CommandError::usage(format!(
+            "`{text}`: no such file, and not a run, which is written STORY:SEED or STORY:SEED:BUG"
+        )));
+    };
+    let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
+    Ok(Unit::new(story, seed, bug))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_reference_is_parsed_with_its_bug() {
+        let unit = reference("kv/x:0x1a1:late-ack").unwrap();
+        assert_eq!((unit.story.as_str(), unit.seed, unit.bug.as_deref()), ("kv/x", 417, Some("late-ack")));
+        for bad in ["kv/x", "kv/x:", "kv/x:y"] {
+            assert!(matches!(reference(bad), Err(CommandError::Usage(_))), "{bad}");
+        }
+    }
+}

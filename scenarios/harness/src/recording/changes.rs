@@ -1,0 +1,99 @@
+//! How this machine differs from a recording.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use stormglass_sim::inputs::{self, Answer, Kind, Noted, Query};
+
+use super::store::{Manifest, has_hash, machine};
+use crate::support::terminal::printable;
+
+/// The most paths that a message names.
+const MAX_NAMED: usize = 8;
+
+#[derive(Default)]
+pub(crate) struct Changes {
+    /// The files with another content.
+    pub(crate) edited: BTreeSet<PathBuf>,
+    /// The files that were read, and are gone.
+    pub(crate) missing: BTreeSet<PathBuf>,
+    /// The paths with another type, mode or target, and those that have appeared or disappeared.
+    others: BTreeSet<PathBuf>,
+}
+
+/// Returns whether a path belongs to the packages of the system. A change there is not taken for a fix.
+pub fn is_installed(path: &Path) -> bool {
+    let tops = ["/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"];
+    tops.iter().any(|top| path.starts_with(top)) && !path.starts_with("/usr/local")
+}
+
+/// Names some paths, if there are any.
+pub(crate) fn listed(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<String> {
+    let mut seen = BTreeSet::new();
+    let names =
+        paths.into_iter().map(|path| printable(&path.as_ref().to_string_lossy()).replace('\n', "\\n"));
+    let mut names = Vec::from_iter(names.filter(|name| seen.insert(name.clone())));
+    if names.len() > MAX_NAMED {
+        names[MAX_NAMED] = format!("and {} more", names.len() - MAX_NAMED);
+        names.truncate(MAX_NAMED + 1);
+    }
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+/// Names the files of this machine that the runs of a story have read, and that meet a condition.
+pub(crate) fn read_here(story: &str, is_meant: impl Fn(&Noted) -> bool) -> Option<String> {
+    let all = inputs::noted(super::key(story)).into_iter();
+    let read =
+        all.filter(|(query, noted)| matches!(query.kind, Kind::Content | Kind::Names) && is_meant(noted));
+    listed(read.map(|(query, _)| query.path()))
+}
+
+impl Manifest {
+    /// Names both machines, if this one is of another kind.
+    pub(crate) fn other_machine(&self) -> Option<String> {
+        let here = machine();
+        (self.machine != here)
+            .then(|| printable(&format!("it was recorded on {}; this is {here}", self.machine)))
+    }
+}
+
+impl Changes {
+    pub(crate) fn since(manifest: &Manifest) -> Changes {
+        let mut changes = Changes::default();
+        let of_files =
+            manifest.answers.iter().filter(|(it, _)| !matches!(it.kind, Kind::Variable | Kind::Value));
+        of_files.for_each(|(query, then)| changes.compare(query, then));
+        changes.others.retain(|path| !manifest.path().starts_with(path));
+        changes
+    }
+
+    fn compare(&mut self, query: &Query, then: &Answer) {
+        let path = query.path();
+        match (then, &query.ask()) {
+            (Answer::Stored { hash, size }, Answer::Metadata(now)) => {
+                self.edited.extend((now.size != *size || !has_hash(&path, hash)).then_some(path));
+            }
+            (Answer::Stored { .. }, _) => _ = self.missing.insert(path),
+            (Answer::Metadata(then), Answer::Metadata(now)) => {
+                self.others.extend((then.mode != now.mode || then.size != now.size).then_some(path));
+            }
+            (Answer::Names(then), Answer::Names(now)) => {
+                let [then, now] = [then, now].map(BTreeSet::from_iter);
+                self.others.extend(then.symmetric_difference(&now).map(|name| path.join(name)));
+            }
+            // It could not be opened.
+            (Answer::Errno(_), _) if query.kind == Kind::Content => {}
+            (then, now) => self.others.extend((then != now).then_some(path)),
+        }
+    }
+
+    /// Returns the edited files that are the user's own.
+    pub(crate) fn own(&self) -> impl Iterator<Item = &PathBuf> {
+        self.edited.iter().filter(|path| !is_installed(path))
+    }
+
+    /// Names the paths, the most telling first.
+    pub(crate) fn describe(&self) -> Option<String> {
+        listed(self.own().chain(&self.edited).chain(&self.missing).chain(&self.others))
+    }
+}

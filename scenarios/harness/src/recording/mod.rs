@@ -1,0 +1,142 @@
+//! The inputs of a finding: all that the runs of its story file have taken from the machine.
+//!
+//! ```text
+//! command, workers, forks ──► journal ──► save ──► stormglass-inputs/ ──► replay_with ──► command, workers, forks
+//! ```
+//! A command has one journal and at most one recording, and passes both to its workers. [`stormglass_sim::inputs`] uses them.
+
+pub(crate) mod changes;
+mod store;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{MutexGuard, PoisonError};
+
+use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query};
+use tempfile::TempDir;
+
+pub(crate) use self::store::Store;
+pub use self::store::{FOLDER, Manifest, is_hash};
+use crate::support::terminal::{print_note, printable};
+
+/// The variables with a worker's journal, and with the manifest of its recording.
+const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
+const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
+
+#[derive(Default)]
+struct State {
+    /// It has no name, so that nothing is left of a command that is killed.
+    journal: Option<File>,
+    replayed: Option<Manifest>,
+    /// The folder with the content of a bundle.
+    unpacked: Option<TempDir>,
+    /// The latest copy of each file, which later findings share.
+    copies: BTreeMap<Query, Copied>,
+}
+
+struct Copied {
+    version: Metadata,
+    store: Store,
+    answer: Option<Answer>,
+}
+
+fn state() -> MutexGuard<'static, State> {
+    #[expect(clippy::disallowed_types, reason = "commands run outside every world")]
+    static STATE: std::sync::LazyLock<std::sync::Mutex<State>> = std::sync::LazyLock::new(Default::default);
+    STATE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn path_of(journal: &File) -> PathBuf {
+    format!("/proc/{}/fd/{}", std::process::id(), journal.as_raw_fd()).into()
+}
+
+impl State {
+    fn start(&mut self, replayed: Option<Manifest>) -> io::Result<()> {
+        let journal = self.journal.insert(tempfile::tempfile()?);
+        inputs::start(&path_of(journal), replayed.as_ref().map(Manifest::recording));
+        self.replayed = replayed;
+        Ok(())
+    }
+
+    /// Stores a file, once for each version. If that is impossible, says so.
+    fn copy(&mut self, store: &Store, query: &Query, version: Metadata) -> Option<Answer> {
+        if self.copies.get(query).is_none_or(|copy| copy.version != version || copy.store != *store) {
+            let warn = |why: &_| print_note(printable(&format!("{} is not recorded: {why}", query.name)));
+            let answer = store.add_version(query, version).inspect_err(warn).ok();
+            self.copies.insert(query.clone(), Copied { version, store: store.clone(), answer });
+        }
+        self.copies[query].answer.clone()
+    }
+}
+
+/// Returns the name of a story file in the journal.
+pub(crate) fn key(story: &str) -> &str {
+    story.trim_start_matches("./")
+}
+
+/// Makes the next reads of the command belong to a story file.
+pub(crate) fn read_for(story: &str) {
+    let mut state = state();
+    if state.journal.is_none() {
+        // Runs need no journal. `save` reports that it is missing.
+        _ = state.start(None);
+    }
+    inputs::read_for(Some(key(story)));
+}
+
+/// Makes the command and its later workers use a recording. `unpacked` is kept until [`end`].
+pub(crate) fn replay_with(manifest: Manifest, unpacked: Option<TempDir>) -> io::Result<()> {
+    let mut state = state();
+    state.unpacked = unpacked;
+    state.start(Some(manifest))
+}
+
+/// Returns whether the command runs the story of a bundle, which may come from anywhere.
+pub fn is_of_bundle() -> bool {
+    state().unpacked.is_some()
+}
+
+/// Removes the temporary files of the command.
+pub fn end() {
+    inputs::read_for(None);
+    *state() = State::default();
+}
+
+pub(crate) fn pass_to(worker: &mut Command) {
+    let state = state();
+    worker.envs(state.journal.as_ref().map(|journal| (JOURNAL, path_of(journal))));
+    worker.envs(state.replayed.as_ref().map(|manifest| (MANIFEST, manifest.path())));
+}
+
+/// Takes over what the command has passed to this worker.
+pub(crate) fn join() -> io::Result<()> {
+    let Some(journal) = std::env::var_os(JOURNAL) else { return Ok(()) };
+    let manifest = std::env::var_os(MANIFEST).map(|path| Manifest::read(Path::new(&path))).transpose()?;
+    inputs::start(Path::new(&journal), manifest.as_ref().map(Manifest::recording));
+    Ok(())
+}
+
+/// Stores what the runs of a story have read so far. Returns the hash of the manifest.
+pub(crate) fn save(story: &str, store: &Store) -> io::Result<String> {
+    let (mut state, mut answers) = (state(), BTreeMap::new());
+    state.journal.as_ref().ok_or_else(|| io::Error::other("no temporary file can be created; set TMPDIR"))?;
+    store.create()?;
+    if let Some(replayed) = &state.replayed {
+        answers.clone_from(&replayed.answers);
+        for content in replayed.contents().filter(|_| replayed.store != *store) {
+            store.add_file(&File::open(replayed.store.path(content.hash))?)?;
+        }
+    }
+    for (query, noted) in inputs::noted(key(story)) {
+        let answer = match noted.answer {
+            Answer::Metadata(version) if query.kind == Kind::Content => state.copy(store, &query, version),
+            answer => Some(answer),
+        };
+        answers.extend(answer.map(|answer| (query, answer)));
+    }
+    store.add_manifest(answers)
+}

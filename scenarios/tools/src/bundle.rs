@@ -1,0 +1,181 @@
+//! `stormglass bundle`: a finding and its recorded inputs as one file, a tar archive in gzip.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use flate2::Compression;
+use flate2::read::MultiGzDecoder;
+use flate2::write::GzEncoder;
+use stormglass_harness::Finding;
+use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash};
+use stormglass_harness::internal::{
+    Catalog, CommandError, CommandResult, Inputs, Limits, Named, command_line, is_bundle, is_story_file,
+    manifest_of, print_line, printable, shell_word,
+};
+use stormglass_sim::inputs::{Answer, Kind};
+
+use crate::story_file;
+
+const FINDING: &str = "finding.json";
+
+/// The limits of a bundle when it is unpacked.
+const MAX_BYTES: u64 = 16 << 30;
+const MAX_FINDING: u64 = 256 << 20;
+const MAX_FILES: usize = 1_000_000;
+/// What `tar` may add after the last file.
+const MAX_PADDING: u64 = 1 << 20;
+
+#[derive(Args)]
+pub(crate) struct Bundle {
+    #[command(flatten)]
+    run: Named,
+    /// File for the bundle [default: next to the given file, or in findings/]
+    #[arg(long, short, value_name = "FILE")]
+    output: Option<PathBuf>,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+impl Bundle {
+    pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
+        let (given, folder) = (PathBuf::from(&self.run.what), tempfile::tempdir()?);
+        if is_bundle(&given) && self.output.is_none() && self.run.inputs.is_none() {
+            return list(&given, &unpack(&given, folder.path()).map_err(CommandError::Usage)?);
+        }
+        if given.is_file() && matches!(manifest_of(&given), Ok(Some(_))) {
+            self.run.inputs.get_or_insert(Inputs::Recorded);
+        }
+        let subject = self.run.subject(stories)?;
+        let story = &subject.unit.story;
+        if !is_story_file(story) {
+            return Err(CommandError::usage(format!(
+                "`{story}` is part of this program, which replays its findings as they are; a bundle is for a story file or `exec`"
+            )));
+        }
+        story_file::check_self_contained(story).map_err(CommandError::Usage)?;
+        let (finding, path) = (subject.confirmed(self.limits)?, folder.path().join(FINDING));
+        fs::write(&path, finding.text_with_inputs(stories, &path)?)?;
+        let near =
+            if subject.file.is_some() { given } else { Path::new("findings").join(finding.file_name()) };
+        let output = self.output.unwrap_or_else(|| near.with_extension("bundle"));
+        pack(&path, &output)
+            .map_err(|error| CommandError::usage(format!("{}: {error}", output.display())))?;
+        list(&output, &path)
+    }
+}
+
+fn manifest(finding: &Path) -> io::Result<Manifest> {
+    manifest_of(finding)?.ok_or_else(|| io::Error::other("it lacks the list of its inputs"))
+}
+
+/// Returns the paths that the archive has.
+fn members(manifest: &Manifest) -> BTreeSet<String> {
+    let hashes = manifest.contents().map(|content| content.hash).chain([manifest.hash.as_str()]);
+    hashes.map(|hash| format!("{FOLDER}/{hash}")).chain([FINDING.to_owned()]).collect()
+}
+
+fn pack(finding: &Path, output: &Path) -> io::Result<()> {
+    if output == Path::new("-") || output.exists() && !is_bundle(output) {
+        return Err(io::Error::other("it is not a bundle, so it is not replaced"));
+    }
+    let folder = std::path::absolute(output)?.with_file_name("");
+    fs::create_dir_all(&folder)?;
+    let file = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o666)).tempfile_in(folder)?;
+    let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::fast()));
+    for name in members(&manifest(finding)?) {
+        let (content, mut header) = (File::open(finding.with_file_name(&name))?, tar::Header::new_ustar());
+        header.set_size(content.metadata()?.len());
+        header.set_mode(content.metadata()?.mode() & 0o644);
+        archive.append_data(&mut header, name, content)?;
+    }
+    let file = archive.into_inner()?.finish()?;
+    file.as_file().sync_all()?;
+    Ok(file.persist(output).map(drop)?)
+}
+
+/// Unpacks and verifies a bundle in an empty folder. Returns the path of its finding.
+pub(crate) fn unpack(bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
+    let finding = folder.join(FINDING);
+    let verified = extract(bundle, folder).and_then(|names| {
+        Finding::load(&finding).map_err(io::Error::other)?;
+        let manifest = manifest(&finding)?;
+        match names.difference(&members(&manifest)).next() {
+            Some(name) => Err(io::Error::other(format!("it does not list its file {name}"))),
+            None => manifest.verify(),
+        }
+    });
+    verified
+        .map(|()| finding)
+        .map_err(|why| printable(&format!("{}: damaged, or not a bundle: {why}", bundle.display())))
+}
+
+/// Writes regular files with known names, and nothing else. Returns their names.
+fn extract(bundle: &Path, folder: &Path) -> io::Result<BTreeSet<String>> {
+    fs::create_dir(folder.join(FOLDER))?;
+    let mut archive = tar::Archive::new(MultiGzDecoder::new(File::open(bundle)?));
+    let (mut names, mut room) = (BTreeSet::new(), MAX_BYTES);
+    for entry in archive.entries()?.raw(true) {
+        let mut entry = entry?;
+        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let is_known =
+            name == FINDING || name.split_once('/').is_some_and(|(top, rest)| top == FOLDER && is_hash(rest));
+        if !is_known || !entry.header().entry_type().is_file() {
+            return Err(io::Error::other(format!("{name} leads outside, or is no file of a bundle")));
+        }
+        if entry.size() > if name == FINDING { MAX_FINDING.min(room) } else { room }
+            || names.len() == MAX_FILES
+        {
+            return Err(io::Error::other(format!("with {name} it is too large")));
+        }
+        room -= entry.size();
+        let mode = 0o600 | entry.header().mode()? & 0o044;
+        io::copy(
+            &mut entry,
+            &mut File::options().write(true).create_new(true).mode(mode).open(folder.join(&name))?,
+        )?;
+        names.insert(name);
+    }
+    // The checksum comes last.
+    match io::copy(&mut archive.into_inner().take(MAX_PADDING), &mut io::sink())? {
+        MAX_PADDING => Err(io::Error::other("it continues after its last file")),
+        _ => Ok(names),
+    }
+}
+
+/// Prints all that a bundle reveals.
+fn list(bundle: &Path, finding: &Path) -> CommandResult {
+    let (manifest, finding) = (manifest(finding)?, Finding::load(finding).map_err(CommandError::Usage)?);
+    let print = |line: String| print_line(&printable(&line).replace('\n', "\\n"));
+    let mut others = BTreeSet::from_iter(manifest.answers.keys().map(|query| &query.name));
+    for (query, answer) in &manifest.answers {
+        let name = &query.name;
+        print(match (query.kind, answer) {
+            (_, Answer::Stored { size, .. }) => format!("file      {name} ({size} bytes)"),
+            (_, Answer::Names(names)) => format!("listing   {name} ({} names)", names.len()),
+            (Kind::Variable, Answer::Text(value)) => format!("variable  {name}={value}"),
+            (Kind::Value, Answer::Text(value)) => format!("value     {name}: {value}"),
+            _ => continue,
+        })?;
+        others.remove(name);
+    }
+    print(format!(
+        "metadata  of these and {} more paths: type, mode, size, time and target of a link",
+        others.len()
+    ))?;
+    print(format!("machine   {}", manifest.machine))?;
+    print(format!(
+        "finding   {}, seed {}, by Stormglass {}",
+        finding.story, finding.seed, finding.stormglass
+    ))?;
+    let (name, megabytes) = (bundle.display().to_string(), fs::metadata(bundle)?.len() as f64 / 1e6);
+    print(format!(
+        "{name} holds {} files in {megabytes:.1} MB. Some may be private: read the list before you share it",
+        manifest.contents().count()
+    ))?;
+    print(format!("  replay:  {}", command_line(&format!("replay {}", shell_word(&name)))))?;
+    Ok(0)
+}
