@@ -53,3 +53,9 @@ fn a_command_that_needs_one_system_names_its_feature() {
 fn the_demo_finds_its_bug() {
     expect("demo --seeds 100", 0, "fails, found in");
 }
+
+#[cfg(any(feature = "default", feature = "containers"))]
+#[test]
+fn the_default_build_reads_compose_files() {
+    expect("compose compose/compose.yaml", 0, "example/etcd");
+}

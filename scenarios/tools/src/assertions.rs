@@ -85,13 +85,18 @@ impl Listener {
 
     pub(crate) fn listen(self: &Rc<Listener>, program: Program) -> Program {
         let (of_file, of_streams) = (self.clone(), self.clone());
+        // The last line of a program has no break if a signal has cut it.
+        let breaks = Rc::new(Cell::new(0));
+        let counted = breaks.clone();
         program
             .env("ANTITHESIS_SDK_LOCAL_OUTPUT", REPORTS)
             .env("ANTITHESIS_OUTPUT_DIR", Path::new(REPORTS).parent().unwrap_or(Path::new("/")))
             .on_report(move |file, bytes| of_file.receive(file, bytes))
+            .on_output(move |_, bytes| counted.set(memchr::memchr_iter(b'\n', bytes).count()))
             .on_line(move |_, line| {
+                let is_whole = breaks.replace(breaks.get().saturating_sub(1)) > 0;
                 if is_message(line) {
-                    of_streams.read(line, true);
+                    of_streams.read(line, is_whole);
                 }
             })
     }

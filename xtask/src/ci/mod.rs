@@ -123,7 +123,7 @@ impl Ci {
         }
         tests.run_tests(skipped)?;
         if scope.has("stormglass") {
-            // The README's command, and that of `cargo demo`. With the same packages, nothing else is built again.
+            // The command without systems, and that of `cargo demo`. With the same packages, nothing else is built again.
             for features in ["--no-default-features", "--no-default-features --features stormglass/kv"] {
                 self.build(format!("test {packages} --test builds {features}")).run()?;
             }

@@ -41,7 +41,7 @@ impl Images {
     /// Returns what an image alone gives to a node.
     pub(crate) fn base(&mut self, name: &str, user: Option<String>) -> Result<Base, String> {
         let service = Service { image: Some(name.to_owned()), user, ..Service::default() };
-        process::base(&service, &*self.of(&service)?, &Sharing::default())
+        process::base(&service, &*self.of(&service)?, &Sharing::new(&self.folder))
     }
 
     /// Reads a Compose file and its images. The services in `wanted` are active whatever their profiles.
@@ -51,7 +51,7 @@ impl Images {
         let at = |name: &str, why| {
             format!("{}:{}: service `{name}`: {why}", path.display(), project.services[name].line)
         };
-        let (mut sharing, mut services) = (Sharing::default(), Services::new());
+        let (mut sharing, mut services) = (Sharing::new(&self.folder), Services::new());
         for (name, service) in active() {
             sharing.add(service, &*self.of(service).map_err(|why| at(name, why))?);
         }

@@ -9,8 +9,9 @@ use super::compose::{Service, Volume, VolumeKind};
 use super::image::Image;
 
 /// Which volumes and paths the services of a file mount.
-#[derive(Default)]
 pub(super) struct Sharing {
+    /// Where findings may appear during a campaign, which must not change its runs.
+    pub(super) hidden: Vec<String>,
     /// One for each mount of each replica. Paths have no links.
     uses: Vec<Volume>,
     /// What each named volume has at first.
@@ -44,6 +45,12 @@ fn on_machine(path: &str) -> Source {
 }
 
 impl Sharing {
+    /// Takes the folder of the story.
+    pub(super) fn new(folder: &Path) -> Sharing {
+        let hidden = folder.ancestors().map(|it| it.join("findings").display().to_string()).collect();
+        Sharing { hidden, uses: Vec::new(), contents: BTreeMap::new() }
+    }
+
     pub(super) fn add(&mut self, service: &Service, image: &Image) {
         let rank = |source: &Source| match source {
             Source::Image(tree) => {

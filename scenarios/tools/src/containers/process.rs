@@ -1,10 +1,10 @@
 //! Joins the settings of a service and of its image, as Docker does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use stormglass_sim::process::Exit;
-use stormglass_sim::process::container::Container;
+use stormglass_sim::process::container::{Account, Container};
 
 use super::compose::Service;
 use super::image::Image;
@@ -15,10 +15,8 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_HEALTH_TIMEOUT: Duration = Duration::from_secs(86_400);
 
-struct Account {
-    user: u32,
-    group: u32,
-    groups: Vec<u32>,
+struct Login {
+    account: Account,
     home: String,
 }
 
@@ -27,7 +25,8 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
     let either = |own: &Option<String>, other: &Option<String>, default: &str| {
         own.iter().chain(other).find(|it| !it.is_empty()).map_or(default, String::as_str).to_owned()
     };
-    let Account { user, group, groups, home } = account(&either(&service.user, &config.user, "0"), image)?;
+    let user = either(&service.user, &config.user, "0");
+    let Login { account, home } = login(&user, &service.group_add, image)?;
     // Another entrypoint drops the command of the image.
     let arguments = service.command.as_ref().or(config.cmd.as_ref().filter(|_| service.entrypoint.is_none()));
     let entrypoint =
@@ -40,8 +39,8 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
         root: image.root.clone(),
         container: Container {
             mounts: sharing.mounts(service, image)?,
-            group,
-            groups,
+            hidden: sharing.hidden.clone(),
+            account: account.clone(),
             has_init: service.init,
             stop_signal: signal(&either(&service.stop_signal, &config.stop_signal, "TERM"))?,
             limits: service.ulimits.values().copied().collect(),
@@ -55,7 +54,7 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
             .root
             .resolve(&either(&service.working_dir, &config.working_dir, "/"))
             .ok_or("its working directory is a cycle of links")?,
-        user,
+        user: account.user,
         memory: service.mem_limit,
         keeps_stdin_open: service.stdin_open,
         health: health(
@@ -110,8 +109,8 @@ fn signal(name: &str) -> Result<i32, String> {
     (1..=64).find(is_meant).ok_or_else(|| format!("the stop signal `{name}` is not supported"))
 }
 
-/// Looks up `USER` or `USER:GROUP`, each a name or a number, in the files of the image.
-fn account(given: &str, image: &Image) -> Result<Account, String> {
+/// Looks up `USER` or `USER:GROUP`, each a name or a number, and the `added` groups in the files of the image.
+fn login(given: &str, added: &[String], image: &Image) -> Result<Login, String> {
     fn rows(text: &str) -> impl Iterator<Item = Vec<&str>> {
         text.lines().map(|line| Vec::from_iter(line.split(':'))).filter(|row| row.len() >= 4)
     }
@@ -131,12 +130,12 @@ fn account(given: &str, image: &Image) -> Result<Account, String> {
     )?;
     let is_member =
         |it: &Vec<&str>| given_group.is_empty() && it[3].split(',').any(|it| Some(&it) == row.first());
-    let others =
-        rows(&groups).filter(is_member).filter_map(|it| it[2].parse().ok()).filter(|it| *it != group);
-    Ok(Account {
-        user,
-        group,
-        groups: [group].into_iter().chain(others).collect(),
+    let others = rows(&groups).filter(is_member).filter_map(|it| it[2].parse().ok());
+    let mut all =
+        added.iter().map(|name| number(name, "group", &groups)).collect::<Result<BTreeSet<_>, _>>()?;
+    all.extend(others.chain([group]));
+    Ok(Login {
+        account: Account { user, group, groups: all.into_iter().collect() },
         home: (*row.get(5).unwrap_or(&"/")).to_owned(),
     })
 }

@@ -73,7 +73,8 @@ fn add_services(file: &mut File, services: Services) -> Result<(), Mistake> {
             group.is_service = true;
         }
     }
-    Ok(())
+    let hooked = file.client.iter().find(|group| group.bases.iter().any(|base| base.started.is_some()));
+    forbid(hooked.map(|group| &group.name), "a service with `post_start` cannot be a client")
 }
 
 /// Fails for a `depends_on` that the phases of the story cannot meet.

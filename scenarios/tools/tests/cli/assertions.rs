@@ -12,6 +12,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("assertions::a_power_loss_loses_none", a_power_loss_loses_none),
     ("assertions::all_ways_of_writing_are_heard", all_ways_of_writing_are_heard),
     ("assertions::the_story_waits_for_the_setup", the_story_waits_for_the_setup),
+    ("assertions::a_line_that_a_signal_cuts_is_no_error", a_line_that_a_signal_cuts_is_no_error),
+    ("assertions::exec_hears_them", exec_hears_them),
 ];
 
 const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
@@ -99,4 +101,18 @@ fn the_story_waits_for_the_setup() {
     let Some(ran) = run(&toml, &format!("sleep 50; touch done; {done}; sleep 999")) else { return };
     ran.code(0);
     run(&toml, &format!("sleep 999; {done}")).unwrap().code(2).stdout("n has not sent `antithesis_setup`");
+}
+
+fn a_line_that_a_signal_cuts_is_no_error() {
+    let toml =
+        format!("{NODE}[faults]\nsequence = [{{ at = '1s', kind = 'restarts', nodes = ['n'], for = '1s' }}]");
+    let start = &message("Always", Some(true))[..30];
+    let Some(ran) = run(&toml, &format!("printf '{start}'; sleep 99")) else { return };
+    ran.code(0);
+    run(&toml, &format!("echo '{start}'; sleep 99")).unwrap().code(70);
+}
+
+fn exec_hears_them() {
+    let Some(folder) = story("", &send("Always", Some(false))) else { return };
+    call(folder.path(), "exec --from 1 --seeds 2 -- sh c.sh").code(1).stdout("at a.go:3");
 }

@@ -12,6 +12,12 @@ pub(crate) const TESTS: &[Test] = &[
     ("compose::writes_never_reach_the_machine", writes_never_reach_the_machine),
     ("compose::a_shared_volume_is_one_file_system", a_shared_volume_is_one_file_system),
     ("compose::a_power_loss_takes_what_was_not_synced", a_power_loss_takes_what_was_not_synced),
+    ("compose::a_service_that_has_ended_is_not_healthy", a_service_that_has_ended_is_not_healthy),
+    ("compose::findings_do_not_appear_in_a_mount", findings_do_not_appear_in_a_mount),
+    (
+        "compose::branches_have_their_own_volumes_and_assertions",
+        branches_have_their_own_volumes_and_assertions,
+    ),
 ];
 
 /// Returns a project whose service `c` is a client. Each service runs the function of its name in the script.
@@ -39,12 +45,15 @@ fn services_have_their_names_and_addresses() {
             "hostname: first, container_name: box, networks: { default: { aliases: [db.local], ipv4_address: 10.0.0.3 } }",
         ),
         ("b", "deploy: { replicas: 2 }"),
-        ("c", "links: ['a:linked'], extra_hosts: ['extra:10.0.0.3'], init: true, ulimits: { nofile: 99 }"),
+        (
+            "c",
+            "links: ['a:linked'], extra_hosts: ['extra:10.0.0.3'], init: true, group_add: [more, 5], ulimits: { nofile: 99 }",
+        ),
     ];
     let script = "a() { nc -ll -p 1 -e sh -c hostname; }; b() { a; }
-        c() { sleep 1; echo $(for n in a first box db.local 10.0.0.3 linked extra b shop-b-2; do nc $n 1; done) $$ $(ulimit -n); }";
+        c() { sleep 1; echo $(for n in a first box db.local 10.0.0.3 linked extra b shop-b-2; do nc $n 1; done) $$ $(ulimit -n) $(id -G); }";
     let Some(project) = project(&services, script, "") else { return };
-    project.run().code(0).stderr(&format!("c: {}b1 b2 2 99\n", "first ".repeat(7)));
+    project.run().code(0).stderr(&format!("c: {}b1 b2 2 99 0 5 72\n", "first ".repeat(7)));
 }
 
 fn services_start_in_order_and_jobs_run_once() {
@@ -116,11 +125,44 @@ fn a_power_loss_takes_what_was_not_synced() {
         [("/own/f", "", 1), ("/shared/f", "", 1), ("/own/f", "sync;", 0), ("/shared/f", "sync;", 0)]
     {
         let script = format!(
-            "a() {{ if mkdir /once; then sync; sleep 1; echo x > {file}; {sync} fi; grep x {file}; sleep 99; }}
+            "a() {{ if mkdir /once; then sync; sleep 1; exec 3> {file}; echo x >&3; {sync} fi; grep x {file}; sleep 99; }}
              c() {{ sleep 0.5; echo x > /shared/c; sleep 9; grep x /shared/c; }}"
         );
         let Some(project) = project(&services, &script, faults) else { return };
         let ran = project.call("fuzz s.toml --from 1 --seeds 6").code(code);
         assert!(!ran.out.contains("the client c"), "{}", ran.out);
     }
+}
+
+fn a_service_that_has_ended_is_not_healthy() {
+    let services = [
+        ("a", "healthcheck: { test: exit 1 }"),
+        ("b", "depends_on: { a: { condition: service_healthy } }"),
+        ("c", ""),
+    ];
+    let Some(project) = project(&services, "a() { :; }; b() { sleep 99; }; c() { :; }", "") else { return };
+    project.run().code(2).stdout("b waits for a");
+}
+
+fn findings_do_not_appear_in_a_mount() {
+    let Some(project) = project(&[("c", "volumes: ['.:/app']")], "c() { ls /app; stat /app; }", "") else {
+        return;
+    };
+    let before = project.run().code(0).stderr("c: compose.yaml").err;
+    project.write("findings/1.json", "");
+    assert_eq!(project.run().err, before);
+}
+
+fn branches_have_their_own_volumes_and_assertions() {
+    let services =
+        [("a", "volumes: ['v:/v'], healthcheck: { test: test -e /v/f }"), ("c", "volumes: ['v:/v']")];
+    let script = r#"reach() { echo '{"antithesis_assert":{"assert_type":"reachability","message":"'$1'","hit":'$2'}}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl; }
+        a() { reach early true; reach late false; reach never false; exec 3>> /v/f; while sleep 1; do echo x >&3; done; }
+        c() { mkdir /v/c; sleep 5; cat /v/f; reach late true; }"#;
+    let faults = "[faults]\nsequence = [{ at = '2s', kind = 'crashes', nodes = ['a'], for = '1s' }]";
+    let Some(project) = project(&services, script, faults) else { return };
+    let ran =
+        project.call("fuzz s.toml --from 1 --seeds 4 --jobs 1").code(3).stdout("never seen in 4 runs: never");
+    assert_eq!(ran.out.matches("never seen").count(), 1, "{}", ran.out);
+    project.call("determinism s.toml --from 1 --seeds 3 --jobs 1").code(0);
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tar::EntryType;
 
 use crate::Test;
-use crate::image_files::{Project, archive, header};
+use crate::image_files::{Project, archive, digits, header};
 
 pub(crate) const TESTS: &[Test] = &[
     ("images::it_runs_as_its_configuration_says", it_runs_as_its_configuration_says),
@@ -15,6 +15,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("images::the_first_process_is_init", the_first_process_is_init),
     ("images::a_wrong_one_is_refused", a_wrong_one_is_refused),
     ("images::a_name_is_taken_from_an_engine", a_name_is_taken_from_an_engine),
+    ("images::a_damaged_cache_is_no_failure_of_the_program", a_damaged_cache_is_no_failure_of_the_program),
 ];
 
 const CLIENT: &str = "[[client]]\nname = 'c'\nimage = 'oci:box:v1'\n";
@@ -65,7 +66,7 @@ fn layers_are_stacked() {
 }
 
 fn the_first_process_is_init() {
-    let script = "kill 1; kill -9 1; trap 'echo caught' TERM; kill 1; (sleep 9 & echo $! > p); grep PPid /proc/$(cat p)/status; cat /proc/1/comm";
+    let script = "ulimit -n 50; kill 1; kill -9 1; trap 'echo caught' TERM; kill 1; (sleep 9 & echo $! > p); grep PPid /proc/$(cat p)/status; cat /proc/1/comm";
     let Some(project) = Project::new(&format!("{CLIENT}{RUN}"), script) else { return };
     project.run().code(0).stderr("c: caught\n").stderr("PPid:    1\n").stderr("c: sh\n");
 }
@@ -108,4 +109,13 @@ fn a_name_is_taken_from_an_engine() {
     project.run().code(0);
     project.run().code(0);
     assert_eq!(fs::read_to_string(project.path().join("log")).unwrap(), "docker://shop/web:1\nshop/web:1\n");
+}
+
+fn a_damaged_cache_is_no_failure_of_the_program() {
+    let Some(project) = Project::new(&format!("{CLIENT}{RUN}"), "grep x /f") else { return };
+    let layer = archive(&[("f", b"x")]);
+    project.build("amd64", &Value::Null, std::slice::from_ref(&layer));
+    project.run().code(0);
+    project.write(&format!("cache/layers-1/{}/0", digits(&layer)), "");
+    project.run().code(70).stdout("/f is damaged or missing in the cache");
 }

@@ -98,10 +98,6 @@ impl Identity {
         Identity { user, group: user, uids: ids, gids: ids, capabilities }.after_exec()
     }
 
-    pub(super) fn in_group(self, group: u32) -> Identity {
-        self.with(Id::Group, Identity::of(group).gids)
-    }
-
     /// Returns the real, the effective and the saved user.
     pub(crate) fn users(self) -> [u32; 3] {
         self.uids.all()
@@ -171,9 +167,15 @@ impl Process {
         self.identity.get().capabilities.effective >> capability as u32 & 1 != 0
     }
 
+    /// Sets the user and the groups of a new process in a container.
+    pub(crate) fn set_account(&self, account: &crate::process::container::Account) {
+        self.identity.set(Identity::of(account.user).with(Id::Group, Identity::of(account.group).gids));
+        self.family.groups.replace(account.groups.clone());
+    }
+
     /// Fails unless another process is of the same user, or this one has a capability.
     pub(super) fn check_control(&self, other: &Process, capability: Capability) -> Result<()> {
-        ensure(other.pid != super::programs::INIT || other.is_linked(), libc::EPERM)?;
+        ensure(!other.is_stand_in(), libc::EPERM)?;
         let (own, theirs) = (self.identity.get().uids, other.identity.get().uids);
         let is_same_user =
             [own.real, own.effective].iter().any(|id| [theirs.real, theirs.saved].contains(id));

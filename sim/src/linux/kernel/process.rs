@@ -185,6 +185,13 @@ impl Thread {
     }
 }
 
+impl Process {
+    /// Returns whether it comes from [`Caller::init`]. In a container, pid 1 may be a real process.
+    pub(super) fn is_stand_in(&self) -> bool {
+        self.pid == INIT && !self.is_linked() && self.threads.borrow().is_empty()
+    }
+}
+
 /// A thread with its process.
 pub(super) struct Task {
     pub(super) process: Rc<Process>,

@@ -11,10 +11,10 @@ const MAX_LINKS: usize = 40;
 pub struct Container {
     /// One of them is at `/`.
     pub mounts: Vec<Mount>,
-    /// The group of its programs.
-    pub group: u32,
-    /// Their supplementary groups.
-    pub groups: Vec<u32>,
+    /// The paths of this machine that no mount shows.
+    pub hidden: Vec<String>,
+    /// The ids with which the program starts.
+    pub account: Account,
     /// Whether its program is the child of an init. Otherwise it has pid 1.
     pub has_init: bool,
     /// The signal that asks it to end.
@@ -27,6 +27,15 @@ pub struct Container {
     pub aliases: Vec<String>,
     /// Further lines of its own `/etc/hosts`.
     pub extra_hosts: BTreeMap<String, IpAddr>,
+}
+
+/// A user with its groups.
+#[derive(Clone, Default)]
+#[expect(missing_docs, reason = "they are those of `id`")]
+pub struct Account {
+    pub user: u32,
+    pub group: u32,
+    pub groups: Vec<u32>,
 }
 
 /// The arguments of `setrlimit`.

@@ -64,6 +64,7 @@ pub(crate) struct Service {
     /// A variable without a value removes that of the image.
     pub(crate) environment: BTreeMap<String, Option<String>>,
     pub(crate) user: Option<String>,
+    pub(crate) group_add: Vec<String>,
     pub(crate) working_dir: Option<String>,
     pub(crate) container_name: Option<String>,
     pub(crate) hostname: Option<String>,
@@ -135,6 +136,7 @@ impl Service {
             "env_file" => self.read_files(node, context)?,
             "environment" => node.pairs()?.iter().try_for_each(|it| self.set_variable(it, context))?,
             "user" => self.user = text()?,
+            "group_add" => self.group_add = node.texts()?,
             "working_dir" => self.working_dir = text()?,
             "container_name" => self.container_name = name()?,
             "hostname" => self.hostname = name()?,

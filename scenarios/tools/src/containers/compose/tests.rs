@@ -30,6 +30,9 @@ fn keys_have_their_meanings() {
             json!("v vx b c $SET $1"),
         ),
         (r#"command: a "b c"d '' \"e #f"#, "/command", json!(["a", "b cd", "", "\"e"])),
+        (r#"command: a "b\nc" '\n' \t"#, "/command", json!(["a", "b\nc", "\\n", "\t"])),
+        ("command: [\n  'a',\n  b\n]", "/command", json!(["a", "b"])),
+        ("user: \"a\n     b\n  c\"\n  init: true", "/user", json!("a b c")),
         ("environment: [A=b=c, SET, NO]", "/environment", json!({"A": "b=c", "SET": "v", "NO": null})),
         (
             "environment: {A: 1.10, B: '1.10', C: True, D: yes, E: 010}",

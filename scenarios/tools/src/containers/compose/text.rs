@@ -154,7 +154,7 @@ fn quoted(text: &mut std::str::Chars<'_>) -> Option<String> {
     }
 }
 
-/// Splits a command as Compose does. Unlike a shell, it knows no comments, and takes any character after a backslash as it is.
+/// Splits a command as Compose does. Unlike a shell, it knows no comments, and replaces `\n` and `\t`.
 pub(super) fn split_words(line: &str) -> Result<Vec<String>, String> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
     let mut characters = line.chars();
@@ -162,7 +162,13 @@ pub(super) fn split_words(line: &str) -> Result<Vec<String>, String> {
         match (quote, character) {
             (Some(open), _) if open == character => quote = None,
             (None | Some('"'), '\\') => {
-                word.get_or_insert_default().push(characters.next().ok_or("it ends with a backslash")?)
+                word.get_or_insert_default().push(
+                    match characters.next().ok_or("it ends with a backslash")? {
+                        'n' => '\n',
+                        't' => '\t',
+                        other => other,
+                    },
+                );
             }
             (None, '"' | '\'') => {
                 quote = Some(character);

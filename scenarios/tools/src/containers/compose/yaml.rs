@@ -8,6 +8,8 @@ use yaml_rust2::scanner::TScalarStyle;
 const MAX_DEPTH: usize = 64;
 /// The most bytes that aliases may copy, counting 64 for each value.
 const MAX_COPIED: usize = 32 << 20;
+/// About the most bytes that [`parse`] reads in its further attempts.
+const MAX_PARSED_AGAIN: usize = 2 << 20;
 
 /// What is wrong with a file, and in which line.
 #[derive(Debug)]
@@ -253,7 +255,28 @@ impl Reader<'_> {
     }
 }
 
+/// Parses a document. Unlike YAML 1.2, Compose allows any indentation inside of brackets and quotes. It has no meaning there, so
+/// the lines that the parser rejects are indented.
 pub(super) fn parse(text: &str) -> Result<Node> {
+    let mut lines = Vec::from_iter(text.split_inclusive('\n').map(str::to_owned));
+    let mut result = parse_strictly(text);
+    let mut last_indented = 0;
+    for _ in 0..MAX_PARSED_AGAIN / (text.len() + 4096) {
+        let Err(Mistake { line, text }) = &result else { break };
+        last_indented = match text.as_str() {
+            // This names the line of the opening quote.
+            "invalid indentation in quoted scalar" => last_indented.max(*line) + 1,
+            "invalid indentation" | "invalid indentation in flow construct" if *line > last_indented => *line,
+            _ => break,
+        };
+        let Some(line) = lines.get_mut(last_indented - 1) else { break };
+        line.insert_str(0, &" ".repeat(MAX_DEPTH));
+        result = parse_strictly(&lines.concat());
+    }
+    result
+}
+
+fn parse_strictly(text: &str) -> Result<Node> {
     let mut reader = Reader { parser: Parser::new_from_str(text), anchors: BTreeMap::new(), copied: 0 };
     let document = reader.next("", 0)?.ok_or(Mistake { line: 1, text: "it is empty".to_owned() })?;
     while let Some(other) = reader.next("", 0)? {

@@ -15,9 +15,10 @@ pub(super) fn archive(name: &str) -> io::Result<PathBuf> {
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !name.chars().all(is_allowed) {
         return Err(io::Error::other("expected a name, \"oci:FOLDER:TAG\" or \"docker-archive:FILE\""));
     }
+    let exact = &exact_name(name);
     let mut reasons = Vec::new();
     for program in ["docker", "podman", "skopeo"] {
-        match if program == "skopeo" { download(name) } else { save(program, name) } {
+        match if program == "skopeo" { download(exact) } else { save(program, exact) } {
             Ok(path) => return Ok(path),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 reasons.push(format!("{program} is not installed"))
@@ -30,6 +31,14 @@ pub(super) fn archive(name: &str) -> io::Result<PathBuf> {
          elsewhere, and add to a story file: images = {{ \"{name}\" = \"docker-archive:image.tar\" }}",
         reasons.join("; ")
     )))
+}
+
+/// Returns a name with either a tag or a digest: with neither, Docker saves all tags, and skopeo refuses both.
+fn exact_name(name: &str) -> String {
+    let (tagged, digest) = name.split_at(name.find('@').unwrap_or(name.len()));
+    let (repository, tag) =
+        tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((tagged, "latest"));
+    if digest.is_empty() { format!("{repository}:{tag}") } else { format!("{repository}{digest}") }
 }
 
 /// The id changes when the image is built or pulled again.
@@ -54,4 +63,13 @@ fn output(command: &mut Command) -> io::Result<Vec<u8>> {
     }
     let errors = String::from_utf8_lossy(&output.stderr);
     Err(io::Error::other(errors.trim().lines().last().map_or_else(|| output.status.to_string(), printable)))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_name_means_one_image() {
+        let names = ["a", "host:1/a", "a:2", "a:2@sha256:3"].map(super::exact_name);
+        assert_eq!(names, ["a:latest", "host:1/a:latest", "a:2", "a@sha256:3"]);
+    }
 }

@@ -251,7 +251,7 @@ impl Node {
     pub(super) async fn ready(&self) {
         self.overcome_obstacles().await;
         self.obstacle.set(None);
-        self.service.was_ready.set(true);
+        self.service.was_ready.set(!self.service.is_done.get());
     }
 
     async fn overcome_obstacles(&self) {

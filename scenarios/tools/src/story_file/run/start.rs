@@ -6,7 +6,7 @@ use stormglass_sim::time::sleep;
 
 use super::Run;
 use super::clients::Client;
-use crate::story_file::member::Member;
+use crate::story_file::member::{Announces, Member};
 use crate::story_file::schema::Phase;
 use crate::story_file::setup::Setup;
 
@@ -20,7 +20,12 @@ const NAP_DELAY: Duration = Duration::from_millis(4);
 
 /// Returns the number of seeds that share a start. A story that waits for nothing has none to share.
 pub(super) fn seeds(setup: &Setup) -> u64 {
-    let is_awaited = |node: &Member| node.ready.is_some() || node.setup.is_some() || node.started.is_some();
+    let is_awaited = |node: &Member| {
+        node.ready.is_some()
+            || node.setup.is_some()
+            || node.started.is_some()
+            || node.announces != Announces::No
+    };
     let waits = setup.nodes.iter().any(is_awaited) || setup.clients.iter().any(|it| it.phase == Phase::Setup);
     setup.seeds_per_start.unwrap_or(if waits { SEEDS_PER_START } else { 1 })
 }

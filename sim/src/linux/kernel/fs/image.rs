@@ -6,10 +6,11 @@ use std::rc::Rc;
 use super::etc::{self, Setting};
 use super::lower::{self, shown_time};
 use super::mounts::Mount as FileSystem;
+use super::place::parent;
 use super::status::{Status, ino_of_path};
 use super::{disks, host};
 use crate::engine::with_world;
-use crate::linux::kernel::failure::{Failure, Result};
+use crate::linux::kernel::failure::{Failure, Result, refuse};
 use crate::model::disk::{Attributes, Timestamp, Volume};
 use crate::process::container::{Container, Content, Mount, Source, Storage, below};
 
@@ -79,11 +80,15 @@ impl Sources {
                     None,
                 ),
                 Source::Machine(top) => {
-                    let found = host::metadata(&[top, rest].concat())?;
-                    (
-                        new(found.mode, found.size),
-                        Some(shown_time(Some(found.modified), with_world(|world| world.epoch).into())),
-                    )
+                    let (real, hidden) = ([top, rest].concat(), &self.container.hidden);
+                    if hidden.contains(&real) {
+                        return None;
+                    }
+                    let found = host::metadata(&real)?;
+                    // The time of a directory would tell when a hidden entry has appeared.
+                    let modified = hidden.iter().all(|it| parent(it) != real).then_some(found.modified);
+                    let time = shown_time(modified, with_world(|world| world.epoch).into());
+                    (new(found.mode, found.size), Some(time))
                 }
                 Source::Image(tree) => {
                     let entry = tree.get(rest)?;
@@ -161,12 +166,18 @@ impl Sources {
     fn stored(&self, path: &str) -> Result<String> {
         self.with_mount(path, |mount, rest| match &mount.source {
             Source::Empty => None,
-            Source::Machine(top) => Some([top, rest].concat()),
+            Source::Machine(top) => Some(Ok([top, rest].concat())),
             Source::Image(tree) => match &tree.get(rest)?.content {
-                Content::File { stored, .. } => Some(stored.clone()),
+                Content::File { stored, size } => Some(match host::metadata(stored) {
+                    Some(found) if found.size == *size => Ok(stored.clone()),
+                    _ => refuse(format!(
+                        "{path} is damaged or missing in the cache of images: remove {}",
+                        parent(stored)
+                    )),
+                }),
                 _ => None,
             },
         })
-        .ok_or(Failure::Errno(libc::ENOENT))
+        .ok_or(Failure::Errno(libc::ENOENT))?
     }
 }

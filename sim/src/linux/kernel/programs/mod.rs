@@ -122,8 +122,7 @@ impl Kernel {
             Process { family: Family::leader(pid, u64::MAX), ..Process::new(boot.node, pid, Vec::new()) };
         process.identity.set(Identity::of(boot.user));
         if let Some(container) = boot.container {
-            process.identity.update(|identity| identity.in_group(container.group));
-            process.family.groups.replace(container.groups.clone());
+            process.set_account(&container.account);
             process.family.parent.set(pid - 1);
             container.limits.iter().for_each(|limit| process.limits.set(limit));
         }

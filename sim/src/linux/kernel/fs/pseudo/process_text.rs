@@ -8,7 +8,6 @@ use super::sysfs::cpu_mask;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::clock::Clock;
 use crate::linux::kernel::io::IoCounts;
-use crate::linux::kernel::programs::INIT;
 
 const PAGE: u64 = 4096;
 
@@ -95,7 +94,7 @@ impl Task {
     fn state(&self, caller: &Caller<'_>) -> char {
         match self.thread.tid {
             tid if tid == caller.thread.tid => 'R',
-            INIT => 'S',
+            _ if self.process.is_stand_in() => 'S',
             _ => self.process.state(),
         }
     }
@@ -122,7 +121,7 @@ fn stat(caller: &Caller<'_>, task: &Task) -> String {
         (18, (20 + thread.niceness.get()).into()),
         (19, thread.niceness.get().into()),
         (20, task.threads().len() as i128),
-        (22, if process.pid == INIT { 0 } else { ticks(process.started).into() }),
+        (22, if process.is_stand_in() { 0 } else { ticks(process.started).into() }),
         (23, memory.reserved.into()),
         (24, (memory.resident / PAGE).into()),
         (25, u64::MAX.into()),
