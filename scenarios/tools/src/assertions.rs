@@ -154,7 +154,7 @@ impl Listener {
             self.stage.sometimes(&name);
         }
         if !holds && assertion.assert_type != Kind::Sometimes {
-            self.stage.fail(&name, assertion.witness(self.name));
+            self.stage.fail(&name, assertion.witness(&name, self.name));
         }
         Ok(())
     }
@@ -191,21 +191,17 @@ fn quote_special_numbers(mut rest: &str) -> String {
 }
 
 impl Assertion {
-    fn witness(&self, node: &str) -> String {
-        let what = if self.assert_type == Kind::Always {
-            "an `always` is false"
-        } else {
-            "an `unreachable` was reached"
-        };
+    fn witness(&self, name: &str, node: &str) -> String {
+        let what = if self.assert_type == Kind::Always { "is false" } else { "was reached" };
         let field = |name: &str| self.location[name].as_str().filter(|it| !it.is_empty()).map(shown);
-        let mut text = format!("{what} on {node}");
+        let mut text = format!("\"{name}\" {what} on {node}");
         text.extend(
             field("file")
                 .map(|file| format!(", at {file}:{}", self.location["begin_line"].as_u64().unwrap_or(0))),
         );
         text.extend(field("function").map(|function| format!(", in {function}")));
         text.extend(
-            (!self.details.is_null()).then(|| format!("\ndetails: {}", shown(&self.details.to_string()))),
+            (!self.details.is_null()).then(|| format!("\n| details: {}", shown(&self.details.to_string()))),
         );
         text
     }

@@ -2,6 +2,7 @@
 //! `maelstrom` and `cargo`. Users depend on the crate `stormglass`.
 
 mod assertions;
+mod base;
 mod bundle;
 mod cargo;
 mod check;

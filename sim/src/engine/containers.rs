@@ -7,8 +7,8 @@ use std::rc::Rc;
 
 use super::WorldState;
 use crate::NodeId;
+use crate::model::container::Container;
 use crate::model::disk::{PowerLoss, Request};
-use crate::process::container::Container;
 
 pub(crate) struct Containers {
     pub(crate) by_node: BTreeMap<NodeId, Rc<Container>>,

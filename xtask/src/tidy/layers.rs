@@ -9,7 +9,8 @@ const FRAMEWORK: [(&str, &[&str]); 6] = [
     ("sim", &[]),
     ("checker", &[]),
     ("scenarios/harness", &["sim", "checker", "macros"]),
-    ("scenarios/tools", &["sim", "checker", "harness"]),
+    // Its tests depend on it, to turn on its feature.
+    ("scenarios/tools", &["sim", "checker", "harness", "tools"]),
     // It reads source; the code that it writes finds the simulator by its symbols.
     ("scenarios/mutants", &[]),
     // It compares the checker with recorded histories; everything else it runs as commands.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::story_file::base::{Base, Services};
+use crate::base::{Base, Services};
 
 const MISSING: &str =
     "this build reads no images and no Compose files: build stormglass with `--features containers`";

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use crate::story_file::base::{Base, Services};
+use crate::base::{Base, Services};
 use compose::{Project, Service};
 use image::Image;
 use mounts::Sharing;

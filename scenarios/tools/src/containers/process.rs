@@ -9,7 +9,7 @@ use stormglass_sim::process::container::{Account, Container};
 use super::compose::Service;
 use super::image::Image;
 use super::mounts::Sharing;
-use crate::story_file::base::Base;
+use crate::base::Base;
 
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);

@@ -4,7 +4,6 @@
 //! `schema` parses the file, `services` adds its Compose file and images, `setup` validates it, `member` finds its programs
 //! and files, `run` has the phases, and `operations` records what the clients print.
 
-pub(crate) mod base;
 mod faults;
 mod hashes;
 mod member;

@@ -10,7 +10,7 @@ use stormglass_harness::internal::duration;
 use stormglass_harness::weather::Kind;
 use toml::Spanned;
 
-use super::base::Base;
+use crate::base::Base;
 
 /// The version of the format.
 const FORMAT: u32 = 1;

@@ -6,10 +6,10 @@ use std::path::Path;
 
 use toml::Spanned;
 
-use super::base::{Milestone, Services};
 use super::member::value;
 use super::schema::{self, File, Group, Mistake, Phase, forbid};
 use super::setup::{MAX_COUNT, text_of};
+use crate::base::{Milestone, Services};
 use crate::containers::Images;
 
 /// The story of a Compose file alone. Services without a healthcheck get some time to start.

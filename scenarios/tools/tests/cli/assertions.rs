@@ -87,10 +87,15 @@ fn all_ways_of_writing_are_heard() {
         format!("truncate -s 0 {file} && sync {file} && printf '{line}' > {file}"),
         format!("{{ printf '{start}'; echo other >> {file}; printf '{end}\\r\\n'; }} > {file}"),
         format!("echo '{}' > {file}", line.replace(":7", ":7,\"x\":-Infinity")),
+        // It seeks to the end, as Python's SDK does.
+        format!(
+            "perl -e 'open F, q(>>), shift; sysseek F, 0, 2 and flock F, 2 and print F shift' {file} '{line}'"
+        ),
+        format!("echo '{line}' > f; cat f >> {file}"),
         format!("echo '{line}'"),
     ] {
         let Some(ran) = run(CLIENT, &script) else { return };
-        ran.code(1).stdout("on c, at a.go:3, in f").stdout("details: {\"n\":7");
+        ran.code(1).stdout("\"it is so\" is false on c, at a.go:3, in f").stdout("details: {\"n\":7");
     }
     run(CLIENT, &format!("echo '{start}' > {file}")).unwrap().code(70).stdout("one valid line of JSON");
 }

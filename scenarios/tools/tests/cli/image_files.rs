@@ -24,7 +24,7 @@ pub(crate) fn header(path: &str, kind: EntryType, size: u64) -> Header {
     header.set_entry_type(kind);
     header.set_size(size);
     header.set_mode(0o755);
-    header.set_uid(if path.starts_with("home/app") { 70 } else { 0 });
+    header.set_uid(if path.starts_with("srv/app") { 70 } else { 0 });
     header.set_cksum();
     header
 }
@@ -77,9 +77,9 @@ impl Project {
             ("usr/bin/busybox", &busybox),
             ("bin -> usr/bin", b""),
             ("bin/sh -> busybox", b""),
-            ("etc/passwd", b"root:x:0:0::/root:/bin/sh\napp:x:70:71::/home/app:/bin/sh\n"),
+            ("etc/passwd", b"root:x:0:0::/root:/bin/sh\napp:x:70:71::/srv/app:/bin/sh\n"),
             ("etc/group", b"app:x:71:\nmore:x:72:app\n"),
-            ("home/app/", b""),
+            ("srv/app/", b""),
             ("seed/first", b"of the image"),
         ]);
         let project = Project { folder: story(toml, script)?, base };

@@ -24,14 +24,14 @@ const RUN: &str = "run = ['sh', '-e', 'c.sh']\n";
 fn it_runs_as_its_configuration_says() {
     let Some(project) = Project::new(CLIENT, "") else { return };
     let script = "echo $$ $PPID $(id -u) $(id -G) $PWD $HOME $HOSTNAME $A; touch own; ! touch /etc/new";
-    let config = json!({ "Entrypoint": ["sh", "-ec"], "Cmd": [script], "Env": ["A=b=c"], "User": "app", "WorkingDir": "/home/app" });
+    let config = json!({ "Entrypoint": ["sh", "-ec"], "Cmd": [script], "Env": ["A=b=c"], "User": "app", "WorkingDir": "/srv/app" });
     project.build("amd64", &config, &[]);
-    project.run().code(0).stderr("c: 1 0 70 71 72 /home/app /home/app c b=c\n");
+    project.run().code(0).stderr("c: 1 0 70 71 72 /srv/app /srv/app c b=c\n");
     project.write(
         "s.toml",
         CLIENT.replace("oci:box:v1", "docker-archive:box.tar") + "user = '70:9'\nenv.A = 'd'",
     );
-    project.run().code(0).stderr("c: 1 0 70 9 /home/app /home/app c d\n");
+    project.run().code(0).stderr("c: 1 0 70 9 /srv/app /srv/app c d\n");
     project.write("s.toml", format!("{CLIENT}run = ['python3']"));
     project.run().code(64).stderr("has no program `python3`");
 }

@@ -168,7 +168,7 @@ impl Process {
     }
 
     /// Sets the user and the groups of a new process in a container.
-    pub(crate) fn set_account(&self, account: &crate::process::container::Account) {
+    pub(crate) fn set_account(&self, account: &crate::model::container::Account) {
         self.identity.set(Identity::of(account.user).with(Id::Group, Identity::of(account.group).gids));
         self.family.groups.replace(account.groups.clone());
     }

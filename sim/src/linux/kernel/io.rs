@@ -160,6 +160,7 @@ impl Caller<'_> {
             (libc::SEEK_SET, _) => offset.try_into().ok(),
             (libc::SEEK_CUR, _) => position.get().checked_add_signed(offset),
             (libc::SEEK_END, Some(inode)) => inode.size()?.checked_add_signed(offset),
+            (libc::SEEK_END, None) if file.is_reports() => offset.try_into().ok(),
             (_, Some(inode)) => Some(inode.seek_extent(offset.cast_unsigned(), whence)?),
             (_, None) => None,
         };

@@ -31,7 +31,7 @@ impl Limits {
         self.0[resource].get()
     }
 
-    pub(super) fn set(&self, limit: &crate::process::container::Limit) {
+    pub(super) fn set(&self, limit: &crate::model::container::Limit) {
         let most = if limit.resource == libc::RLIMIT_NOFILE as usize { MAX_FILES } else { u64::MAX };
         self.0[limit.resource].set([limit.soft.min(most), limit.hard.min(most)]);
     }

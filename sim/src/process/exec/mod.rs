@@ -1,6 +1,5 @@
 //! Executables as nodes: what a test sees of them. [`traced`] runs them.
 
-pub mod container;
 mod exit;
 mod guest;
 mod handle;
@@ -12,8 +11,9 @@ pub use exit::Exit;
 pub use guest::Guest;
 pub use inspection::{MappedCode, ThreadState};
 pub use job::Job;
-pub(crate) use program::ReportReader;
-pub use program::{Program, REPORTS, Stream};
+pub use program::{Program, Stream};
+
+pub use crate::model::container::{self, REPORTS};
 
 use std::cell::RefCell;
 use std::future::poll_fn;

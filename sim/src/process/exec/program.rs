@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Exit;
-use super::container::Container;
+use super::container::{Container, ReportReader};
 use super::inspection::Locate;
 use crate::process::Options;
 use crate::{guard, inputs};
@@ -25,11 +25,7 @@ pub enum Stream {
     Stderr,
 }
 
-/// The file on a node that [`Program::on_report`] reads.
-pub const REPORTS: &str = "/run/stormglass/sdk.jsonl";
-
 type Reader = Rc<dyn Fn(Stream, &[u8])>;
-pub(crate) type ReportReader = Rc<dyn Fn(u64, &[u8])>;
 
 /// An executable with its arguments, environment and files, for [`World::exec`](crate::World::exec).
 ///
@@ -231,7 +227,7 @@ impl Program {
         self
     }
 
-    /// Calls `reader` with each write of its node to [`REPORTS`], and with a number for the open file.
+    /// Calls `reader` with each write of its node to `REPORTS`, and with a number for the open file.
     #[doc(hidden)]
     pub fn on_report(self, reader: impl Fn(u64, &[u8]) + 'static) -> Program {
         Program { on_report: Some(Rc::new(reader)), ..self }

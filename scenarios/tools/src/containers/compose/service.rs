@@ -10,7 +10,7 @@ use stormglass_sim::process::container::Limit;
 use super::text::split_words;
 use super::yaml::{Mistake, Node, Result};
 use super::{Context, Volume, read_variables};
-use crate::story_file::base::{Milestone, Policy};
+use crate::base::{Milestone, Policy};
 
 /// The keys that change nothing in a world. The manual lists them.
 pub(super) const NO_EFFECT: [&str; 17] = [

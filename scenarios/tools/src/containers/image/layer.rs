@@ -3,6 +3,7 @@
 //! An unpacked layer is a list of entries, and the content of each file under its position in the list. No name or link of an
 //! image becomes one of this machine, so none can lead outside, and owners need no privileges.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -175,15 +176,44 @@ fn unpack(archive: &mut dyn Read, folder: &Path, room: &mut Room) -> io::Result<
 
 impl Entry {
     fn name(&self) -> &str {
-        self.path.rsplit('/').next().unwrap_or_default()
+        &self.path[self.directory().len()..]
+    }
+
+    fn directory(&self) -> &str {
+        &self.path[..memchr::memrchr(b'/', self.path.as_bytes()).map_or(0, |slash| slash + 1)]
+    }
+
+    fn link(&self, target: &str, root: &mut Tree) -> io::Result<()> {
+        let found = root.get(target).or_else(|| root.find(target)).filter(|it| !it.content.is_directory());
+        let missing = || wrong(self.path.as_bytes(), "is a hard link to no file of the image");
+        let linked = found.ok_or_else(missing)?.clone();
+        self.siblings(root)?.insert(self.name().to_owned(), linked);
+        Ok(())
+    }
+
+    /// Replaces what has its name. A directory keeps the entries of an earlier one.
+    fn add_to(&self, siblings: &mut BTreeMap<String, Tree>, folder: &str, position: usize) {
+        let content = match &self.kind {
+            Kind::File(size) => {
+                Content::File { size: *size, stored: [folder, &position.to_string()].join("/") }
+            }
+            Kind::Symlink(target) => Content::Symlink(target.clone()),
+            Kind::Directory => {
+                siblings
+                    .remove(self.name())
+                    .filter(|old| old.content.is_directory())
+                    .unwrap_or_default()
+                    .content
+            }
+            Kind::Special | Kind::HardLink(_) => return drop(siblings.remove(self.name())),
+        };
+        let Entry { mode, uid, gid, modified, .. } = *self;
+        siblings.insert(self.name().to_owned(), Tree { mode, uid, gid, modified, content });
     }
 
     /// Returns the entries of its directory, which is created if it is missing.
-    fn siblings<'a>(
-        &self,
-        root: &'a mut Tree,
-    ) -> io::Result<&'a mut std::collections::BTreeMap<String, Tree>> {
-        let path = root.resolve(&self.path[..self.path.len() - self.name().len()]);
+    fn siblings<'a>(&self, root: &'a mut Tree) -> io::Result<&'a mut BTreeMap<String, Tree>> {
+        let path = root.resolve(self.directory());
         let found = path
             .filter(|path| path.matches('/').count() < MAX_DEPTH)
             .and_then(|path| root.directory_mut(&path));
@@ -206,35 +236,26 @@ impl List {
         for entry in &self.entries {
             room.take(&entry.kind)?;
             if let Some(hidden) = entry.name().strip_prefix(WHITEOUT)
-                && let directory = &entry.path[..entry.path.len() - entry.name().len()]
-                && let Some(siblings) = root.directory_mut(directory)
+                && let Some(siblings) = root.directory_mut(entry.directory())
             {
                 if entry.name() == OPAQUE { siblings.clear() } else { _ = siblings.remove(hidden) }
             }
         }
-        for (position, entry) in self.entries.iter().enumerate() {
-            if entry.path.is_empty() || entry.name().starts_with(WHITEOUT) {
+        let is_visible = |entry: &Entry| !entry.path.is_empty() && !entry.name().starts_with(WHITEOUT);
+        let mut entries = self.entries.iter().enumerate().filter(|(_, it)| is_visible(it)).peekable();
+        while let Some((position, entry)) = entries.next() {
+            if let Kind::HardLink(target) = &entry.kind {
+                entry.link(target, root)?;
                 continue;
             }
-            let old = entry.siblings(root)?.remove(entry.name()).map(|old| old.content);
-            let content = match &entry.kind {
-                Kind::Special => continue,
-                Kind::File(size) => Content::File { size: *size, stored: format!("{folder}/{position}") },
-                Kind::Symlink(target) => Content::Symlink(target.clone()),
-                Kind::Directory => old.filter(Content::is_directory).unwrap_or(Tree::default().content),
-                Kind::HardLink(target) => {
-                    let found = root
-                        .get(target)
-                        .or_else(|| root.find(target))
-                        .filter(|it| !it.content.is_directory());
-                    let missing = || wrong(entry.path.as_bytes(), "is a hard link to no file of the image");
-                    let linked = found.ok_or_else(missing)?.clone();
-                    entry.siblings(root)?.insert(entry.name().to_owned(), linked);
-                    continue;
-                }
-            };
-            let Entry { mode, uid, gid, modified, .. } = *entry;
-            entry.siblings(root)?.insert(entry.name().to_owned(), Tree { mode, uid, gid, modified, content });
+            // Finding the directory takes most of the time, so consecutive entries share that.
+            let (directory, siblings) = (entry.directory(), entry.siblings(root)?);
+            entry.add_to(siblings, folder, position);
+            let is_sibling =
+                |it: &Entry| it.directory() == directory && !matches!(it.kind, Kind::HardLink(_));
+            while let Some((position, entry)) = entries.next_if(|(_, it)| is_sibling(it)) {
+                entry.add_to(siblings, folder, position);
+            }
         }
         Ok(())
     }

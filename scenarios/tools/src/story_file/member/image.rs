@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{Command, Member};
-use crate::story_file::base::{Base, Milestone};
+use crate::base::{Base, Milestone};
 use crate::story_file::placeholders::Host;
 use crate::story_file::schema::{Condition, File, Group};
 

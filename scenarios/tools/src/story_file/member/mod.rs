@@ -16,9 +16,9 @@ use stormglass_sim::process::Program;
 use toml::Spanned;
 
 pub(super) use self::announces::Announces;
-use super::base::Base;
 use super::placeholders::{Host, fill};
 use super::schema::{Condition, File, Group, Mistake, Phase, Words};
+use crate::base::Base;
 
 /// The working directory of the programs, on their own disks.
 const WORKING_DIRECTORY: &str = "/story";

@@ -8,7 +8,7 @@ use stormglass_sim::process::Exit;
 use stormglass_sim::time::sleep;
 
 use super::nodes::{Node, POLL};
-use crate::story_file::base::{Milestone, Policy};
+use crate::base::{Milestone, Policy};
 
 /// Docker doubles the pause before each restart, and begins again after a start that has lasted.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);

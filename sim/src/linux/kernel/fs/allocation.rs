@@ -78,7 +78,7 @@ impl Caller<'_> {
     pub(in crate::linux::kernel) async fn ftruncate(&self, fd: Fd, length: i64) -> Result {
         ensure(length >= 0, libc::EINVAL)?;
         let file = self.opened_file(fd)?;
-        if matches!(&file.kind, Kind::Pseudo(file) if file.place.is_reports()) {
+        if file.is_reports() {
             return Ok(0);
         }
         let Some(inode) = file.inode().filter(|_| file.can_write()) else { return errno(libc::EINVAL) };

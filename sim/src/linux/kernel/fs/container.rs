@@ -13,9 +13,8 @@ use crate::engine::containers::MountPoint;
 use crate::engine::with_world;
 use crate::linux::kernel::failure::{Failure, Result, ensure, refuse};
 use crate::linux::kernel::{Kernel, running_node};
+use crate::model::container::{Container, Mount, REPORTS, Source, Storage};
 use crate::model::disk::{Attributes, Calm, Copied};
-use crate::process::REPORTS;
-use crate::process::container::{Container, Mount, Source, Storage};
 use crate::{NodeId, world};
 
 /// What the kernels of all containers share, so that it works across a shared volume.

@@ -11,8 +11,8 @@ use crate::engine::containers::MountPoint;
 use crate::engine::{CONTEXT, fenced_error, with_world};
 use crate::linux::kernel::failure::{Result, ensure};
 use crate::linux::kernel::running_node;
+use crate::model::container::below;
 use crate::model::disk::{Change, Disk, Done, Draw, Handle, Request};
-use crate::process::container::below;
 use crate::{NodeId, fs, time};
 
 pub(super) const VOLUMES: &str = "/dev/volumes/";

@@ -11,8 +11,8 @@ use super::status::{Status, ino_of_path};
 use super::{disks, host};
 use crate::engine::with_world;
 use crate::linux::kernel::failure::{Failure, Result, refuse};
+use crate::model::container::{Container, Content, Mount, Source, Storage, below};
 use crate::model::disk::{Attributes, Timestamp, Volume};
-use crate::process::container::{Container, Content, Mount, Source, Storage, below};
 
 /// The files of `/etc` that a container engine provides.
 const SETTINGS: [&str; 4] = ["hostname", "hosts", "mtab", "resolv.conf"];

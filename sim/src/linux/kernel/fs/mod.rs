@@ -89,7 +89,7 @@ pub(super) struct Files {
     /// The key of the order in which each node lists its directories.
     orders: RefCell<BTreeMap<NodeId, u64>>,
     last_serial: Cell<u64>,
-    reports: std::cell::OnceCell<crate::process::exec::ReportReader>,
+    reports: std::cell::OnceCell<crate::model::container::ReportReader>,
 }
 
 /// What the file systems keep about a process. A child inherits it.

@@ -8,7 +8,7 @@ use super::{Files, with_disk};
 use crate::linux::kernel::abi::{Ptr, c_struct, zeroed};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::Result;
-use crate::process::container::Storage;
+use crate::model::container::Storage;
 
 /// The free space of a disk without a capacity.
 const TERABYTE: u64 = 1 << 40;

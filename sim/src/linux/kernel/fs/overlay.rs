@@ -4,8 +4,8 @@ use super::disks::{self, with_disk_of};
 use super::place::{Entry, Place, join, last_name, names, parent};
 use super::{Files, now};
 use crate::linux::kernel::failure::{Result, ensure, errno};
+use crate::model::container::REPORTS;
 use crate::model::disk::{Attributes, Copied};
-use crate::process::REPORTS;
 
 impl Files {
     /// Returns what has a name in a directory of the overlay.

@@ -10,11 +10,10 @@ use super::{Files, PseudoFile};
 use crate::engine::with_world;
 use crate::guard;
 use crate::linux::kernel::failure::Result;
-use crate::linux::kernel::file::File;
+use crate::linux::kernel::file::{File, Kind};
 use crate::linux::kernel::{Kernel, running_node};
+use crate::model::container::{REPORTS, ReportReader};
 use crate::model::disk::Volume;
-use crate::process::REPORTS;
-use crate::process::exec::ReportReader;
 
 impl Kernel {
     /// Gives the running node the file, in a directory of its disk.
@@ -40,6 +39,12 @@ impl Files {
         let starts = with_world(|world| world.nodes[running_node().index()].starts);
         let entry = Entry::Pseudo(Pseudo::Reports(reader.clone(), starts << 40 | self.next_serial()));
         PseudoFile::open(Place { entry, ..place.clone() }, flags)
+    }
+}
+
+impl File {
+    pub(in crate::linux::kernel) fn is_reports(&self) -> bool {
+        matches!(&self.kind, Kind::Pseudo(file) if file.place.is_reports())
     }
 }
 

@@ -26,7 +26,7 @@ use super::fs::Executable;
 use super::raise_file_limit;
 use super::{Kernel, Process, Thread};
 use crate::NodeId;
-use crate::process::container::Container;
+use crate::model::container::Container;
 
 /// The processes of a node that runs an executable.
 #[derive(Default)]

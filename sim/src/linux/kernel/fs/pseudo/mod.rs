@@ -36,7 +36,7 @@ pub(super) enum Pseudo {
     Text(Reader),
     Setting(Reader, Writer),
     /// With a number for each open file.
-    Reports(crate::process::exec::ReportReader, u64),
+    Reports(crate::model::container::ReportReader, u64),
     Link(String),
     /// A link that leads to a file whatever its name is now, such as `/proc/PID/fd/0`.
     MagicLink(Option<Box<Place>>),

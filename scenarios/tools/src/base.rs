@@ -63,7 +63,7 @@ impl Base {
     }
 
     /// Adds a file of this machine to its root.
-    pub(super) fn add_file(&mut self, target: &Path, source: &Path) -> Result<(), String> {
+    pub(crate) fn add_file(&mut self, target: &Path, source: &Path) -> Result<(), String> {
         let wrong = || format!("cannot copy {} to {}", source.display(), target.display());
         let source = Source::Machine(source.to_str().ok_or_else(wrong)?.to_owned());
         let target = self.resolve(target).filter(|it| it != "/").ok_or_else(wrong)?;
@@ -80,13 +80,13 @@ impl Base {
     }
 
     /// Returns whether the image has a program, or a mount may have it.
-    pub(super) fn may_have(&self, program: &str) -> bool {
+    pub(crate) fn may_have(&self, program: &str) -> bool {
         let is_mounted = |path: &str| self.container.mount_of(path).is_some_and(|mount| mount.target != "/");
         self.candidates(program).any(|path| self.root.get(&path).is_some() || is_mounted(&path))
     }
 
     /// Returns the files of this machine that may have the content of what a word names.
-    pub(super) fn stored(&self, word: &str) -> impl Iterator<Item = PathBuf> {
+    pub(crate) fn stored(&self, word: &str) -> impl Iterator<Item = PathBuf> {
         self.candidates(word).filter_map(|path| {
             let mount = self.container.mount_of(&path)?;
             let part = if let Storage::Shared { subpath, .. } = &mount.storage { subpath } else { "" };

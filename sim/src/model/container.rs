@@ -2,11 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::rc::Rc;
 use std::sync::Arc;
 
 const MAX_LINKS: usize = 40;
 
-/// What [`Program::container`](super::Program::container) needs.
+/// The file on any node that `Program::on_report` reads.
+pub const REPORTS: &str = "/run/stormglass/sdk.jsonl";
+
+pub(crate) type ReportReader = Rc<dyn Fn(u64, &[u8])>;
+
+/// What `Program::container` needs.
 #[derive(Clone, Default)]
 pub struct Container {
     /// One of them is at `/`.
