@@ -8,29 +8,39 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
-use stormglass_sim::process::container::{Container, Content, Mount, Source, Storage, Tree, below};
+use stormglass_sim::process::container::{Account, Container, Content, Mount, Source, Storage, Tree, below};
 
 #[derive(Clone)]
 pub(crate) struct Base {
     /// The image as the file names it, and its digests.
     pub(crate) image: String,
     pub(crate) digests: String,
+    /// The Compose file, its files of variables, and what the service mounts of this machine.
+    pub(crate) sources: Vec<Named>,
     pub(crate) root: Arc<Tree>,
     pub(crate) container: Container,
     pub(crate) command: Vec<String>,
     pub(crate) environment: BTreeMap<String, String>,
     pub(crate) folder: String,
-    pub(crate) user: u32,
     pub(crate) memory: Option<u64>,
     pub(crate) keeps_stdin_open: bool,
     pub(crate) health: Option<Vec<String>>,
     pub(crate) health_timeout: Duration,
     pub(crate) started: Option<Vec<String>>,
+    pub(crate) started_as: Account,
     pub(crate) restart: Option<Policy>,
     /// The services for which its first start waits.
     pub(crate) needs: BTreeMap<String, Milestone>,
     pub(crate) address: Option<Ipv4Addr>,
     pub(crate) subnet: Option<Ipv4Addr>,
+}
+
+/// A file or folder of this machine.
+#[derive(Clone)]
+pub(crate) struct Named {
+    /// What a finding calls it, which is the same in each copy of the project.
+    pub(crate) name: String,
+    pub(crate) path: PathBuf,
 }
 
 /// The replicas of each service.

@@ -29,6 +29,8 @@ pub struct Container {
     pub limits: Vec<Limit>,
     /// Its host name, if that is not the name of its node.
     pub host_name: Option<String>,
+    /// What follows that in its fully qualified name.
+    pub domain_name: Option<String>,
     /// Further names by which all nodes find it.
     pub aliases: Vec<String>,
     /// Further lines of its own `/etc/hosts`.

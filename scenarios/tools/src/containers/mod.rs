@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use crate::base::{Base, Services};
-use compose::{Project, Service};
+use crate::base::{Base, Named, Services};
+use compose::{Project, Service, VolumeKind};
 use image::Image;
 use mounts::Sharing;
 
@@ -38,6 +38,24 @@ impl Images {
         Ok(self.known[place].clone())
     }
 
+    /// Leaves out a mount of the story's own folder, to which campaigns write.
+    fn sources(&self, project: &Project, service: &Service) -> Vec<Named> {
+        let named = |path: &Path| {
+            let (up, rest) = self
+                .folder
+                .ancestors()
+                .enumerate()
+                .find_map(|(up, it)| Some((up, path.strip_prefix(it).ok()?)))?;
+            let is_outside = self.folder.ancestors().count() == up + 1;
+            let start = if is_outside { "/".to_owned() } else { "../".repeat(up) };
+            Some(Named { name: format!("{start}{}", rest.display()), path: path.to_owned() })
+        };
+        let binds =
+            service.volumes.iter().filter(|it| it.kind == VolumeKind::Bind).map(|it| Path::new(&it.source));
+        let files = project.files.iter().chain(&service.env_files).map(PathBuf::as_path);
+        files.chain(binds.filter(|path| !self.folder.starts_with(path))).filter_map(named).collect()
+    }
+
     /// Returns what an image alone gives to a node.
     pub(crate) fn base(&mut self, name: &str, user: Option<String>) -> Result<Base, String> {
         let service = Service { image: Some(name.to_owned()), user, ..Service::default() };
@@ -61,6 +79,7 @@ impl Images {
             let default = service.networks.is_empty().then_some("default");
             let mut networks = service.networks.keys().map(String::as_str).chain(default);
             base.subnet = networks.find_map(|network| project.subnets.get(network).copied());
+            base.sources = self.sources(&project, service);
             let replica = |index| {
                 let mut base = base.clone();
                 base.container.aliases = aliases(&project, name, index);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use stormglass_sim::inputs;
 use stormglass_sim::process::container::{Content, Mount, Source, Storage, below};
 
 use super::compose::{Service, Volume, VolumeKind};
@@ -24,7 +25,7 @@ fn identity(volume: &Volume) -> String {
     let real = parts.find_map(|part| {
         Some(
             [
-                std::fs::canonicalize(part).ok()?.to_str()?.trim_end_matches('/'),
+                inputs::canonicalize(part).ok()?.to_str()?.trim_end_matches('/'),
                 below(&volume.source, part.to_str()?)?,
             ]
             .concat(),
@@ -41,7 +42,7 @@ fn content(volume: &Volume, image: &Image) -> Source {
 
 /// Docker creates a directory for a path that is missing.
 fn on_machine(path: &str) -> Source {
-    std::fs::metadata(path).map_or(Source::Empty, |_| Source::Machine(path.to_owned()))
+    inputs::metadata(path).map_or(Source::Empty, |_| Source::Machine(path.to_owned()))
 }
 
 impl Sharing {

@@ -33,6 +33,7 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
         service.entrypoint.as_ref().or(config.entrypoint.as_ref()).filter(|words| **words != [""]);
     let check = config.healthcheck.as_ref();
     let timeout = service.healthcheck.timeout.or_else(|| check?.timeout.map(Duration::from_nanos));
+    let hook_user = service.post_start.as_ref().and_then(|hook| hook.user.as_ref());
     let base = Base {
         image: service.image.clone().unwrap_or_default(),
         digests: image.digests.clone(),
@@ -40,11 +41,12 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
         container: Container {
             mounts: sharing.mounts(service, image)?,
             hidden: sharing.hidden.clone(),
-            account: account.clone(),
+            account,
             has_init: service.init,
             stop_signal: signal(&either(&service.stop_signal, &config.stop_signal, "TERM"))?,
             limits: service.ulimits.values().copied().collect(),
             host_name: service.hostname.clone(),
+            domain_name: service.domainname.clone(),
             aliases: Vec::new(),
             extra_hosts: service.extra_hosts.clone(),
         },
@@ -54,14 +56,15 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
             .root
             .resolve(&either(&service.working_dir, &config.working_dir, "/"))
             .ok_or("its working directory is a cycle of links")?,
-        user: account.user,
         memory: service.mem_limit,
         keeps_stdin_open: service.stdin_open,
         health: health(
             service.healthcheck.test.as_deref().or_else(|| check?.test.as_deref()).unwrap_or_default(),
         )?,
         health_timeout: timeout.filter(|it| !it.is_zero()).unwrap_or(HEALTH_TIMEOUT).min(MAX_HEALTH_TIMEOUT),
-        started: service.post_start.clone(),
+        started: service.post_start.as_ref().map(|hook| hook.command.clone()),
+        started_as: login(hook_user.unwrap_or(&user), &service.group_add, image)?.account,
+        sources: Vec::new(),
         restart: service.restart,
         needs: service.depends_on.iter().map(|(name, it)| (name.clone(), it.condition)).collect(),
         address: service.networks.values().find_map(|network| network.ipv4_address),

@@ -4,6 +4,8 @@ use std::fs;
 
 use crate::Test;
 use crate::image_files::Project;
+use crate::recorded::{FINDING, FUZZ};
+use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
     ("compose::services_have_their_names_and_addresses", services_have_their_names_and_addresses),
@@ -18,6 +20,13 @@ pub(crate) const TESTS: &[Test] = &[
         "compose::branches_have_their_own_volumes_and_assertions",
         branches_have_their_own_volumes_and_assertions,
     ),
+    ("compose::a_hook_has_its_own_user", a_hook_has_its_own_user),
+    (
+        "compose::clients_wait_for_the_setup_of_a_healthy_service",
+        clients_wait_for_the_setup_of_a_healthy_service,
+    ),
+    ("compose::a_finding_replays_without_its_image_and_files", a_finding_replays_without_its_image_and_files),
+    ("compose::a_crash_frees_ports_and_shared_locks", a_crash_frees_ports_and_shared_locks),
 ];
 
 /// Returns a project whose service `c` is a client. Each service runs the function of its name in the script.
@@ -47,13 +56,13 @@ fn services_have_their_names_and_addresses() {
         ("b", "deploy: { replicas: 2 }"),
         (
             "c",
-            "links: ['a:linked'], extra_hosts: ['extra:10.0.0.3'], init: true, group_add: [more, 5], ulimits: { nofile: 99 }",
+            "links: ['a:linked'], extra_hosts: ['extra:10.0.0.3'], init: true, domainname: d.org, group_add: [more, 5], ulimits: { nofile: 99 }",
         ),
     ];
     let script = "a() { nc -ll -p 1 -e sh -c hostname; }; b() { a; }
-        c() { sleep 1; echo $(for n in a first box db.local 10.0.0.3 linked extra b shop-b-2; do nc $n 1; done) $$ $(ulimit -n) $(id -G); }";
+        c() { sleep 1; echo $(for n in a first box db.local 10.0.0.3 linked extra b shop-b-2; do nc $n 1; done) $$ $(ulimit -n) $(id -G) $(hostname -f); }";
     let Some(project) = project(&services, script, "") else { return };
-    project.run().code(0).stderr(&format!("c: {}b1 b2 2 99 0 5 72\n", "first ".repeat(7)));
+    project.run().code(0).stderr(&format!("c: {}b1 b2 2 99 0 5 72 c.d.org\n", "first ".repeat(7)));
 }
 
 fn services_start_in_order_and_jobs_run_once() {
@@ -165,4 +174,67 @@ fn branches_have_their_own_volumes_and_assertions() {
         project.call("fuzz s.toml --from 1 --seeds 4 --jobs 1").code(3).stdout("never seen in 4 runs: never");
     assert_eq!(ran.out.matches("never seen").count(), 1, "{}", ran.out);
     project.call("determinism s.toml --from 1 --seeds 3 --jobs 1").code(0);
+}
+
+fn a_hook_has_its_own_user() {
+    let keys = "user: app, post_start: [{ user: root, command: busybox touch /hook }], healthcheck: { test: 'ls /hook && id -G' }";
+    let Some(project) = project(&[("a", keys), ("c", "")], "a() { sleep 99; }; c() { :; }", "") else {
+        return;
+    };
+    project.run().code(0).stderr("a: 71 72\n");
+}
+
+fn clients_wait_for_the_setup_of_a_healthy_service() {
+    let services = [
+        ("a", "volumes: ['v:/v', './done.sh:/done.sh'], healthcheck: { test: exit 0 }"),
+        ("c", "volumes: ['v:/v']"),
+    ];
+    let script = "a() { sleep 9; touch /v/f; sh /done.sh; sleep 99; }; c() { ls /v/f; }";
+    let Some(project) = project(&services, script, "") else { return };
+    project.write("done.sh", r#"echo '{"antithesis_setup":{"status":"complete"}}'"#);
+    project.run().code(0);
+}
+
+fn a_finding_replays_without_its_image_and_files() {
+    let keys = "volumes: ['./data:/data'], env_file: more.env, environment: [A]";
+    let Some(project) = project(&[("c", keys)], "c() { cat /seed/first; exit $A$B$(cat /data/f); }", "")
+    else {
+        return;
+    };
+    let files = [(".env", "A=1"), ("more.env", "B=0"), ("data/f", "3"), ("data/unread", "")];
+    files.iter().for_each(|(name, text)| project.write(name, text));
+    project.call(FUZZ).code(1).stdout("exit code 103");
+    let replay = || project.call(&format!("replay {FINDING}"));
+    let first = replay().code(1).out;
+    let finding = fs::read_to_string(project.path().join(FINDING)).unwrap();
+    for name in ["compose.yaml", ".env", "more.env", "data"] {
+        assert!(finding.contains(&format!("\"file {name}\"")), "{finding}");
+    }
+    assert!(finding.contains("manifest sha256:"), "{finding}");
+
+    project.write("data/unread", "new");
+    replay().stderr("the file data");
+    project.write("data/unread", "");
+    project.build("amd64", &serde_json::Value::Null, &[]);
+    replay().stderr("the image oci:box");
+
+    ["box", "cache", "data"].iter().for_each(|name| fs::remove_dir_all(project.path().join(name)).unwrap());
+    assert_eq!(replay().code(1).out, first);
+    let bundled = project.call(&format!("bundle {FINDING}")).code(0).stdout("data/f");
+    assert!(!bundled.out.contains("unread"), "{}", bundled.out);
+    let elsewhere = tempfile::tempdir().unwrap();
+    fs::copy(project.path().join(FINDING).with_extension("bundle"), elsewhere.path().join("f.bundle"))
+        .unwrap();
+    drop(project);
+    call(elsewhere.path(), "replay f.bundle").code(1).stdout("exit code 103");
+}
+
+fn a_crash_frees_ports_and_shared_locks() {
+    // Unlike busybox, the machine's Perl can bind without `SO_REUSEADDR`.
+    let keys = "volumes: ['v:/v', '/usr/bin/perl:/perl:ro', '/usr/lib:/usr/lib:ro', '/lib:/lib:ro', '/lib64:/lib64:ro']";
+    let script = "a() { /perl -e 'open F, q(>/v/f); flock F, 2; socket S, 2, 1, 0; bind S, pack q(Snx12), 2, 80 or die; listen S, 1; close C while accept C, S'; }
+        c() { sleep 1; nc a 80; /perl -e 'open F, q(/v/f); flock F, 6 and die; flock F, 2 or die'; sleep 3; nc a 80; }";
+    let faults = "[faults]\nsequence = [{ at = '2s', kind = 'crashes', nodes = ['a'], for = '1s' }]";
+    let Some(project) = project(&[("a", keys), ("c", keys)], script, faults) else { return };
+    project.run().code(0);
 }

@@ -361,8 +361,7 @@ impl WorldState {
         for index in self.net.streams.endpoints.indices(mine) {
             self.end_stream(index, crash);
         }
-        // Each start of a container has a new network namespace.
-        if !crash || self.executables.containers.by_node.contains_key(&node) {
+        if !crash {
             self.net.streams.time_wait.retain(|(owner, _), _| *owner != node);
         }
     }

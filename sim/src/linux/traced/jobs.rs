@@ -43,6 +43,7 @@ impl Machine {
             self.kernel.install(&handle.path);
         }
         let process = (self.new_session)(&self.kernel);
+        handle.program.container.iter().for_each(|it| process.set_account(&it.account));
         let job = Rc::new(Job {
             streams: Streams::new(&process, handle.clone()),
             process: process.clone(),

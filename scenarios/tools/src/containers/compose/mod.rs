@@ -12,6 +12,7 @@ use std::net::Ipv4Addr;
 use std::path::{Component, Path, PathBuf};
 
 use serde::Serialize;
+use stormglass_sim::inputs;
 
 pub(super) use service::Service;
 pub(super) use volumes::{Volume, VolumeKind};
@@ -26,6 +27,9 @@ pub(super) struct Project {
     pub(super) services: BTreeMap<String, Service>,
     /// The first address of each network that has a subnet.
     pub(super) subnets: BTreeMap<String, Ipv4Addr>,
+    /// The absolute paths of the file itself and of its `.env`.
+    #[serde(skip)]
+    pub(super) files: Vec<PathBuf>,
 }
 
 /// What the keys of a service refer to.
@@ -36,12 +40,12 @@ struct Context<'a> {
 }
 
 fn read_text(path: &Path) -> std::result::Result<String, String> {
-    let read = || match std::fs::metadata(path).map_err(|error| error.to_string())? {
+    let read = || match inputs::metadata(path).map_err(|error| error.to_string())? {
         found if !found.is_file() => Err("it is not a file".to_owned()),
-        found if found.len() > text::MAX_BYTES as u64 => {
+        found if found.size > text::MAX_BYTES as u64 => {
             Err(format!("it is larger than {} MiB", text::MAX_BYTES >> 20))
         }
-        _ => text::decode(&std::fs::read(path).map_err(|error| error.to_string())?),
+        _ => text::decode(&inputs::read(path).map_err(|error| error.to_string())?),
     };
     read().map_err(|why| format!("{}: {why}", path.display()))
 }
@@ -58,14 +62,17 @@ impl Project {
     /// Reads a file, with the variables of the shell and of `.env`. Services in `wanted` are active whatever their profiles.
     pub(super) fn read(path: &Path, wanted: &[&str]) -> std::result::Result<Project, String> {
         let text = read_text(path)?;
-        let folder = std::fs::canonicalize(path.with_file_name("."))
+        let folder = inputs::canonicalize(path.with_file_name("."))
             .map_err(|error| format!("{}: {error}", path.display()))?;
         let (mut defaults, dotenv) = (BTreeMap::new(), folder.join(".env"));
-        if std::fs::metadata(&dotenv).is_ok_and(|found| found.is_file()) {
+        let mut files = vec![folder.join(path.file_name().unwrap_or_default())];
+        if inputs::metadata(&dotenv).is_ok_and(|found| found.is_file()) {
             read_variables(&dotenv, &variable, &mut defaults)?;
+            files.push(dotenv);
         }
         let lookup = |name: &str| variable(name).or_else(|| defaults.get(name).cloned());
         Project::parse(&text, &folder, &lookup, wanted)
+            .map(|project| Project { files, ..project })
             .map_err(|it| format!("{}:{}: {}", path.display(), it.line, it.text))
     }
 
@@ -97,12 +104,12 @@ impl Project {
             return Err(listed.mistake(format!("from 1 to {MAX_SERVICES} containers must be active")));
         }
         check_dependencies(&mut services).map_err(|why| listed.mistake(why))?;
-        Ok(Project { name: name.to_owned(), services, subnets: context.subnets()? })
+        Ok(Project { name: name.to_owned(), services, subnets: context.subnets()?, files: Vec::new() })
     }
 }
 
 fn variable(name: &str) -> Option<String> {
-    std::env::var_os(name).map(|value| value.display().to_string())
+    inputs::var(name).map(|value| value.display().to_string())
 }
 
 /// Drops optional dependencies that are missing, and fails for other missing ones and for cycles.

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Serialize;
+use stormglass_sim::inputs;
 use stormglass_sim::process::container::Limit;
 
 use super::text::split_words;
@@ -63,6 +65,8 @@ pub(crate) struct Service {
     pub(crate) command: Option<Vec<String>>,
     /// A variable without a value removes that of the image.
     pub(crate) environment: BTreeMap<String, Option<String>>,
+    #[serde(skip)]
+    pub(crate) env_files: Vec<PathBuf>,
     pub(crate) user: Option<String>,
     pub(crate) group_add: Vec<String>,
     pub(crate) working_dir: Option<String>,
@@ -76,7 +80,7 @@ pub(crate) struct Service {
     pub(in crate::containers) volumes: Vec<Volume>,
     pub(crate) depends_on: BTreeMap<String, Dependency>,
     pub(crate) healthcheck: Healthcheck,
-    pub(crate) post_start: Option<Vec<String>>,
+    pub(crate) post_start: Option<Hook>,
     pub(crate) restart: Option<Policy>,
     pub(crate) stop_signal: Option<String>,
     pub(crate) init: bool,
@@ -85,6 +89,12 @@ pub(crate) struct Service {
     pub(crate) scale: Option<u32>,
     pub(crate) mem_limit: Option<u64>,
     pub(crate) ulimits: BTreeMap<String, Limit>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Hook {
+    pub(crate) command: Vec<String>,
+    pub(crate) user: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -155,7 +165,7 @@ impl Service {
             "healthcheck" => self.healthcheck = healthcheck(node)?,
             "post_start" => match node.items() {
                 [] => {}
-                [hook] => self.post_start = Some(words(hook.only(&["command"])?.required("command")?)?),
+                [only] => self.post_start = Some(hook(only)?),
                 _ => return Err(node.mistake("a second command is not supported")),
             },
             "restart" => self.restart = policy(node)?,
@@ -180,8 +190,9 @@ impl Service {
         for item in node.items() {
             let path = context
                 .path(item.text().or_else(|_| item.only(&["path", "required"])?.required("path")?.text())?);
-            if item.get("required").map_or(Ok(true), Node::flag)? || std::fs::metadata(&path).is_ok() {
+            if item.get("required").map_or(Ok(true), Node::flag)? || inputs::metadata(&path).is_ok() {
                 read_variables(&path, context.lookup, &mut all).map_err(|why| item.mistake(why))?;
+                self.env_files.push(path);
             }
         }
         self.environment.extend(all.into_iter().map(|(name, value)| (name, Some(value))));
@@ -275,6 +286,11 @@ fn host_name(name: &str, node: &Node) -> Result<String> {
 
 fn words(node: &Node) -> Result<Vec<String>> {
     node.text().map_or_else(|_| node.texts(), |line| split_words(line).map_err(|why| node.mistake(why)))
+}
+
+fn hook(node: &Node) -> Result<Hook> {
+    let user = node.only(&["command", "user"])?.get("user").map(Node::text).transpose()?;
+    Ok(Hook { command: words(node.required("command")?)?, user: user.map(str::to_owned) })
 }
 
 fn healthcheck(node: &Node) -> Result<Healthcheck> {

@@ -12,8 +12,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use stormglass_sim::inputs;
 use stormglass_sim::process::container::{Content, Tree};
 
 use layer::{LIST, List, Room};
@@ -52,7 +53,8 @@ pub(super) struct Healthcheck {
     pub(super) timeout: Option<u64>,
 }
 
-/// An image in the cache.
+/// An image in the cache. Findings record it, so that a replay needs neither the image nor an engine.
+#[derive(Serialize, Deserialize)]
 struct Unpacked {
     digests: String,
     config: Value,
@@ -63,10 +65,13 @@ struct Unpacked {
 impl Image {
     /// Reads an image. Relative paths begin at `folder`.
     pub(super) fn read(reference: &str, folder: &Path) -> io::Result<Image> {
-        let Unpacked { digests, config, layers } = unpack(reference, folder)?;
+        let recorded = inputs::remember(&format!("image {reference}"), || {
+            Ok(serde_json::to_string(&unpack(reference, folder)?)?)
+        })?;
+        let Unpacked { digests, config, layers } = serde_json::from_str(&recorded)?;
         let (mut root, mut room) = (Tree::default(), Room::ALL);
         for folder in layers {
-            let list = std::fs::read(Path::new(&folder).join(LIST))
+            let list = inputs::read(Path::new(&folder).join(LIST))
                 .and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
             let list: List = list.map_err(|error| {
                 io::Error::other(format!("the cache is damaged ({error}): remove {folder}"))
@@ -82,7 +87,7 @@ impl Image {
         let Some(Content::File { stored, .. }) = self.root.find(path).map(|it| &it.content) else {
             return String::new();
         };
-        String::from_utf8_lossy(&std::fs::read(stored).unwrap_or_default()).into_owned()
+        String::from_utf8_lossy(&inputs::read(stored).unwrap_or_default()).into_owned()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Finds out whether a program will report that the setup is complete. Until it does, it looks like one that never will.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use stormglass_sim::inputs;
 
@@ -12,10 +12,13 @@ use crate::story_file::schema::Condition;
 /// The value of `ready` that asks for the message.
 const KEY: &str = "antithesis_setup";
 
+const MAX_SCRIPT: u64 = 1 << 20;
+const SCRIPTS: [&str; 4] = [".sh", ".py", ".js", ".rb"];
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::story_file) enum Announces {
     No,
-    /// It is compiled, and may have the SDK's function without calling it.
+    /// It has the SDK's function or names a script with the message, but may not use it.
     Perhaps,
     Yes,
 }
@@ -33,20 +36,40 @@ impl Member {
         if self.ready.take_if(|it| matches!(it, Condition::Text(text) if text == KEY)).is_some() {
             self.announces = Announces::Yes;
         } else if self.ready.is_none() {
-            let words = || words_in(&self.run.arguments).chain([self.run.name.as_str()]);
-            let copied = words().filter_map(|word| self.files.get(&on_node(None, Path::new(word))));
-            let texts =
-                self.run.arguments.iter().map(String::as_bytes).chain(copied.map(|file| &file.content[..]));
-            let mut paths = BTreeSet::from_iter(self.run.executable.clone());
-            paths.extend(
-                words()
-                    .map(PathBuf::from)
-                    .filter(|path| self.readable.iter().any(|top| path.starts_with(top))),
-            );
-            paths.extend(self.base.iter().flat_map(|base| words().flat_map(|word| base.stored(word))));
-            paths.retain(|path| inputs::metadata(path).is_ok_and(|found| found.is_file()));
-            let of_files = paths.iter().flat_map(inputs::read).map(|content| of_content(&content));
-            self.announces = texts.map(of_content).chain(of_files).fold(Announces::No, Ord::max);
+            let has_healthcheck = self.healthcheck().is_some();
+            let most = if has_healthcheck { MAX_SCRIPT } else { u64::MAX };
+            let mut contents =
+                self.contents(words_in(&self.run.arguments).chain([self.run.name.as_str()]), most);
+            contents.extend(self.run.executable.iter().flat_map(inputs::read));
+            contents.retain(|content| !has_healthcheck || !content.contains(&0));
+            let arguments = self.run.arguments.iter().map(String::as_bytes);
+            let direct = contents.iter().map(Vec::as_slice).chain(arguments).map(of_content);
+            let indirect = contents.iter().any(|content| self.starts_announcer(content));
+            self.announces =
+                direct.chain(indirect.then_some(Announces::Perhaps)).fold(Announces::No, Ord::max);
         }
+    }
+
+    /// Returns whether a script, such as an entrypoint, names another that has the words.
+    fn starts_announcer(&self, content: &[u8]) -> bool {
+        let is_script = content.len() as u64 <= MAX_SCRIPT && !content.contains(&0);
+        let text = is_script.then(|| String::from_utf8_lossy(content).into_owned());
+        let named =
+            words_in(text.as_slice()).filter(|word| SCRIPTS.iter().any(|ending| word.ends_with(ending)));
+        self.contents(named, MAX_SCRIPT).iter().any(|other| mentions_setup(other))
+    }
+
+    /// Returns the files that some words may name on its node. Reads none of more than `most` bytes.
+    fn contents<'a>(&self, words: impl Iterator<Item = &'a str>, most: u64) -> Vec<Vec<u8>> {
+        let (mut contents, mut paths) = (Vec::new(), BTreeSet::new());
+        for word in BTreeSet::from_iter(words) {
+            let path = Path::new(word);
+            contents.extend(self.files.get(&on_node(None, path)).map(|file| file.content.clone()));
+            paths.extend(self.readable.iter().any(|top| path.starts_with(top)).then(|| path.to_owned()));
+            paths.extend(self.base.iter().flat_map(|base| base.stored(word)));
+        }
+        paths.retain(|path| inputs::metadata(path).is_ok_and(|found| found.is_file() && found.size <= most));
+        contents.extend(paths.iter().flat_map(inputs::read));
+        contents
     }
 }

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use stormglass_sim::process::Program;
+
 use super::{Command, Member};
 use crate::base::{Base, Milestone};
 use crate::story_file::placeholders::Host;
@@ -38,17 +40,34 @@ impl Member {
             self.environment.entry(name.clone()).or_insert_with(|| value.clone());
         }
         base.environment.clone_from(&self.environment);
-        self.user = Some(base.user);
+        self.user = Some(base.container.account.user);
         self.memory = base.memory.filter(|_| group.memory.is_none()).or(self.memory);
         self.started = self.started.take().or_else(|| Command::in_image(base.started.as_ref()?));
-        self.ready =
-            self.ready.take().or_else(|| Command::in_image(base.health.as_ref()?).map(Condition::Command));
         let first = &self.setup.as_ref().unwrap_or(&self.run).name;
         if self.on.is_none() && !base.may_have(first) {
             return Err(format!("the image `{}` has no program `{first}`", base.image));
         }
         self.base = Some(base);
         Ok(())
+    }
+
+    /// Returns the healthcheck of its service or image.
+    pub(super) fn healthcheck(&self) -> Option<Condition<Command>> {
+        Command::in_image(self.base.as_ref()?.health.as_ref()?).map(Condition::Command)
+    }
+
+    /// Puts the program of one of its commands into its image.
+    pub(super) fn contain(&self, base: &Base, command: &Command, program: Program) -> Program {
+        let mut container = base.container.clone();
+        if self.started.as_ref().is_some_and(|started| std::ptr::eq(command, started)) {
+            container.account.clone_from(&base.started_as);
+        }
+        let program = program.container(container).current_dir(&base.folder);
+        if base.keeps_stdin_open && std::ptr::eq(command, &self.run) {
+            program.piped_stdin()
+        } else {
+            program
+        }
     }
 
     /// Returns what another must have reached before its own first start.

@@ -216,6 +216,7 @@ impl Member {
             member.inherit(base, group, folder).map_err(|why| Mistake::at(&group.name, why))?;
         }
         member.detect_announcement();
+        member.ready = member.ready.take().or_else(|| member.healthcheck());
         Ok(member)
     }
 
@@ -243,12 +244,7 @@ impl Member {
         program = self.user.into_iter().fold(program, Program::user);
         program = self.environment.iter().fold(program, |program, (name, value)| program.env(name, value));
         if let Some(base) = &self.base {
-            program = program.container(base.container.clone()).current_dir(&base.folder);
-            return if base.keeps_stdin_open && std::ptr::eq(command, &self.run) {
-                program.piped_stdin()
-            } else {
-                program
-            };
+            return self.contain(base, command, program);
         }
         program = self.files.iter().fold(program, |program, (path, file)| program.file(path, &file.content));
         self.readable.iter().fold(program, Program::readable)

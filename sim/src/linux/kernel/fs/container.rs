@@ -10,6 +10,7 @@ use super::mounts::SHARED_MEMORY;
 use super::place::{Place, is_within, join, names, parent};
 use super::{Files, inotify, locks, with_disk};
 use crate::engine::containers::MountPoint;
+use crate::engine::lifecycle::StopKind;
 use crate::engine::with_world;
 use crate::linux::kernel::failure::{Failure, Result, ensure, refuse};
 use crate::linux::kernel::{Kernel, running_node};
@@ -27,6 +28,8 @@ struct Common {
 
 impl Kernel {
     pub(crate) fn of_container(container: &Rc<Container>) -> Kernel {
+        // Each start has a new network namespace, in which no earlier connection holds a port.
+        with_world(|world| world.close_streams(running_node(), StopKind::PowerLoss));
         let common = with_world(|world| {
             world.executables.containers.common.get_or_insert_with(|| Rc::new(Common::default())).clone()
         });

@@ -11,6 +11,7 @@ use super::status::{Status, ino_of_path};
 use super::{disks, host};
 use crate::engine::with_world;
 use crate::linux::kernel::failure::{Failure, Result, refuse};
+use crate::linux::kernel::running_node;
 use crate::model::container::{Container, Content, Mount, Source, Storage, below};
 use crate::model::disk::{Attributes, Timestamp, Volume};
 
@@ -53,6 +54,14 @@ impl Sources {
         let mut setting =
             etc::setting(name, None).filter(|_| self.container.mounts.iter().all(|it| it.target != path))?;
         if let ("hosts", Setting::Text(text)) = (name, &mut setting) {
+            if let Some(domain) = &self.container.domain_name {
+                with_world(|world| {
+                    let (ip, host) =
+                        (world.nodes[running_node().index()].ip, world.host_name(running_node()));
+                    *text =
+                        text.replace(&format!("{ip} {host}\n"), &format!("{ip} {host}.{domain} {host}\n"));
+                });
+            }
             self.container
                 .extra_hosts
                 .iter()

@@ -51,13 +51,11 @@ impl Kernel {
     /// Returns a function that creates a sibling of `model` without a program, with its present user and working directory.
     pub(crate) fn sessions_like(model: &Process) -> impl Fn(&Kernel) -> Rc<Process> + use<> {
         let (node, fs, identity) = (model.node, (*model.fs).clone(), model.identity.clone());
-        let (parent, groups, limits) =
-            (model.family.parent.get(), model.family.groups.borrow().clone(), model.limits.clone());
+        let (parent, limits) = (model.family.parent.get(), model.limits.clone());
         move |kernel| {
             let pid = kernel.programs.next_pid();
             let family = Family::leader(pid, u64::MAX);
             family.parent.set(parent);
-            family.groups.replace(groups.clone());
             kernel.programs.add(Process {
                 family,
                 limits: limits.clone(),
