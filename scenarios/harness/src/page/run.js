@@ -42,8 +42,8 @@ function head() {
   $('verdict').textContent = data.verdict;
   $('about').textContent = data.about;
   $('title').textContent = first || (data.failed ? data.violated : 'No check failed in this run');
-  // The last lines of a program are mostly a stack trace.
-  const folded = data.cluster && rest.length > 1 ? rest.splice(1) : [];
+  // The last lines of a program are mostly a stack trace, and the first of them is an arbitrary one.
+  const folded = data.cluster && rest.length > 1 ? rest.splice(rest[0].startsWith('|') ? 0 : 1) : [];
   $('witness').textContent = rest.join('\n');
   if (folded.length) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, plural(folded.length, 'more line')), element('code', {}, folded.join('\n'))));
   if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'with whole values'), element('code', {}, data.whole_witness)));

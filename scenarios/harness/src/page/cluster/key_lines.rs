@@ -115,12 +115,13 @@ pub(super) fn choose(entries: &[Entry], passing: &[Entry], window: Window) -> Ve
     chosen
 }
 
-/// Returns whether a word of the message begins with one of these. A count of zero, as in "expired: 0", says nothing.
+/// Returns whether a word of the message begins with one of these. "expired: 0" and "not expired" say nothing.
 fn says(entry: &Entry, words: &[&str]) -> bool {
     let message = entry.message.to_lowercase();
     let is_said = |(at, word): (usize, &str)| {
         let after = message[at + word.len()..].trim_start_matches(char::is_alphabetic);
-        !message[..at].ends_with(char::is_alphabetic) && !after.starts_with(": 0")
+        let before = &message[..at];
+        !before.ends_with(char::is_alphabetic) && !before.ends_with("not ") && !after.starts_with(": 0")
     };
     words.iter().any(|word| message.match_indices(word).any(is_said))
 }
