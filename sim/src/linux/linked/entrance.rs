@@ -53,7 +53,8 @@ pub(super) unsafe fn as_caller(call: impl AsyncFn(&Caller<'_>) -> Result) -> Res
         memory: &memory,
     };
     loop {
-        let result = wait(call(&caller));
+        // Pinned here, since the future is large and would be copied.
+        let result = wait(pin!(call(&caller)));
         // An allocator may hold its lock.
         if matches!(result, Err(Failure::Native)) {
             return result;

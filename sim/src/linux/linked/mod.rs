@@ -19,6 +19,7 @@ mod place;
 mod points;
 pub(crate) mod space;
 mod statics;
+mod swap;
 mod switch;
 mod thread;
 mod turn;

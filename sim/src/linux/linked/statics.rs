@@ -5,7 +5,6 @@
 
 use std::cell::RefCell;
 use std::ffi::{c_int, c_void};
-use std::mem::MaybeUninit;
 use std::ops::Range;
 
 use libc::{dl_phdr_info, size_t};
@@ -13,6 +12,7 @@ use libc::{dl_phdr_info, size_t};
 use super::environment;
 use super::space::inheritance::Inheritance;
 use super::space::{allocator, arguments};
+use super::swap::Swapper;
 use crate::process::AnyMain;
 
 /// Memory ranges: start and length.
@@ -22,12 +22,8 @@ type Parts = Vec<(usize, usize)>;
 struct Part {
     start: usize,
     content: Vec<u8>,
-    /// The lines that have ever differed between the two contents, in order. No two ranges touch.
-    changed: Vec<Range<usize>>,
+    swapper: Swapper,
 }
-
-/// The granularity of the diff, in bytes.
-const LINE: usize = 64;
 
 /// The static variables with which processes start.
 pub(super) struct Initial {
@@ -49,63 +45,11 @@ impl Part {
     }
 
     fn new(start: usize, content: Vec<u8>) -> Part {
-        // Enough for any ranges, since an exchange must not allocate.
-        Part { start, changed: Vec::with_capacity(content.len() / LINE / 2 + 2), content }
-    }
-
-    /// Swaps the content with another one. Few lines differ, and comparing the others is cheaper than swapping them.
-    fn exchange(&mut self, other: &mut [u8]) {
-        let (mut from, mut index, end) = (0, 0, other.len());
-        while from < end {
-            let next = self.changed.get(index).cloned().unwrap_or(end..end);
-            if self.content[from..next.start] == other[from..next.start] {
-                swap(&mut self.content[next.clone()], &mut other[next.clone()]);
-                (from, index) = (next.end, index + 1);
-            } else {
-                (from, index) = self.swap_new_line(other, from, index);
-            }
-        }
-    }
-
-    /// Swaps and notes the first line that differs from `from` on, which precedes the range at `index`. Returns where to continue.
-    #[cold]
-    fn swap_new_line(&mut self, other: &mut [u8], from: usize, mut index: usize) -> (usize, usize) {
-        let pairs = self.content[from..].chunks(LINE).zip(other[from..].chunks(LINE));
-        let start = from + LINE * pairs.take_while(|(one, other)| one == other).count();
-        let mut new = start..other.len().min(start + LINE);
-        if self.changed.get(index).is_some_and(|next| next.start == new.end) {
-            new.end = self.changed.remove(index).end;
-        }
-        swap(&mut self.content[new.clone()], &mut other[new.clone()]);
-        match self.changed[..index].last_mut().filter(|before| before.end == new.start) {
-            Some(before) => before.end = new.end,
-            None => {
-                self.changed.insert(index, new.clone());
-                index += 1;
-            }
-        }
-        (new.end, index)
+        Part { start, content, swapper: Swapper::new() }
     }
 
     fn memory(&self) -> Range<usize> {
         self.start..self.start + self.content.len()
-    }
-}
-
-/// Does what `swap_with_slice` does, which is many times slower in the unoptimised build that users' tests have.
-fn swap(one: &mut [u8], other: &mut [u8]) {
-    let mut room = [const { MaybeUninit::<u8>::uninit() }; 2048];
-    let mut done = 0;
-    while done < one.len() {
-        let length = (one.len() - done).min(room.len());
-        let (one, other) = (one[done..][..length].as_mut_ptr(), other[done..][..length].as_mut_ptr());
-        // SAFETY: three distinct ranges of at least this length.
-        unsafe {
-            one.copy_to_nonoverlapping(room.as_mut_ptr().cast(), length);
-            other.copy_to_nonoverlapping(one, length);
-            other.copy_from_nonoverlapping(room.as_ptr().cast(), length);
-        }
-        done += length;
     }
 }
 
@@ -168,9 +112,8 @@ impl Statics {
         for part in &mut *self.parts.borrow_mut() {
             // SAFETY: the part is writable memory of this program. No other thread runs, and this function uses no static
             // variable.
-            part.exchange(unsafe {
-                std::slice::from_raw_parts_mut(part.start as *mut u8, part.content.len())
-            });
+            let active = unsafe { std::slice::from_raw_parts_mut(part.start as *mut u8, part.content.len()) };
+            part.swapper.swap(&mut part.content, active);
         }
     }
 }
@@ -218,27 +161,4 @@ unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, search: *mut 
         }
     }
     (*objects == Objects::Program).into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::model::random::mix;
-
-    #[test]
-    fn an_exchange_swaps_everything_and_does_not_allocate() {
-        for length in [1, 64, 65, 1000, 4096] {
-            let (mut part, mut other) = (Part::new(0, vec![0; length]), vec![0; length]);
-            let room = part.changed.capacity();
-            for round in 0..400_u64 {
-                for change in 0..mix(round) % 4 {
-                    other[mix(round << 8 | change) as usize % length] = round as u8;
-                }
-                let expected = (other.clone(), part.content.clone());
-                part.exchange(&mut other);
-                assert_eq!((part.content.clone(), other.clone()), expected, "{length} bytes, round {round}");
-            }
-            assert_eq!(part.changed.capacity(), room);
-        }
-    }
 }
