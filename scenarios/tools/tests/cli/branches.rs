@@ -17,6 +17,7 @@ use crate::shell::{call, command};
 
 pub(crate) const TESTS: &[Test] = &[
     ("branches::no_branch_sees_the_memory_of_another", no_branch_sees_the_memory_of_another),
+    ("branches::branches_have_their_own_stalls", branches_have_their_own_stalls),
     ("branches::a_block_of_seeds_has_one_start", a_block_of_seeds_has_one_start),
     ("branches::overrides_branch_from_the_latest_snapshot", overrides_branch_from_the_latest_snapshot),
     ("branches::a_killed_snapshot_changes_no_outcome", a_killed_snapshot_changes_no_outcome),
@@ -103,6 +104,32 @@ fn no_branch_sees_the_memory_of_another() {
     }
 }
 
+fn branches_have_their_own_stalls() {
+    let script = "import _thread, time
+def work():
+    while True: sorted(map(str, range(20))), time.sleep(0.05)
+_thread.start_new_thread(work, ())
+time.sleep(0.1)
+print('ready', flush=True)
+work()";
+    let Some(folder) = python_story(script) else { return };
+    let read = |name: &str| fs::read_to_string(folder.path().join(name)).unwrap();
+    fs::write(folder.path().join("s.toml"), read("s.toml").replace("ready =", "processors = 2\nready ="))
+        .unwrap();
+    let mut worker = Worker::start(folder.path());
+    let [one, other] = [0, 1].map(|seed| {
+        let branch = worker.run(json!({"seed": seed}), true);
+        assert_eq!(branch.saved > 0.0, seed > 0);
+        assert_eq!(branch.outcome, worker.run(json!({"seed": seed, "decisions": "all"}), false).outcome);
+        let is_breakpoint = |text: &&str| text.starts_with("switches/") && text.contains('@');
+        BTreeSet::from_iter(read("all").split('"').filter(is_breakpoint).map(str::to_owned))
+    });
+    assert!(
+        !one.is_disjoint(&other) && !one.is_subset(&other) && !other.is_subset(&one),
+        "{one:?} {other:?}"
+    );
+}
+
 fn a_block_of_seeds_has_one_start() {
     let Some(folder) = story(&format!("seeds_per_start = 3\n{STORY}"), DICE) else { return };
     let numbers = |seed: u64| {
@@ -162,20 +189,23 @@ fn no_snapshot_outlives_its_worker() {
 
 fn most_seeds_prolong_naps_while_a_node_is_idle() {
     let script = "import ctypes, os, _thread, time
-def nap():
+libc = ctypes.CDLL(None)
+def millis(*call):
     began = time.monotonic()
-    ctypes.CDLL(None).syscall(35, (ctypes.c_long * 2)(0, 20000), None)
+    libc.syscall(*call)
     return round((time.monotonic() - began) * 1000)
+nap = lambda: millis(35, (ctypes.c_long * 2)(0, 20000), None)
+poll = lambda timeout: millis(281, libc.epoll_create(1), bytes(16), 1, timeout, None)
 _thread.start_new_thread(time.sleep, (99,))
 print('ready', flush=True)
 time.sleep(0.05)
-idle = nap()
+idle = poll(9), nap(), poll(1), poll(9)
 _thread.start_new_thread(lambda: (time.sleep(0.001), os.read(os.pipe()[0], 1)), ())
-print('naps', idle, nap(), nap(), flush=True)
+print('naps', *idle, nap(), nap(), flush=True)
 time.sleep(99)";
     let Some(folder) = python_story(script) else { return };
     let mut runs = (0..60).map(|seed| call(folder.path(), &format!("run s.toml --seed {seed} --logs")));
-    for naps in ["naps 4 1 0", "naps 0 0 0"] {
+    for naps in ["naps 9 10 2 13 1 0", "naps 9 0 1 9 0 0"] {
         assert!(runs.any(|ran| (ran.out + &ran.err).contains(naps)), "{naps}");
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! The monitor thread of Go makes a quarter of a server's calls in this way. Linux may end any sleep late, so such a sleep
 //! lasts longer. It still ends on time while another thread waits for the disk: the monitor then lets other goroutines run.
+//!
+//! Go also rounds the timeouts of its polls down, and so wakes twice for each timer. They end late too, which merges timers.
 
 use std::cell::{Cell, RefCell};
 use std::task::{Poll, Waker};
@@ -14,12 +16,17 @@ use crate::linux::kernel::{Call, Result};
 /// The longest sleep that counts as a nap: that of the monitor while its process has work.
 const NAP: Duration = Duration::from_micros(20);
 
+/// The most milliseconds by which a poll times out late: a tick of Linux at 250 Hz.
+const POLL_DELAY: i32 = 4;
+
 /// What the threads of a node know of each other.
 #[derive(Default)]
 pub(super) struct Naps {
     /// The number of calls in progress that do not merely wait for work.
     working: Cell<u32>,
     sleepers: RefCell<Vec<Waker>>,
+    /// Whether a nap was prolonged.
+    has_napped: Cell<bool>,
 }
 
 /// Counts a call until it is dropped.
@@ -34,6 +41,15 @@ impl Naps {
             self.working.update(|count| count + 1);
             Working(self)
         })
+    }
+
+    /// Prolongs the timeout of a poll, at most to twice its length, on a node whose naps are prolonged.
+    pub(super) fn delay_poll(&self, mut call: Call) -> Call {
+        let millis = call.arguments[3] as i32;
+        if call.number == libc::SYS_epoll_pwait && millis > 0 && self.has_napped.get() {
+            call.arguments[3] = millis.saturating_add(millis.min(POLL_DELAY)) as u64;
+        }
+        call
     }
 
     /// Ends the naps if the turn that has just ended has left a call in progress.
@@ -57,12 +73,13 @@ impl Thread {
             return;
         }
         let delay = with_world(|world| world.executables.nap_delay);
-        let Naps { working, sleepers } = &self.machine.naps;
+        let Naps { working, sleepers, has_napped } = &self.machine.naps;
         let caller = self.caller(&*self.space);
         let is_nap = || matches!(caller.memory.duration(call.arguments[0]), Ok(Some(time)) if time <= NAP);
         if delay.is_zero() || working.get() > 0 || !is_nap() {
             return;
         }
+        has_napped.set(true);
         // A signal ends the wait, after a sleep that is complete.
         _ = caller
             .wait(Some(delay), |cx| {

@@ -15,8 +15,8 @@ const SEEDS_PER_START: u64 = 32;
 /// The time in which adapters load their runtime, before the storm and their operations begin.
 const WARM_UP: Duration = Duration::from_millis(100);
 
-/// By how much the shortest sleeps end late in most seeds: a tick of Linux at 250 Hz.
-const NAP_DELAY: Duration = Duration::from_millis(4);
+/// By how much the shortest sleeps end late in most seeds: as long as Go's monitor sleeps by itself when it finds no work.
+const NAP_DELAY: Duration = Duration::from_millis(10);
 
 /// Returns the number of seeds that share a start. A story that waits for nothing has none to share.
 pub(super) fn seeds(setup: &Setup) -> u64 {
