@@ -5,7 +5,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::containers::Containers;
-use crate::NodeId;
 
 /// What the executables of a world have missed and used: see [`Sim::executables`](crate::Sim::executables).
 #[derive(Clone, Debug, Default)]
@@ -57,14 +56,25 @@ pub struct Usage {
 }
 
 /// A loop without system calls that changes something in each round, and did not end by itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+///
+/// The processor time of the run that has found it counts towards the limit of a run that pauses in it.
+#[derive(Clone, Copy, Debug, Eq, Serialize, Deserialize)]
 pub struct EndlessLoop {
-    pub(crate) node: NodeId,
+    /// The index of the node.
+    pub(crate) node: usize,
     pub(crate) pid: i32,
     /// The number of the world's events before the thread entered it.
     pub(crate) since: u64,
     /// An instruction that it keeps reaching.
     pub(crate) address: u64,
+    /// The processor time of the run that has found it. It varies, so comparisons ignore it.
+    pub(crate) cost: Duration,
+}
+
+impl PartialEq for EndlessLoop {
+    fn eq(&self, other: &Self) -> bool {
+        (self.node, self.pid, self.since, self.address) == (other.node, other.pid, other.since, other.address)
+    }
 }
 
 pub(crate) struct Accounts {
@@ -85,6 +95,11 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
+    /// Returns the processor time of this run so far.
+    pub(crate) fn processor_time(&self) -> Duration {
+        self.report.usage.iter().map(|usage| usage.processor_time).sum()
+    }
+
     pub(crate) const fn new() -> Accounts {
         let report = Report { exceeded: None, absent: Vec::new(), usage: Vec::new(), endless_loop: None };
         Accounts {

@@ -1,6 +1,6 @@
 //! What the harness needs to continue one world of executables in several ways. All of it acts on the world of this thread.
 
-use super::Usage;
+use super::{EndlessLoop, Usage};
 use crate::chance::Overrides;
 use crate::engine::property::found;
 use crate::engine::{CONTEXT, with_world};
@@ -31,6 +31,16 @@ pub fn allow_other_overrides(before_turn: fn()) {
 /// Replaces the overrides, if the run so far would have been the same with them. Returns whether it has.
 pub fn replace_overrides(overrides: &Overrides) -> bool {
     with_world(|world| world.chance.replace_overrides(overrides))
+}
+
+/// Replaces the endless loops that no thread has entered yet. Returns all loops of the run.
+pub fn replace_later_loops(loops: &[EndlessLoop]) -> Vec<EndlessLoop> {
+    with_world(|world| {
+        let known = &mut world.executables.loops;
+        known.retain(|it| it.since < world.events);
+        known.extend(loops.iter().filter(|it| it.since >= world.events));
+        known.clone()
+    })
 }
 
 /// Returns the number of decisions so far.

@@ -139,6 +139,33 @@ fn a_loop_that_calibrates_a_clock_ends() {
 }
 
 #[test]
+fn each_thread_keeps_its_vector_registers() {
+    needs_tracing!();
+    let program = node(|| {
+        let keep = |given: [u64; 4]| {
+            for _ in 0..20 {
+                let mut kept = [0_u64; 4];
+                // SAFETY: two arrays of 32 bytes, and a valid time for `nanosleep`.
+                unsafe {
+                    asm!(
+                        "vmovdqu ymm7, [r8]; syscall; vmovdqu [r9], ymm7",
+                        in("r8") &given, in("r9") &mut kept, in("rax") libc::SYS_nanosleep, in("rdi") &[0_u64, 50_000],
+                        in("rsi") 0_u64, clobber_abi("C"),
+                    );
+                }
+                assert_eq!(kept, given);
+            }
+        };
+        // Equal upper halves are switched in another way.
+        let values = [[1, 2, 0, 0], [3, 4, 0, 0], [5, 6, 7, 8], [9, 10, 7, 8]];
+        for thread in values.map(|given| thread::spawn(move || keep(given))) {
+            thread.join().unwrap();
+        }
+    });
+    assert!(run_in(&mut Sim::new(Seed(1)), program).unwrap().is_success());
+}
+
+#[test]
 fn a_loop_that_counts_is_paused_at_the_same_round_in_the_next_run() {
     static STOP: AtomicBool = AtomicBool::new(false);
     static ROUNDS: AtomicU64 = AtomicU64::new(0);
@@ -156,7 +183,13 @@ fn a_loop_that_counts_is_paused_at_the_same_round_in_the_next_run() {
     let mut first = Sim::new(Seed(1));
     assert_eq!(run_in(&mut first, program.clone()).findings[0].kind, FindingKind::Livelock);
     let endless = first.executables().endless_loop.unwrap();
+    let spent = first.executables().usage[0].processor_time;
     drop(first);
+    let mut short = Sim::new(Seed(1));
+    short.pause_in(endless);
+    short.limit_processor_time(spent);
+    assert!(run_in(&mut short, program.clone()).findings[0].message.contains("earlier attempts"));
+    drop(short);
     let [one, other] = [(); 2].map(|()| {
         let mut sim = Sim::new(Seed(1));
         sim.pause_in(endless);

@@ -21,7 +21,7 @@ use crate::run::branch::Trunks;
 use crate::run::catalog::Catalog;
 use crate::run::fork::{self, Forks};
 use crate::run::way::{self, Attempt, Way};
-use crate::run::{Fork, MAX_LOOPS, Unit};
+use crate::run::{Fork, Unit};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
 use crate::support::wall::cpu_time;
@@ -234,13 +234,13 @@ fn attempt(story: &Story, unit: &Unit, way: Way) -> Attempt {
     }
     let ran = crate::run::on_fresh_thread(story, unit, way.clone(), listener);
     // A fork may have linked processes, which cannot start a second time.
-    if let Some(endless) = ran.endless_loop.filter(|_| unit.loops.len() < MAX_LOOPS && !guard::is_fork()) {
+    if let Some(loops) = ran.retry_with(&unit.loops).filter(|_| !guard::is_fork()) {
         if unit.shows_logs {
             eprintln!(
                 "stormglass: a thread is in a loop without system calls; the run starts again, and lets time pass there"
             );
         }
-        return attempt(story, &Unit { loops: [&unit.loops[..], &[endless]].concat(), ..unit.clone() }, way);
+        return attempt(story, &Unit { loops, ..unit.clone() }, way);
     }
     let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
     if let (Some(path), Some(error)) = (&unit.decisions, failed) {

@@ -36,7 +36,7 @@ use crate::story::stage::{FinalCheck, Record, Stage};
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
 
 /// How often a run starts again because an executable is in an endless loop.
-pub(crate) const MAX_LOOPS: usize = 8;
+const MAX_LOOPS: usize = 8;
 
 /// The number of strikes that an outcome lists.
 const MAX_LISTED_FAULTS: usize = 12;
@@ -155,7 +155,14 @@ impl Unit {
 pub(crate) struct Completed {
     pub(crate) attempt: Attempt,
     pub(crate) trace: Option<Vec<u8>>,
-    pub(crate) endless_loop: Option<process::EndlessLoop>,
+    endless_loop: Option<process::EndlessLoop>,
+}
+
+impl Completed {
+    /// Returns the loops with which the run starts again, if one more than the `known` ones has ended it.
+    pub(crate) fn retry_with(&self, known: &[process::EndlessLoop]) -> Option<Vec<process::EndlessLoop>> {
+        self.endless_loop.filter(|_| known.len() < MAX_LOOPS).map(|new| [known, &[new]].concat())
+    }
 }
 
 /// Runs a unit on a new thread, so that thread-local variables of the code under test do not survive into the

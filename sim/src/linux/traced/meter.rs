@@ -17,6 +17,10 @@ const MEMORY_INTERVAL: Duration = Duration::from_millis(20);
 /// Counting pages is slow. After this many counts, a program sees a new size only once in [`RECOUNT`] virtual nanoseconds.
 const FREE_COUNTS: u32 = 64;
 const RECOUNT: u64 = 250_000_000;
+/// After this many counts, a size that has been steady is trusted for as long again, up to [`MAX_TRUST`] nanoseconds, unless the
+/// mappings change. Redis asks ten times a second.
+const POLLING_COUNTS: u32 = 6;
+const MAX_TRUST: u64 = 2_000_000_000;
 const MEBIBYTE: u64 = 1 << 20;
 
 /// The last samples of a real process.
@@ -30,6 +34,9 @@ pub(super) struct Meter {
     resident: Cell<u64>,
     counts: Cell<u32>,
     counted_at: Cell<u64>,
+    /// The bytes of all mappings at that count, and the time of the last count with another result.
+    reserved: Cell<u64>,
+    changed_at: Cell<u64>,
 }
 
 /// Reads a real clock; zero if it is gone.
@@ -67,14 +74,24 @@ impl Meter {
     }
 
     /// Returns the size of the private pages that were written, in whole mebibytes. It follows from the run alone.
-    pub(super) fn resident(&self, tracee: &Tracee) -> u64 {
+    pub(super) fn resident(&self, tracee: &Tracee, reserved: u64) -> u64 {
         let now = with_world(|world| world.now);
-        if self.counts.get() < FREE_COUNTS || now >= self.counted_at.get() + RECOUNT {
+        let interval = match self.counted_at.get() - self.changed_at.get() {
+            steady @ RECOUNT.. if self.counts.get() >= POLLING_COUNTS && reserved == self.reserved.get() => {
+                steady.min(MAX_TRUST)
+            }
+            _ if self.counts.get() < FREE_COUNTS => 0,
+            _ => RECOUNT,
+        };
+        if now >= self.counted_at.get() + interval {
+            self.reserved.set(reserved);
             self.counts.update(|counts| counts.saturating_add(1));
             self.counted_at.set(now);
             // Unlike the counters in `status`, these are exact.
             let size = sizes(tracee, "smaps_rollup", &["Anonymous:", "Swap:"]).unwrap_or(MEBIBYTE);
-            self.resident.set(size.next_multiple_of(MEBIBYTE));
+            if self.resident.replace(size.next_multiple_of(MEBIBYTE)) != self.resident.get() {
+                self.changed_at.set(now);
+            }
         }
         self.resident.get()
     }
@@ -115,12 +132,17 @@ impl Thread {
                     "{node} used more than its {limit} MiB of memory after {now:.2?} of virtual time; its largest process, {program}, had {memory} MiB"
                 ));
             }
-            let total: Duration = all.iter().map(|it| it.processor_time).sum();
+            let earlier: Duration = accounts.loops.iter().map(|it| it.cost).sum();
+            let total = earlier + accounts.processor_time();
             let limit = accounts.time_limit.filter(|limit| total > *limit)?;
-            let Usage { node, program, processor_time, .. } = &all[0];
+            let Usage { node, program, processor_time, .. } = &accounts.report.usage[0];
+            let attempts = match earlier.is_zero() {
+                true => String::new(),
+                false => format!(", and earlier attempts {earlier:.1?} to find loops without system calls"),
+            };
             accounts.report.exceeded = Some(Resource::Time);
             Some(format!(
-                "{limit:?} of processor time took the run to {now:.2?} of virtual time; {program} on {node} used {processor_time:.1?} of them"
+                "{limit:?} of processor time took the run to {now:.2?} of virtual time; {program} on {node} used {processor_time:.1?} of them{attempts}"
             ))
         })
     }

@@ -98,6 +98,7 @@ impl Space {
         }
         if let Some(before) = loaded.replace(vectors.clone()) {
             self.tracee.get_vectors(&mut before.borrow_mut())?;
+            return self.tracee.replace_vectors(&before.borrow(), &vectors.borrow());
         }
         self.tracee.set_vectors(&vectors.borrow())
     }
@@ -317,7 +318,8 @@ impl Memory for Space {
     }
 
     fn sizes(&self) -> MemoryUse {
-        MemoryUse { reserved: self.layout.borrow().reserved(), resident: self.meter.resident(&self.tracee) }
+        let reserved = self.layout.borrow().reserved();
+        MemoryUse { reserved, resident: self.meter.resident(&self.tracee, reserved) }
     }
 
     fn describe(&self, file: &str) -> Option<Vec<u8>> {

@@ -99,7 +99,7 @@ impl Thread {
     fn known_loops(&self) -> Vec<u64> {
         with_world(|world| {
             let is_own = |it: &&EndlessLoop| {
-                (it.node, it.pid) == (self.process.node, self.process.pid) && it.since <= world.events
+                (it.node, it.pid) == (self.process.node.index(), self.process.pid) && it.since <= world.events
             };
             world.executables.loops.iter().filter(is_own).map(|it| it.address).collect()
         })
@@ -179,8 +179,14 @@ impl Thread {
     fn computes(&self, time: &str, address: Option<u64>) -> End {
         let Process { node, pid, .. } = *self.process;
         with_world(|world| {
-            world.executables.report.endless_loop =
-                address.map(|address| EndlessLoop { node, pid, since: world.events, address })
+            let cost = world.executables.processor_time();
+            world.executables.report.endless_loop = address.map(|address| EndlessLoop {
+                node: node.index(),
+                pid,
+                since: world.events,
+                address,
+                cost,
+            })
         });
         End::Computes(format!(
             "thread {} of {} has run for {time} without a system call",

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
+use stormglass_sim::process::EndlessLoop;
 
 use crate::run::start::Course;
 use crate::run::way::Attempt;
@@ -19,6 +20,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Request {
     pub(super) course: Course,
     pub(super) overrides: Overrides,
+    pub(super) loops: Vec<EndlessLoop>,
 }
 
 /// The answer to a request. The world then ends, unless it has a snapshot and the run was done.
@@ -26,6 +28,8 @@ pub(super) struct Request {
 pub(super) enum Answer {
     Done {
         attempt: Box<Attempt>,
+        /// If an endless loop has ended the run: the loops with which it starts again.
+        retry_with: Option<Vec<EndlessLoop>>,
         /// The processor time of the processes in the sender's snapshot, if it has one.
         held_time: Option<Duration>,
     },

@@ -61,7 +61,11 @@ impl Trunks {
         if self.0.len() == MAX_TRUNKS {
             return None;
         }
-        let request = Request { course: Course::of(story, unit), overrides: unit.overrides.clone() };
+        let request = Request {
+            course: Course::of(story, unit),
+            overrides: unit.overrides.clone(),
+            loops: unit.loops.clone(),
+        };
         let is_known = known.is_some();
         let mut trunk = known.and_then(|slot| slot.trunk);
         let mut answer = trunk.as_mut().map_or(Answer::Failed, |trunk| trunk.channel.ask(&request, &|| ()));
@@ -70,7 +74,7 @@ impl Trunks {
             trunk = Trunk::start(story, unit, request).ok();
             answer = trunk.as_mut().map_or(Answer::Failed, |trunk| trunk.channel.answer(&|| ()));
         }
-        let (Answer::Done { attempt, held_time }, Some(mut trunk)) = (answer, trunk) else {
+        let (Answer::Done { attempt, retry_with, held_time }, Some(mut trunk)) = (answer, trunk) else {
             self.0.insert(unit.story.clone(), Slot { key, trunk: None });
             return None;
         };
@@ -78,7 +82,7 @@ impl Trunks {
             trunk.held_time = held_time;
             self.0.insert(unit.story.clone(), Slot { key, trunk: Some(trunk) });
         }
-        Some(*attempt)
+        retry_with.map_or(Some(*attempt), |loops| self.run(story, &Unit { loops, ..unit.clone() }))
     }
 
     /// Returns the processor time of the processes that wait in the trunks.

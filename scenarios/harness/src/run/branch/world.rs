@@ -141,8 +141,8 @@ impl State {
             if !matches!(answer, Answer::Done { held_time: Some(_), .. }) {
                 end(below.take());
             }
-            if let Answer::Done { attempt, .. } = answer {
-                answer = Answer::Done { attempt, held_time };
+            if let Answer::Done { held_time: time, .. } = &mut answer {
+                *time = held_time;
             }
             self.above.send(&answer);
             self.reported = branch::with_usage(<[Usage]>::to_vec);
@@ -162,6 +162,7 @@ impl State {
         }
         self.above = above;
         self.depth += 1;
+        self.request.loops = branch::replace_later_loops(&self.request.loops);
         // The worker only watches its own time. If this fails, the campaign's limit on real time ends a branch that hangs.
         let seconds = self.timeout.map(|timeout| timeout.as_secs().saturating_mul(2).saturating_add(2));
         _ = setrlimit(Resource::Cpu, Rlimit { current: seconds, maximum: seconds });
@@ -173,12 +174,13 @@ impl State {
         let is_final = |ran: &Completed| {
             // These may be due to the memory that snapshots take.
             let is_doubtful = |oracle: &str| [OUT_OF_MEMORY, "refused"].contains(&oracle) && self.depth > 0;
-            ran.endless_loop.is_none()
-                && !ran.attempt.outcome.fall.as_ref().is_some_and(|violation| is_doubtful(&violation.oracle))
+            !ran.attempt.outcome.fall.as_ref().is_some_and(|violation| is_doubtful(&violation.oracle))
         };
-        let answer = ran.filter(is_final).map_or(Answer::Failed, |Completed { mut attempt, .. }| {
+        let answer = ran.filter(is_final).map_or(Answer::Failed, |ran| {
+            let retry_with = ran.retry_with(&self.request.loops);
+            let mut attempt = ran.attempt;
             attempt.costs.subtract(&self.reported);
-            Answer::Done { attempt: attempt.into(), held_time: None }
+            Answer::Done { attempt: attempt.into(), retry_with, held_time: None }
         });
         if !self.is_abandoned {
             self.above.send(&answer);

@@ -163,6 +163,17 @@ impl Tracee {
         unsafe { self.request(libc::PTRACE_SETREGSET as u64, XSTATE, content.as_mut_ptr() as u64) }
     }
 
+    /// Sets the vector registers of a process that has `present`. Linux takes those of x87 and SSE alone far more quickly.
+    pub(super) fn replace_vectors(&self, present: &[u8], vectors: &[u8]) -> Result<()> {
+        /// The bytes of these registers. The two lowest bits after them say whether they are in use.
+        const LEGACY: usize = 512;
+        if present[LEGACY] | 3 != vectors[LEGACY] | 3 || present[LEGACY + 1..] != vectors[LEGACY + 1..] {
+            return self.set_vectors(vectors);
+        }
+        // SAFETY: the request reads `LEGACY` bytes, and the comparison has shown that there are more.
+        unsafe { self.request(libc::PTRACE_SETFPREGS as u64, 0, vectors.as_ptr() as u64) }
+    }
+
     pub(super) fn breakpoints(&self) -> [u64; BREAKPOINTS] {
         self.breakpoints.get()
     }
