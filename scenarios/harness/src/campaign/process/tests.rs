@@ -9,6 +9,7 @@ use crate::outcome::Violation;
 fn witness(events: Vec<Event>) -> String {
     let child = Command::new("sh").args(["-c", "exit 3"]).spawn().unwrap();
     let mut worker = Worker {
+        costs: Default::default(),
         child,
         stdin: None,
         units: [1, 2].map(|seed| Unit::new("some/story", seed, None)).into(),
