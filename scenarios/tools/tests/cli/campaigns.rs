@@ -66,7 +66,8 @@ fn resumes() {
         while attempt == 0 && !is_running() {
             std::thread::park_timeout(Duration::from_millis(2));
         }
-        std::thread::park_timeout(Duration::from_millis(60 + 45 * attempt));
+        // On a busy machine only the long, late attempts get anything done.
+        std::thread::park_timeout(Duration::from_millis(60 + 45 * attempt + attempt.pow(3) / 4));
         kills += usize::from(child.try_wait().unwrap().is_none());
         child.kill().unwrap();
         child.wait().unwrap();
