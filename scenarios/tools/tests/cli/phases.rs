@@ -7,6 +7,7 @@ use crate::shell::call;
 pub(crate) const TESTS: &[Test] = &[
     ("phases::phases_run_in_their_order", phases_run_in_their_order),
     ("phases::a_node_that_is_never_ready_is_quoted", a_node_that_is_never_ready_is_quoted),
+    ("phases::scripts_find_the_tools_of_their_server", scripts_find_the_tools_of_their_server),
     ("phases::each_fault_reaches_the_program", each_fault_reaches_the_program),
     ("phases::commands_run_on_the_leader", commands_run_on_the_leader),
     (
@@ -76,6 +77,22 @@ fn phases_run_in_their_order() {
     ran.code(0)
         .stderr("last1: first 0 2026-01-31 run started init run started\n")
         .stderr("last2: second 0 2026-01-31 run started\n");
+}
+
+fn scripts_find_the_tools_of_their_server() {
+    let installation = tempfile::tempdir().unwrap();
+    let bin = installation.path().join("bin");
+    std::fs::create_dir(&bin).unwrap();
+    for name in ["server", "server-tool"] {
+        std::fs::copy("/bin/sh", bin.join(name)).unwrap();
+    }
+    let toml = format!(
+        "[[node]]\nname = 'db'\nrun = ['{}/server', '-c', 'sleep 999']\n\
+         setup = ['sh', 'c.sh', 'setup']\nstarted = ['sh', 'c.sh', 'started']",
+        bin.display()
+    );
+    let Some(ran) = run(&toml, "server-tool -c \"echo tool in $1\"") else { return };
+    ran.code(0).stderr("tool in setup").stderr("tool in started");
 }
 
 fn a_node_that_is_never_ready_is_quoted() {

@@ -1,7 +1,7 @@
 //! What the test and the starts of an executable share.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
@@ -145,10 +145,11 @@ impl Handle {
 
     /// Returns the environment, as `NAME=value`.
     pub(crate) fn environment(&self) -> Vec<OsString> {
+        // A script finds the tools that are installed next to any program of its node.
+        let mut known: BTreeSet<&Path> = SYSTEM_PATH.split(':').map(Path::new).collect();
+        let programs = [&self.path].into_iter().chain(&self.program.other_programs);
         let mut path = OsString::new();
-        if let Some(folder) =
-            self.path.parent().filter(|it| !SYSTEM_PATH.split(':').any(|known| *it == Path::new(known)))
-        {
+        for folder in programs.filter_map(|program| program.parent()).filter(|folder| known.insert(folder)) {
             path.extend([folder.as_os_str(), ":".as_ref()]);
         }
         path.push(SYSTEM_PATH);

@@ -56,6 +56,7 @@ impl World {
             program.container.clone_from(&host.program.container);
             program.options.environment.splice(..0, host.program.options.environment.iter().cloned());
         }
+        program.other_programs.push(host.path.clone());
         let job = Job { host, handle: self.handle_for(node, program) };
         if self.is_up(node) {
             job.host.jobs.borrow_mut().push(job.handle.clone());
