@@ -8,6 +8,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("phases::phases_run_in_their_order", phases_run_in_their_order),
     ("phases::a_node_that_is_never_ready_is_quoted", a_node_that_is_never_ready_is_quoted),
     ("phases::scripts_find_the_tools_of_their_server", scripts_find_the_tools_of_their_server),
+    ("phases::a_server_is_found_through_several_links", a_server_is_found_through_several_links),
     ("phases::each_fault_reaches_the_program", each_fault_reaches_the_program),
     ("phases::commands_run_on_the_leader", commands_run_on_the_leader),
     (
@@ -93,6 +94,19 @@ fn scripts_find_the_tools_of_their_server() {
     );
     let Some(ran) = run(&toml, "server-tool -c \"echo tool in $1\"") else { return };
     ran.code(0).stderr("tool in setup").stderr("tool in started");
+}
+
+fn a_server_is_found_through_several_links() {
+    let top = tempfile::tempdir().unwrap();
+    let at = |path| top.path().join(path);
+    std::fs::create_dir_all(at("store/v1/bin")).unwrap();
+    std::fs::create_dir(at("generation")).unwrap();
+    std::fs::copy("/bin/sh", at("store/v1/bin/server")).unwrap();
+    std::os::unix::fs::symlink("../store/v1", at("generation/db")).unwrap();
+    std::os::unix::fs::symlink(at("generation"), at("profile")).unwrap();
+    let toml = format!("[[node]]\nname = 'db'\nrun = ['{}', 'c.sh']", at("profile/db/bin/server").display());
+    let Some(ran) = run(&toml, "echo serving; sleep 999") else { return };
+    ran.code(0).stderr("db: serving");
 }
 
 fn a_node_that_is_never_ready_is_quoted() {

@@ -1,12 +1,12 @@
 //! The first directories of a node, and the files of its programs.
 
 use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
 use super::etc::HOME;
 use super::mounts::SHARED_MEMORY;
-use super::place::{Place, decode, encode, is_within};
+use super::place::{Place, decode, encode, is_within, parent};
 use super::{FileId, Files, Mapping, host, is_system, with_disk};
 use crate::linux::kernel::abi::{DirFd, Fd, Flags};
 use crate::linux::kernel::caller::Caller;
@@ -28,9 +28,31 @@ fn encoded(path: &Path) -> String {
     encode(path.as_os_str().as_bytes())
 }
 
-/// Returns some paths, and those to which they lead by symbolic links.
+/// Replaces the first symbolic link in a path by its target. Returns `None` if it has none.
+fn follow_first_link(path: &str) -> Option<String> {
+    let mut starts = path.match_indices('/').map(|(end, _)| &path[..end]).skip(1).chain([path]);
+    let (link, target) = starts.find_map(|start| Some((start, host::read_link(start).ok()?)))?;
+    let mut followed = PathBuf::from(parent(link));
+    for component in Path::new(&(target + &path[link.len()..])).components() {
+        match component {
+            Component::CurDir => {}
+            Component::ParentDir => _ = followed.pop(),
+            other => followed.push(other),
+        }
+    }
+    followed.into_os_string().into_string().ok()
+}
+
+/// Returns some paths, and all those through which their symbolic links lead.
 fn with_targets<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Vec<String> {
-    paths.into_iter().map(encoded).flat_map(|path| [host::canonical(&path), Some(path)]).flatten().collect()
+    /// As in Linux.
+    const MAX_LINKS: usize = 40;
+    let mut all = Vec::new();
+    for path in paths.into_iter().map(encoded) {
+        all.extend(host::canonical(&path));
+        all.extend(std::iter::successors(Some(path), |path| follow_first_link(path)).take(MAX_LINKS));
+    }
+    all
 }
 
 /// Returns the directory with the libraries and data of a program, or the program itself if it is not part of an installation.
