@@ -136,10 +136,16 @@ impl Tcp {
     fn take_port(&self, world: &mut WorldState, origin: Origin, options: &Options) -> Result<()> {
         let Origin { node, requested, .. } = origin;
         let claim = inet::claim(requested.ip(), options);
-        let port = world.claim_port(Protocol::Stream, node, requested.port(), &claim)?;
-        ensure(requested.port() == 0 || !world.has_connection_at(node, port, &claim), libc::EADDRINUSE)?;
-        self.hold(world, origin, port, claim);
-        Ok(())
+        // A port that Linux chooses has no connection either, so a program can close it and bind it again.
+        let attempts = if requested.port() == 0 { 1024 } else { 1 };
+        for _ in 0..attempts {
+            let port = world.claim_port(Protocol::Stream, node, requested.port(), &claim)?;
+            if !world.has_connection_at(node, port, &claim) {
+                self.hold(world, origin, port, claim);
+                return Ok(());
+            }
+        }
+        errno(libc::EADDRINUSE)
     }
 
     fn hold(&self, world: &mut WorldState, origin: Origin, port: u16, claim: Binding) {
