@@ -1,8 +1,8 @@
 //! Reduces a run of real servers, which takes seconds: there is time for some dozens of candidates.
 //!
-//! So the largest steps come first: what follows the violation, faults, clients and operations, and only then delays and the
-//! schedule. Without a fault a real program takes another course, in which the failure recurs only by chance. So a removal
-//! that does not keep the failure is tried again with other delays: a *continuation*.
+//! So the largest steps come first: what follows the violation, faults, clients and operations, and only then preemptions,
+//! delays and the schedule. Without a fault a real program takes another course, in which the failure recurs only by chance.
+//! So a removal that does not keep the failure is tried again with other delays: a *continuation*.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -57,6 +57,7 @@ pub(super) fn search(
         progress,
     )?;
     let environment_finished = !search.candidates.is_exhausted();
+    search.remove_stalls()?;
     search.calm_together(|decision| decision.decision_kind() == Some(DecisionKind::Latency))?;
     search.calm_together(|decision| Part::of(&decision.stream) == Part::Schedule)?;
     // Without faults the failure is a race, and these decisions are its cause.
@@ -72,7 +73,7 @@ pub(super) fn search(
 
 impl Search<'_> {
     /// Returns the decisions of the current run that are wanted and not calm.
-    fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
+    pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
         self.decisions.iter().filter(|it| it.value != it.calm && is_wanted(it)).cloned().collect()
     }
 

@@ -24,6 +24,7 @@ mod costly;
 mod ddmin;
 mod part;
 mod shorter_run;
+mod stalls;
 #[cfg(test)]
 mod tests;
 
@@ -119,6 +120,9 @@ fn search(
     let before = Size::of(&search.decisions);
     search.keep_rhythms()?;
     let original = search.redraw_point();
+    if before.faults() == 0 {
+        search.remove_stalls()?;
+    }
     search.calm_all_streams()?;
     if without_redraws {
         search.find_without_switches()?;
@@ -333,7 +337,7 @@ impl<'a> Search<'a> {
 
     /// Returns whether the overrides calm every decision of a stream.
     fn is_calm(&self, stream: &str) -> bool {
-        self.overrides.calm_streams.contains(stream) && !self.overrides.points.contains_key(stream)
+        self.overrides.calms(stream) && !self.overrides.points.contains_key(stream)
     }
 
     /// Calms single decisions of a part, as many as possible.

@@ -82,6 +82,11 @@ pub(super) fn is_fault(decision: &Decision) -> bool {
     Size::of(std::slice::from_ref(decision)).faults() > 0
 }
 
+/// Returns whether a decision is about the preemption of a thread.
+pub(super) fn is_switch(decision: &Decision) -> bool {
+    matches!(RandomStream::from(decision.stream.as_str()), RandomStream::Switches(_))
+}
+
 /// Returns the overrides of a run without the faults among these decisions.
 pub(crate) fn without_faults(overrides: &Overrides, decisions: &[Decision]) -> Overrides {
     let mut calmer = overrides.clone();

@@ -7,10 +7,9 @@
 
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
-use super::part::{Part, Size, is_independent};
+use super::part::{Part, Size, is_independent, is_switch};
 use super::{SHARE, Search};
 use crate::support::error::CommandError;
-use crate::support::streams::RandomStream;
 
 /// Up to this number of decisions, they are calmed one by one.
 pub(super) const MAX_SINGLE_DECISIONS: usize = 200;
@@ -60,13 +59,11 @@ impl Search<'_> {
     /// preemption moves the later faults to other operations, so it seems necessary although it is not.
     pub(super) fn find_without_switches(&mut self) -> Result<(), CommandError> {
         let mut point = self.redraw_point();
-        let is_switch =
-            |decision: &&Decision| matches!(RandomStream::from(&*decision.stream), RandomStream::Switches(_));
-        let mut switches = self.decisions.iter().filter(is_switch);
+        let mut switches = self.decisions.iter().filter(|it| is_switch(it));
         if Size::of(&self.decisions).faults() == 0 || !switches.any(|it| it.value != it.calm) {
             return Ok(());
         }
-        for decision in self.decisions.iter().filter(is_switch) {
+        for decision in self.decisions.iter().filter(|it| is_switch(it)) {
             point.base.points.remove(&decision.stream);
             point.base.calm(decision.stream.clone());
         }

@@ -49,7 +49,7 @@ struct Watched {
 
 impl Watched {
     fn new(name: Rc<str>, overrides: &Overrides) -> Box<Watched> {
-        let calm = overrides.calm_streams.contains(&*name);
+        let calm = overrides.calms(&name);
         let points = overrides.points.get(&*name).cloned().unwrap_or_default();
         Box::new(Watched { name, calm, points })
     }
@@ -143,10 +143,12 @@ impl Chance {
         let Some(&Redraw { salt, .. }) = self.overrides.redraws.get(self.redrawn) else { return };
         self.redrawn += 1;
         let points = std::mem::take(&mut self.overrides.points);
-        self.overrides.calm_streams.retain(|stream| !points.contains_key(stream));
+        self.overrides
+            .calm_streams
+            .retain(|stream| !points.contains_key(stream) && stream != Overrides::SWITCHES);
         for watched in self.sources.iter_mut().filter_map(|source| source.watched.as_mut()) {
             watched.points.clear();
-            watched.calm &= !points.contains_key(&*watched.name);
+            watched.calm = self.overrides.calms(&watched.name);
         }
         self.add_salt(&root(salt, b"stormglass redraw\x01"));
     }

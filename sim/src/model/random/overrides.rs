@@ -41,7 +41,7 @@ impl Decision {
 /// overrides.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Overrides {
-    /// Streams in which every decision takes its calm value.
+    /// Streams in which every decision takes its calm value. `switches` stands for all streams of preemptions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub calm_streams: BTreeSet<String>,
     /// Single decisions, by stream and index. They take precedence over `calm_streams`.
@@ -65,6 +65,17 @@ pub struct Redraw {
 }
 
 impl Overrides {
+    /// The name for all streams of preemptions.
+    #[doc(hidden)]
+    pub const SWITCHES: &str = "switches";
+
+    /// Returns whether the decisions of a stream are calm unless they are set.
+    #[doc(hidden)]
+    pub fn calms(&self, stream: &str) -> bool {
+        let group = stream.split('/').next().filter(|group| *group == Overrides::SWITCHES);
+        group.into_iter().chain([stream]).any(|name| self.calm_streams.contains(name))
+    }
+
     /// Returns whether nothing is overridden.
     pub fn is_empty(&self) -> bool {
         self.calm_streams.is_empty() && self.points.is_empty() && self.redraws.is_empty()

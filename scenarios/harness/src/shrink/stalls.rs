@@ -1,0 +1,48 @@
+//! Removes the stalls of executables.
+//!
+//! Each place in a program has its own stream. Without one stall a run reaches other places, which would draw new ones. So
+//! all of these streams are calmed at once, and a candidate lists its stalls.
+
+use stormglass_sim::chance::{Decision, Overrides};
+
+use super::part::{Part, is_switch};
+use super::{Search, ddmin};
+use crate::support::error::CommandError;
+
+impl Search<'_> {
+    pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {
+        // Only executables draw a speed. A linked process has one stream for all its preemptions.
+        let has_executables = self.decisions.iter().any(|it| it.stream.starts_with("speed/"));
+        let mut stalls = self.select(is_switch);
+        if !has_executables || stalls.is_empty() || !self.overrides.redraws.is_empty() {
+            return Ok(());
+        }
+        let mut base = self.overrides.clone();
+        base.points.retain(|stream, _| !stream.starts_with("switches/"));
+        base.calm(Overrides::SWITCHES);
+        // A calm schedule does not change with each stall that is removed.
+        let mut steady = base.clone();
+        for decision in self.select(|it| Part::of(&it.stream) == Part::Schedule) {
+            steady.points.remove(&decision.stream);
+            steady.calm(decision.stream);
+        }
+        let bases = [steady, base];
+        let Some(found) = self.candidates.first(2, &|nth| with(&bases[nth], &stalls))? else { return Ok(()) };
+        // The shortest are removed first.
+        stalls.sort_by_key(|stall| stall.value);
+        let mut first = |count, kept: &dyn Fn(usize) -> Vec<Decision>| {
+            self.candidates.first(count, &|nth| with(&bases[found], &kept(nth)))
+        };
+        let kept = ddmin::ddmin(stalls, &mut first, &mut ddmin::all_present)?;
+        self.overrides = with(&bases[found], &kept);
+        self.refresh()
+    }
+}
+
+fn with(base: &Overrides, stalls: &[Decision]) -> Overrides {
+    let mut overrides = base.clone();
+    for stall in stalls {
+        overrides.set(stall.stream.clone(), stall.index, stall.value);
+    }
+    overrides
+}
