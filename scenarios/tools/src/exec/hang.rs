@@ -65,8 +65,7 @@ impl Watch {
                 return Hang::Deadlock;
             }
             if world.now() >= self.last_output.get() + SILENCE {
-                let mut threads = world.threads_of(node);
-                threads.retain(|thread| thread.name == "VM Thread");
+                let threads = suspect_jvms(world.threads_of(node));
                 if self
                     .ask(world, node, &threads, &[SIGQUIT])
                     .await
@@ -100,13 +99,31 @@ impl Watch {
                 format!("it still runs after {} (--deadline gives more time)", span(world.now())),
             ),
         };
-        text += &self.recent.text("host");
+        let recent = self.recent.text("host");
         let threads = world.threads_of(node);
         let answer = self.ask(world, node, &threads, &[SIGQUIT, SIGABRT]).await;
-        let stacks = guard::suspend(|| stacks(&threads));
+        let is_explained = answer.first().is_some_and(|line| line.contains(JAVA_DEADLOCK));
+        let stacks = if is_explained { Vec::new() } else { guard::suspend(|| stacks(&threads)) };
+        if !is_explained {
+            text += &recent;
+        }
         text.extend(answer.iter().take(SHOWN_LINES).chain(&stacks).map(|line| format!("\n| {line}")));
         Violation::new(oracle, "the program ends", text)
     }
+}
+
+/// Returns one thread of each JVM that may be asked for its deadlocks. The answer would spoil an output that a test reads.
+/// So a JVM other than the first process is asked only if several of its threads wait for monitors.
+fn suspect_jvms(threads: Vec<ThreadState>) -> Vec<ThreadState> {
+    let first = threads.iter().map(|thread| thread.pid).min();
+    let (mut jvms, others): (Vec<_>, Vec<_>) = threads.into_iter().partition(|it| it.name == "VM Thread");
+    let is_blocked = |thread| {
+        let frames = guard::suspend(|| stack::frames(thread));
+        frames.iter().any(|frame| frame.to_string().starts_with("ObjectMonitor::enter"))
+    };
+    let blocked = |pid| others.iter().filter(|it| it.pid == pid && is_blocked(*it)).count();
+    jvms.retain(|jvm| Some(jvm.pid) == first || blocked(jvm.pid) > 1);
+    jvms
 }
 
 /// Returns the lines of the stacks. Threads at the same place share theirs.
