@@ -15,7 +15,7 @@ from pathlib import Path
 
 PR_SET_CHILD_SUBREAPER = 36
 # A native run that takes this many seconds is in a deadlock.
-HANG = 3
+HANG = 30
 COMPILERS = {
     ".c": ["gcc", "-g", "-O1", "-pthread"],
     ".cpp": ["g++", "-g", "-O1", "-pthread"],

@@ -17,6 +17,11 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     ("flaky::a_deadlock_has_the_stacks", a_deadlock_has_the_stacks),
     ("flaky::time_varies_within_its_bound", time_varies_within_its_bound),
+    ("flaky::a_timer_is_late_after_a_long_start", a_timer_is_late_after_a_long_start),
+    ("flaky::a_free_port_can_be_bound_again", a_free_port_can_be_bound_again),
+    ("flaky::naps_are_no_rest", naps_are_no_rest),
+    ("flaky::a_trace_changes_no_run", a_trace_changes_no_run),
+    ("flaky::a_story_is_reduced_to_its_preemptions", a_story_is_reduced_to_its_preemptions),
     ("flaky::each_test_has_its_rate_and_finding", each_test_has_its_rate_and_finding),
     ("flaky::input_arrives_and_files_are_kept", input_arrives_and_files_are_kept),
     ("flaky::cargo_builds_once_on_this_machine", cargo_builds_once_on_this_machine),
@@ -24,22 +29,25 @@ pub(crate) const TESTS: &[Test] = &[
     ("flaky::procfs_has_mappings_traffic_and_init", procfs_has_mappings_traffic_and_init),
 ];
 
-fn compiled() -> Option<TempDir> {
+const RACES: &str = include_str!("flaky.c");
+const TIMING: &str = include_str!("timing.c");
+
+fn compiled(source: &str) -> Option<TempDir> {
     let folder = story("", "")?;
-    fs::write(folder.path().join("flaky.c"), include_str!("flaky.c")).unwrap();
+    fs::write(folder.path().join("flaky.c"), source).unwrap();
     finish(Command::new("cc").args(["-g", "-pthread", "flaky.c"]).current_dir(&folder)).code(0);
     Some(folder)
 }
 
 fn a_race_within_an_instruction_is_reduced_to_its_line() {
-    let Some(folder) = compiled() else { return };
+    let Some(folder) = compiled(RACES) else { return };
     let folder = folder.path();
     call(folder, "exec --from 1 --seeds 50 -- ./a.out atomic").code(0);
     call(folder, "exec --from 1 --seeds 20 --processors 1 -- ./a.out plain").code(0);
     assert!(!folder.join("findings").exists());
     let found = call(folder, "exec --from 1 --shrink-time 5m -- ./a.out plain")
         .code(1)
-        .stdout(" in work (flaky.c:14)");
+        .stdout("uses the same memory in work (flaky.c:14)");
     let finding = found.out.lines().find_map(|line| line.strip_prefix("  replay:  rough replay ")).unwrap();
     call(folder, &format!("replay {finding}")).code(1).stdout("is preempted for");
     assert!(
@@ -48,7 +56,7 @@ fn a_race_within_an_instruction_is_reduced_to_its_line() {
 }
 
 fn a_deadlock_has_the_stacks() {
-    let Some(folder) = compiled() else { return };
+    let Some(folder) = compiled(RACES) else { return };
     let found = call(folder.path(), "exec --from 1 --shrink-time 0 -- ./a.out deadlock")
         .code(2)
         .stdout("DEADLOCK after");
@@ -56,13 +64,53 @@ fn a_deadlock_has_the_stacks() {
 }
 
 fn time_varies_within_its_bound() {
-    let Some(folder) = compiled() else { return };
+    let Some(folder) = compiled(RACES) else { return };
     let folder = folder.path();
     call(folder, "exec --from 1 --shrink-time 5m -- ./a.out slow").code(1).stdout("it needs a long stall");
     call(folder, "exec --from 1 --seeds 50 --max-stall 1ms -- ./a.out slow").code(0);
     call(folder, "exec --from 1 --shrink-time 0 --max-stall 0 -- ./a.out midnight")
         .code(1)
         .stdout("--max-stall=0s");
+}
+
+fn a_timer_is_late_after_a_long_start() {
+    let Some(folder) = compiled(TIMING) else { return };
+    call(folder.path(), "exec --from 1 --seeds 50 --shrink-time 0 -- ./a.out timer").code(1);
+}
+
+fn a_free_port_can_be_bound_again() {
+    let Some(folder) = compiled(include_str!("ports.c")) else { return };
+    call(folder.path(), "exec --seed 1 -- ./a.out").code(0);
+}
+
+fn naps_are_no_rest() {
+    let Some(folder) = compiled(TIMING) else { return };
+    call(folder.path(), "exec --seed 1 --processors 1 --max-stall 0 -- ./a.out busy").code(0);
+}
+
+fn a_trace_changes_no_run() {
+    let Some(folder) = compiled(RACES) else { return };
+    fs::create_dir(folder.path().join("findings")).unwrap();
+    for seed in 1..=6 {
+        let run = |option| {
+            call(folder.path(), &format!("exec --seed {seed} {option}-- ./a.out atomic")).stderr("digest").err
+        };
+        assert_eq!(run("--trace findings/t.jsonl "), run(""));
+    }
+}
+
+fn a_story_is_reduced_to_its_preemptions() {
+    let Some(folder) = compiled(RACES) else { return };
+    let folder = folder.path();
+    fs::write(folder.join("s.toml"), "[[client]]\nname = 'c'\nrun = ['./a.out', 'plain']\nprocessors = 2")
+        .unwrap();
+    let fails = |seed: &u32| call(folder, &format!("run s.toml --seed {seed}")).out.contains("exit code 1");
+    let seed = (1..100).find(fails).unwrap();
+    let shrunk = call(folder, &format!("shrink s.toml:{seed} --json -o min.json --budget 100")).code(1);
+    let report = serde_json::from_str::<Value>(&shrunk.out).unwrap();
+    let after = report["after"].as_str().unwrap();
+    assert!(after.contains("one preemption") || after.contains("two preemptions"), "{report}");
+    call(folder, "replay min.json").code(1).stdout("work (flaky.c:14)");
 }
 
 fn each_test_has_its_rate_and_finding() {

@@ -34,6 +34,11 @@ const HAND_OVERS: u64 = 128;
 const DOUBLINGS: u64 = 11;
 /// The nanoseconds of rest that make up for one hand-over.
 const REST: u64 = 20_000;
+/// The nanoseconds of a gap that are no rest. Schedulers sleep this briefly while they have work.
+const GAP: u64 = 100_000;
+/// Other calls and readings of the clock become slower with hand-overs, but this many doublings later. Otherwise the thread
+/// that runs would do the work of those that wake up slowly.
+const LAG: u64 = 2;
 /// The bytes from which a transfer counts as I/O.
 const BULK: i64 = 512;
 /// A thread in an [endless loop](crate::process::EndlessLoop) pauses after this many rounds.
@@ -75,14 +80,19 @@ impl Load {
     /// Counts the time since a thread has last run.
     fn note_rest(&self, now: u64) {
         let rested = now.saturating_sub(self.busy_until.replace(self.busy_until.get().max(now)));
-        self.hand_overs.update(|count| count.saturating_sub(rested / REST));
+        self.hand_overs.update(|count| count.saturating_sub(rested.saturating_sub(GAP) / REST));
+    }
+
+    /// Returns how often the time of all calls and readings is doubled.
+    fn doublings(&self) -> u64 {
+        (self.hand_overs.get() / HAND_OVERS).saturating_sub(LAG)
     }
 }
 
 impl Pace {
     /// Returns the nanoseconds of a reading of the clock.
-    pub(super) fn tick(&self) -> u64 {
-        (clock::TICK << self.refills.min(16)).min(clock::MAX_TICK)
+    pub(super) fn tick(&self, load: &Load) -> u64 {
+        (clock::TICK << load.doublings().max(self.refills.min(16).into())).min(clock::MAX_TICK)
     }
 
     /// Counts a round of an endless loop, and returns whether a pause is due.
@@ -117,6 +127,14 @@ fn is_fruitless(call: Call, result: &Result) -> bool {
     }
 }
 
+fn has_timed_out(call: Call, result: &Result) -> bool {
+    use libc::*;
+    let sleeps = [SYS_nanosleep, SYS_clock_nanosleep, SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6];
+    *result == errno(ETIMEDOUT)
+        || is_fruitless(call, result)
+        || sleeps.contains(&call.number) && *result == Ok(0)
+}
+
 impl Thread {
     /// Notes that a system call has returned. Returns whether it has waited.
     pub(super) fn note_call(&mut self, call: Call, result: &Result) -> bool {
@@ -124,6 +142,7 @@ impl Thread {
         let (pace, hand_overs) = (&mut self.pace, &self.machine.load.hand_overs);
         let has_waited = std::mem::replace(&mut pace.waits, self.kernel.waits.get()) != pace.waits;
         if has_waited {
+            self.preemption.has_timed_out = has_timed_out(call, result);
             pace.without_wait = 0;
         }
         pace.repeats = if !has_waited && is_fruitless(call, result) { pace.repeats + 1 } else { 0 };
@@ -151,14 +170,16 @@ impl Thread {
         pace.without_wait += 1;
         load.paid_until.update(|until| until.max(now) + SUSTAINED);
         let slowdown = self.machine.stalls.as_ref().map_or(1, |stalls| stalls.slowdown);
-        pace.owed += CALL * slowdown.max(1 << (pace.without_wait / POLLING).min(DOUBLINGS));
+        pace.owed +=
+            CALL * slowdown.max(1 << (pace.without_wait / POLLING).clamp(load.doublings(), DOUBLINGS));
         pace.calls_left = pace.calls_left.checked_sub(1).unwrap_or_else(|| rand::below(MAX_CALLS));
         let due = pace.owed.max((load.paid_until.get() - now).saturating_sub(BURST * SUSTAINED));
         let lead = self.machine.clock.lead();
         if pace.calls_left == 0 || due > MAX_TURN || lead > MAX_LEAD {
             (pace.calls_left, pace.owed) = (0, 0);
-            load.busy_until.update(|until| until.max(now + due));
-            self.compute(Duration::from_nanos(due).max(lead)).await;
+            let time = due.max(lead.as_nanos() as u64);
+            load.busy_until.update(|until| until.max(now + time));
+            self.compute(Duration::from_nanos(time)).await;
         }
     }
 

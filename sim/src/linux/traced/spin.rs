@@ -58,6 +58,7 @@ pub(super) fn run(
             None => {}
         }
     }
+    let mut stack = 0;
     for ticks in 1..(LIMIT.as_millis() / TICK.as_millis()) as usize {
         let stop = tracee.run()?;
         if stop != Stop::Tick {
@@ -66,10 +67,14 @@ pub(super) fn run(
         if let Some(excess) = measure() {
             return Ok(Halt::Exceeds(excess));
         }
+        // A thread whose stack pointer moves probably computes. The last search is complete in any case.
+        let has_moved = std::mem::replace(&mut stack, tracee.registers()?.rsp) != stack;
+        let most = ticks * STEPS_PER_TICK;
+        let count = if has_moved && most <= MAX_STEPS { most / 8 } else { most };
         // The first tick may come at once.
         if ticks > 1
             && ticks.is_power_of_two()
-            && let Some(halt) = search(tracee, (ticks * STEPS_PER_TICK).max(2 * last_loop).min(MAX_STEPS))?
+            && let Some(halt) = search(tracee, count.max(2 * last_loop).min(MAX_STEPS))?
         {
             return Ok(halt);
         }

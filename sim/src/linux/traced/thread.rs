@@ -121,7 +121,8 @@ impl Thread {
             0 => spin::run(&space.tracee, self.pace.last_loop, is_parked, || self.measure()),
             _ => spin::walk(&space.tracee, steps),
         };
-        let halt = machine.clock.during(page, self.pace.tick(), run)?;
+        let run = || self.past_tracepoints(is_parked || steps > 0 || !loops.is_empty(), run);
+        let halt = machine.clock.during(page, self.pace.tick(&machine.load), run)?;
         self.registers = space.tracee.registers()?;
         self.kernel.inspection.registers.set(words(self.registers));
         machine.cores.record_stop(self.kernel.tid, || Stopped {

@@ -45,8 +45,8 @@ pub(super) fn sets_frame(instruction: &Instruction) -> bool {
         && instruction.op1_register() == Register::RSP
 }
 
-/// Returns the addresses that an [`Access::Update`] changes.
-pub(super) fn updated(instruction: &Instruction, mut registers: Registers) -> Option<std::ops::Range<u64>> {
+/// Returns the addresses of an operand in memory. Their number is exact for an [`Access::Update`].
+pub(super) fn operand(instruction: &Instruction, mut registers: Registers) -> Option<std::ops::Range<u64>> {
     let mut value = |register: Register| match register {
         // The displacement includes `rip`.
         Register::None | Register::RIP => Some(0),

@@ -8,7 +8,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::ffi::c_int;
 use std::fs::File;
-use std::ops::Range;
+use std::ops::{Range, RangeBounds};
 use std::os::fd::BorrowedFd;
 use std::os::unix::fs::MetadataExt;
 use std::rc::{Rc, Weak};
@@ -35,8 +35,8 @@ struct Region {
     addresses: Range<u64>,
     offset: u64,
     file: Rc<CodeFile>,
-    /// Whether its first breakpoints were set.
-    is_seeded: bool,
+    /// The key from which its first breakpoints were drawn. Each seed that branches from a shared start has another.
+    seeded_with: Option<u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -54,6 +54,8 @@ pub(crate) struct Code {
     /// The executable memory without a file: the end of each range, by its start.
     generated: BTreeMap<u64, u64>,
     breakpoints: BTreeMap<u64, Breakpoint>,
+    /// The bytes that [tracepoints](super::tracepoints) have replaced. None is at a breakpoint.
+    tracepoints: BTreeMap<u64, u8>,
     /// The addresses at which threads have stopped, for each owner.
     reached: [Vec<u64>; 2],
     pub(super) shares_memory: bool,
@@ -115,7 +117,7 @@ impl Code {
                 addresses,
                 offset,
                 file: CodeFile::open(fd as c_int)?,
-                is_seeded: false,
+                seeded_with: None,
             });
         }
         Ok(())
@@ -135,6 +137,7 @@ impl Code {
         while let Some((&address, _)) = self.breakpoints.range(range.clone()).next() {
             self.remove(tracee, address);
         }
+        self.remove_tracepoints(tracee, range.clone());
     }
 
     pub(super) fn mappings(&self) -> Vec<MappedCode> {
@@ -171,14 +174,45 @@ impl Code {
         if let Some(address) = address.filter(|address| !self.has_breakpoint(*address))
             && let Ok(replaced) = tracee.patch(address, INT3)
         {
+            let replaced = self.tracepoints.remove(&address).unwrap_or(replaced);
             self.breakpoints.insert(address, Breakpoint { replaced, owner });
         }
     }
 
     /// Removes the breakpoint at an address, if there is one.
     pub(super) fn remove(&mut self, tracee: &Tracee, address: u64) -> Option<Owner> {
+        self.remove_tracepoints(tracee, address..=address);
         let Breakpoint { replaced, owner } = self.breakpoints.remove(&address)?;
         tracee.patch(address, replaced).ok().map(|_| owner)
+    }
+
+    /// Sets tracepoints at the program's `count` sites around an address. For one in a runtime it takes the last sites, since
+    /// Go links the tested package last.
+    pub(super) fn insert_tracepoints(&mut self, tracee: &Tracee, address: u64, count: usize) {
+        let is_own = |region: &&Region| !region.sites().is_runtime;
+        let region = self.region(address).filter(is_own).or(self.regions.first().filter(is_own));
+        let Some(region) = region.cloned() else { return };
+        let sites = region.sites().owned_by(Owner::Program).all.iter();
+        let sites = Vec::from_iter(sites.filter_map(|site| region.address_of(*site)));
+        let end = sites.binary_search(&address).map_or(sites.len(), |index| count.max(index + count / 2));
+        for &site in sites.iter().take(end).rev().take(count) {
+            if !self.has_breakpoint(site) && !self.tracepoints.contains_key(&site) {
+                self.tracepoints.extend(tracee.patch(site, INT3).map(|replaced| (site, replaced)));
+            }
+        }
+    }
+
+    pub(super) fn has_tracepoints(&self) -> bool {
+        !self.tracepoints.is_empty()
+    }
+
+    /// Returns whether there were any.
+    pub(super) fn remove_tracepoints(&mut self, tracee: &Tracee, range: impl RangeBounds<u64>) -> bool {
+        let before = self.tracepoints.len();
+        for (address, replaced) in self.tracepoints.extract_if(range, |_, _| true) {
+            _ = tracee.patch(address, replaced);
+        }
+        self.tracepoints.len() < before
     }
 
     pub(super) fn note_reached(&mut self, address: u64, owner: Owner) {
@@ -187,8 +221,8 @@ impl Code {
 
     /// Sets the first breakpoints in new code: up to `count` in the program's own, and fewer elsewhere.
     pub(super) fn seed(&mut self, tracee: &Tracee, key: u64, count: usize) {
-        while let Some(index) = self.regions.iter().position(|region| !region.is_seeded) {
-            self.regions[index].is_seeded = true;
+        while let Some(index) = self.regions.iter().position(|region| region.seeded_with != Some(key)) {
+            self.regions[index].seeded_with = Some(key);
             let region = self.regions[index].clone();
             let mut dice = Dice::new(key ^ region.addresses.start);
             let own = if index == 0 || region.sites().is_runtime { count } else { count / 8 };

@@ -1,7 +1,8 @@
 //! The preemption of unmodified programs.
 //!
 //! [`sites`] finds the instructions of a file that may [`access`] shared memory, [`code`] sets breakpoints at some, and
-//! [`stalls`] decides what happens to a thread there and at its system calls. [`stacks`] tells the test where threads are.
+//! [`stalls`] decides what happens to a thread there and at its system calls. [`stacks`] and [`tracepoints`] tell
+//! the test where threads are.
 //!
 //! Generated code has no sites. A thread gets there by a hardware breakpoint at a return address, and then *walks*: it makes
 //! a random number of single steps.
@@ -11,11 +12,13 @@ mod code;
 mod sites;
 mod stacks;
 mod stalls;
+mod tracepoints;
 
 pub(super) use code::Code;
-pub(super) use stacks::Sightings;
 pub(super) use stalls::Stalls;
+pub(super) use tracepoints::Sightings;
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use iced_x86::Instruction;
@@ -39,11 +42,16 @@ const AT_START: usize = 32;
 const FIRST_STEPS: u64 = 768;
 /// The bytes of a stack that are searched for a return into generated code.
 const SEARCHED_STACK: usize = 4096;
+/// The nanoseconds below which a sleep is probably the polling of a runtime.
+const SHORTEST_TIMER: u64 = 500_000;
 
 /// What a thread keeps for its preemption.
 #[derive(Default)]
 pub(super) struct Preemption {
     calls: u64,
+    /// When its last call began, and whether a timer has ended it.
+    called_at: Cell<u64>,
+    pub(super) has_timed_out: bool,
     /// Its steps in generated code.
     walked: u64,
     /// The single steps that it makes when it continues.
@@ -81,6 +89,7 @@ impl Thread {
     /// Perhaps stalls before a system call.
     pub(super) async fn before_call(&self, number: i64) {
         self.visit_call(Place::Call { tid: self.kernel.tid, number }).await;
+        self.preemption.called_at.set(self.machine.now());
     }
 
     /// Perhaps stalls a thread that has become ready in a system call, as if it had to wait for a processor.
@@ -92,8 +101,11 @@ impl Thread {
         let Some(stalls) = &self.machine.stalls else { return };
         // While a new program still has the old descriptors, its parent must have the time to start another one.
         let must_last = matches!(place, Place::WakeUp { number: libc::SYS_execve, .. });
-        let visit = stalls.visit(place, self.interest(matches!(place, Place::WakeUp { .. }), must_last));
-        self.trace_continuation();
+        let wakes = matches!(place, Place::WakeUp { .. });
+        let has_slept = self.machine.now() >= self.preemption.called_at.get() + SHORTEST_TIMER;
+        let is_timer = wakes && has_slept && self.preemption.has_timed_out;
+        let visit = stalls.visit(place, Interest { is_timer, ..self.interest(wakes, must_last) });
+        self.trace_other_side(self.registers);
         if let Some(time) = visit.stall {
             self.stall(time, place).await;
         }
@@ -180,25 +192,26 @@ impl Thread {
 
     fn interest(&self, is_high: bool, must_last: bool) -> Interest {
         // The rival of an interpreter's thread waits for the lock.
-        Interest { is_high, must_last, has_rival: must_last || self.has_rival() }
+        Interest { is_high, must_last, has_rival: must_last || self.has_rival(), is_timer: false }
     }
 
-    fn next_instruction(&self) -> Option<Instruction> {
-        let code = self.space.readable(self.registers.rip, decoder::LONGEST);
-        decoder::instructions(&code, self.registers.rip).next()
+    fn instruction_at(&self, address: u64) -> Option<Instruction> {
+        let code = self.space.readable(address, decoder::LONGEST);
+        decoder::instructions(&code, address).next()
     }
 
     /// Perhaps stalls before the next instruction. An [`Access::Update`] is split: it loads before the stall and stores after it.
     async fn visit_instruction(&mut self, interest: Interest) -> Result<Option<Visit>> {
         let place = Place::Instruction { pid: self.process.pid, address: self.registers.rip };
         let Some(visit) = self.parallel_stalls().map(|it| it.visit(place, interest)) else { return Ok(None) };
-        self.trace_continuation();
+        self.trace_other_side(self.registers);
         let Some(time) = visit.stall else { return Ok(Some(visit)) };
         // On one processor an instruction is indivisible.
         let is_pinned = self.caller(&*self.space).affinity(&self.kernel).is_power_of_two();
-        let update =
-            self.next_instruction().filter(|it| !is_pinned && Access::of(it, false) == Some(Access::Update));
-        let target = update.and_then(|it| access::updated(&it, self.registers)).unwrap_or_default();
+        let update = self
+            .instruction_at(self.registers.rip)
+            .filter(|it| !is_pinned && Access::of(it, false) == Some(Access::Update));
+        let target = update.and_then(|it| access::operand(&it, self.registers)).unwrap_or_default();
         let loaded = self.space.readable(target.start, (target.end - target.start) as usize);
         let barriers = self.space.code.borrow().barriers;
         self.stall(time, place).await;
@@ -206,7 +219,7 @@ impl Thread {
         // The instruction runs on the value that it would have loaded. A `membarrier` would have waited for its end.
         if !loaded.is_empty()
             && self.space.code.borrow().barriers == barriers
-            && self.next_instruction() == update
+            && self.instruction_at(self.registers.rip) == update
             && self.space.tracee.write(target.start, &loaded).is_ok()
         {
             self.step()?;

@@ -52,6 +52,8 @@ pub(super) struct Interest {
     pub(super) has_rival: bool,
     /// Whether the stall must take [`LASTING`].
     pub(super) must_last: bool,
+    /// Whether a sleep or a timeout has just ended.
+    pub(super) is_timer: bool,
 }
 
 /// One arrival at a place.
@@ -77,6 +79,8 @@ pub(super) struct Policy {
     short_bits: u32,
     /// One in this many first wake-ups has a long stall.
     long_one_in: Option<u64>,
+    /// Whether only timers have long stalls. There are so few that other places would leave them no credit.
+    only_timers: bool,
 }
 
 /// The time that stalls may take. It grows back as time passes.
@@ -123,13 +127,17 @@ impl Credit {
 impl Policy {
     fn new(key: u64) -> Policy {
         let mut dice = Dice::new(key);
+        let load = dice.below(8);
+        let only_timers = load < 2;
         Policy {
             key,
+            only_timers,
             breakpoints: 256 << dice.below(4),
             more_one_in: 2 << dice.below(4),
             short_one_in: 2 << dice.below(3),
             short_bits: 18 + dice.below(5) as u32,
-            long_one_in: (dice.below(2) == 0).then(|| 4 << dice.below(6)),
+            long_one_in: (load < 5)
+                .then(|| if only_timers { 2 << dice.below(3) } else { 4 << dice.below(7) }),
         }
     }
 }
@@ -213,6 +221,7 @@ impl Stalls {
         let rarity = (1 + index / 4).min(64) * if interest.is_high { 1 } else { 4 };
         let long_rarity = if matches!(place, Place::WakeUp { .. }) { rarity } else { 2 * rarity };
         if self.longest > LONG
+            && (interest.is_timer || !policy.only_timers)
             && policy.long_one_in.is_some_and(|one_in| dice.below(one_in * long_rarity) == 0)
         {
             let nanos = dice.power(LONG.ilog2(), self.longest.ilog2() + 1).min(self.longest);

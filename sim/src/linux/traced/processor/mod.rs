@@ -116,7 +116,8 @@ impl Thread {
                     cpuid::leaf(r.rax as u32, r.rcx as u32, processor, processors).map(u64::from);
             }
             Instruction::Rdtsc | Instruction::Rdtscp => {
-                let nanoseconds = self.machine.clock.read(self.machine.launcher.page(), self.pace.tick());
+                let nanoseconds =
+                    self.machine.clock.read(self.machine.launcher.page(), self.pace.tick(&self.machine.load));
                 (r.rax, r.rdx) = (nanoseconds & 0xffff_ffff, nanoseconds >> 32);
                 if matches!(instruction, Instruction::Rdtscp) {
                     r.rcx = processor.into();
