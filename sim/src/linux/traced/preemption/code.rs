@@ -208,11 +208,11 @@ impl Code {
 
     /// Returns whether there were any.
     pub(super) fn remove_tracepoints(&mut self, tracee: &Tracee, range: impl RangeBounds<u64>) -> bool {
-        let before = self.tracepoints.len();
-        for (address, replaced) in self.tracepoints.extract_if(range, |_, _| true) {
+        let addresses = Vec::from_iter(self.tracepoints.range(range).map(|(address, _)| *address));
+        for (address, replaced) in addresses.iter().filter_map(|it| self.tracepoints.remove_entry(it)) {
             _ = tracee.patch(address, replaced);
         }
-        self.tracepoints.len() < before
+        !addresses.is_empty()
     }
 
     pub(super) fn note_reached(&mut self, address: u64, owner: Owner) {
