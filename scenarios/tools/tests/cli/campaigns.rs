@@ -54,7 +54,7 @@ fn resumes() {
 
     let is_running = || !states(folder.path()).is_empty();
     let mut kills = 0;
-    for attempt in 0..40 {
+    for attempt in 0..40_u64 {
         // The original command line resumes it, too.
         let line = if attempt % 2 == 0 {
             format!("{line} --json parts.json")
