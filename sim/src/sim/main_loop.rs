@@ -30,8 +30,8 @@ pub(super) fn drive(context: &ThreadContext, mut main: Pin<&mut dyn Future<Outpu
     }
 }
 
-/// Polls tasks and handles events until `main` completes or the run must stop. `VISITED` is a constant, so that
-/// only a run with a visit pays for it.
+/// Polls tasks and handles events until `main` completes or the run must stop. `VISITED` says whether
+/// `inspect` will interrupt the run. It is a const parameter, so that the loop of other runs lacks that check.
 fn turn<const VISITED: bool>(
     context: &ThreadContext,
     mut main: Pin<&mut dyn Future<Output = ()>>,

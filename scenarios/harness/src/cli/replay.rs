@@ -114,7 +114,7 @@ impl Replay {
     }
 }
 
-/// Says why executables have run differently, although no change of them is known.
+/// Prints the likely cause when a replay differs from its finding although no input is known to have changed.
 fn print_likely_source(
     unit: &Unit,
     outcome: &Outcome,

@@ -30,8 +30,8 @@ pub struct Named {
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     pub(super) schedule: Option<Schedules>,
-    /// The programs and files with which a finding of executables runs [default: recorded; current if you have changed the
-    /// story or one of your own programs or files]
+    /// Use the programs and files recorded with the finding, or this machine's [default: recorded; current if you have
+    /// changed the story or one of your own programs or files]
     #[arg(long, value_name = "WHICH")]
     pub inputs: Option<Inputs>,
 }

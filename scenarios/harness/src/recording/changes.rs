@@ -1,4 +1,4 @@
-//! How this machine differs from a recording.
+//! Compares the files that a finding has recorded with those that are on this machine now.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

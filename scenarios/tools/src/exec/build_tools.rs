@@ -14,7 +14,8 @@ use stormglass_harness::internal::{command_line, hash_text, print_note, shell_wo
 
 use super::story::{Command, Variable};
 
-/// Go removes a test program as soon as it has run.
+/// The script that `go test` and `cargo test` run in place of each test program. It saves the working directory, arguments and
+/// environment. It also copies Go's program, which `go test` deletes afterwards.
 const RECORDER: &str = r#"set -e
 call=$(mktemp -d "$(dirname "$0")/calls/XXXXXX")
 printf '%s\0' "$(pwd -P)" "$@" >"$call/words"

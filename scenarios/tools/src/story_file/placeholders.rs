@@ -12,7 +12,7 @@ pub(super) struct Host {
     pub(super) group: String,
     /// Its number in the table, from 1.
     pub(super) index: u32,
-    /// Set in a story with a Compose file.
+    /// The node's IP address in a story with a Compose file. Otherwise it follows from the node's position.
     pub(super) address: Option<Ipv4Addr>,
 }
 

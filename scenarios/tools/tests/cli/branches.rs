@@ -1,4 +1,4 @@
-//! Runs that continue a snapshot are those from time 0.
+//! Tests that a run which is resumed from a snapshot equals the same seed run from time 0.
 #![expect(clippy::disallowed_methods, reason = "tests wait for real processes")]
 
 use std::collections::BTreeSet;

@@ -68,7 +68,7 @@ fn read_example(name: &str) -> Result<String, String> {
 }
 
 impl Cluster {
-    /// Returns the example with the fixed faults.
+    /// Returns the example's story file, with its random faults replaced by the benchmark's sequence.
     fn story(&self) -> Result<String, String> {
         let text = read_example(&format!("{}.toml", self.example))?;
         let (head, rest) = text.split_once("[faults]").ok_or("an example has no faults")?;

@@ -13,7 +13,7 @@ use stormglass_sim::process::EndlessLoop;
 use crate::run::start::Course;
 use crate::run::way::Attempt;
 
-/// The real time between two chores of a receiver that waits.
+/// How often, in real time, a blocked receiver wakes up to run its periodic callback.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Serialize, Deserialize)]

@@ -1,4 +1,5 @@
-//! The world of a trunk or a branch: when it stops for a snapshot, and how it then serves requests.
+//! The part of branching that runs in a simulation's process: it pauses the world as a snapshot, and forks a copy for each
+//! requested run.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};

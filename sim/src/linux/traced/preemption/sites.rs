@@ -21,7 +21,8 @@ use object::{LittleEndian as LE, ReadCache, StringTable};
 use super::access::{Access, sets_frame};
 use crate::linux::traced::processor::decoder::{instructions, is_plausible};
 
-/// A file that exports one of these is a runtime: libc, its loader, libstdc++, the unwinder, the JVM, Python, Ruby, Node.
+/// Exported symbols that identify an ELF file as a language runtime, and not as the code under test:
+/// libc, its loader, libstdc++, the unwinder, the JVM, Python, Ruby, Node.
 const RUNTIME_EXPORTS: [&str; 8] = [
     "gnu_get_libc_version",
     "_dl_allocate_tls",
