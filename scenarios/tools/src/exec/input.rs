@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Seek, SeekFrom};
 use std::os::fd::AsFd;
+use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -10,29 +11,69 @@ use stormglass_harness::internal::print_note;
 
 const MOST: u64 = 16 << 20;
 /// Some CI systems leave a pipe open to which nothing is ever written.
-const SILENCE: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+const TIMEOUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
 /// Reads the file of `--stdin`, or else what is redirected into this command.
 pub(crate) fn read(path: Option<&Path>) -> io::Result<Vec<u8>> {
-    let mut file = match path.filter(|path| *path != Path::new("-")) {
-        Some(path) => File::open(path)?,
-        None => File::from(io::stdin().as_fd().try_clone_to_owned()?),
-    };
+    let stdin = || io::stdin().as_fd().try_clone_to_owned().map(File::from);
+    match path {
+        Some(path) if path == Path::new("-") => read_all(stdin()?),
+        Some(path) => read_all(File::open(path)?),
+        None => Ok(peek(stdin()?)?.unwrap_or_else(|| {
+            print_note("the standard input has not ended, so the program gets none; redirect a file, or use `exec --stdin -`");
+            Vec::new()
+        })),
+    }
+}
+
+fn read_all(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    // `nohup` leaves an input that is open only for writing.
-    if path.is_none() && (file.is_terminal() || file.read(&mut []).is_err()) {
-        return Ok(bytes);
-    }
-    if path.is_none() && poll(&mut [PollFd::new(&file, PollFlags::IN)], Some(&SILENCE))? == 0 {
-        print_note("the standard input is silent, so the program gets none; `--stdin -` waits for it");
-        return Ok(bytes);
-    }
-    let position = file.stream_position();
-    (&file).take(MOST + 1).read_to_end(&mut bytes)?;
-    // A loop of the shell may be reading the same file.
-    _ = position.and_then(|position| file.seek(SeekFrom::Start(position)));
-    if bytes.len() as u64 > MOST {
+    if input.take(MOST + 1).read_to_end(&mut bytes)? as u64 > MOST {
         return Err(io::Error::other("it has more than 16 MiB; let the program read a file instead"));
     }
     Ok(bytes)
+}
+
+/// Reads a file or pipe without consuming it, since a loop of the shell may be reading it too. `None` after a timeout.
+fn peek(mut file: File) -> io::Result<Option<Vec<u8>>> {
+    // `nohup` leaves an input that is open only for writing.
+    if file.is_terminal() || file.read(&mut []).is_err() {
+        return Ok(Some(Vec::new()));
+    }
+    if file.metadata()?.file_type().is_fifo() {
+        return peek_pipe(&file);
+    }
+    if !wait_for(&file, PollFlags::IN)? {
+        return Ok(None);
+    }
+    let position = file.stream_position();
+    let bytes = read_all(&file);
+    _ = position.and_then(|position| file.seek(SeekFrom::Start(position)));
+    bytes.map(Some)
+}
+
+fn wait_for(file: &File, event: PollFlags) -> io::Result<bool> {
+    Ok(poll(&mut [PollFd::new(file, event)], Some(&TIMEOUT))? > 0)
+}
+
+#[cfg(target_os = "linux")]
+fn peek_pipe(pipe: &File) -> io::Result<Option<Vec<u8>>> {
+    use rustix::pipe::{SpliceFlags, fcntl_getpipe_size, fcntl_setpipe_size, tee};
+
+    // The writer ends only if all fits. By default Linux allows no larger pipe.
+    _ = fcntl_setpipe_size(pipe, 1 << 20);
+    if !wait_for(pipe, PollFlags::HUP)? {
+        return Ok(None);
+    }
+    let (reader, writer) = io::pipe()?;
+    let size = fcntl_getpipe_size(pipe)?;
+    _ = fcntl_setpipe_size(&writer, size);
+    let is_whole =
+        tee(pipe, writer, size, SpliceFlags::NONBLOCK)? as u64 == rustix::io::ioctl_fionread(pipe)?;
+    is_whole.then(|| read_all(reader)).transpose()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn peek_pipe(_: &File) -> io::Result<Option<Vec<u8>>> {
+    Ok(None)
 }

@@ -1,6 +1,7 @@
 //! `exec` on flaky programs. They are compiled by `cc`, with which Rust links.
 
 use std::fs;
+use std::io::Write;
 use std::process::Command;
 
 use serde_json::Value;
@@ -24,6 +25,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("flaky::a_story_is_reduced_to_its_preemptions", a_story_is_reduced_to_its_preemptions),
     ("flaky::each_test_has_its_rate_and_finding", each_test_has_its_rate_and_finding),
     ("flaky::input_arrives_and_files_are_kept", input_arrives_and_files_are_kept),
+    ("flaky::a_pipe_arrives_and_is_not_consumed", a_pipe_arrives_and_is_not_consumed),
     ("flaky::cargo_builds_once_on_this_machine", cargo_builds_once_on_this_machine),
     ("flaky::a_stored_command_opens", a_stored_command_opens),
     ("flaky::procfs_has_mappings_traffic_and_init", procfs_has_mappings_traffic_and_init),
@@ -139,6 +141,19 @@ fn input_arrives_and_files_are_kept() {
     call(folder, after("  repeat:  rough ")).code(1);
     assert_eq!(fs::read(kept).unwrap(), bytes);
     assert!(!folder.join("logs").exists());
+}
+
+fn a_pipe_arrives_and_is_not_consumed() {
+    let Some(folder) = story("", "wc -c") else { return };
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    let exec = |options: &str| {
+        let mut exec = command(folder.path(), &format!("exec --seed 1 {options}-- sh c.sh"));
+        finish(exec.stdin(reader.try_clone().unwrap())).code(0)
+    };
+    writer.write_all(b"one\ntwo\n").unwrap();
+    assert_eq!(exec("").stderr("has not ended").out, "0\n");
+    drop(writer);
+    assert_eq!(["", "", "--stdin - ", ""].map(|options| exec(options).out), ["8\n", "8\n", "8\n", "0\n"]);
 }
 
 fn cargo_builds_once_on_this_machine() {
