@@ -34,7 +34,8 @@ fn read_all(input: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Reads a file or pipe without consuming it, since a loop of the shell may be reading it too. `None` after a timeout.
+/// Returns the content of stdin. A file or pipe is not consumed, because a surrounding `while read` loop may need the rest.
+/// Returns `None` if the input is not available within [`TIMEOUT`], or a pipe cannot be copied whole.
 fn peek(mut file: File) -> io::Result<Option<Vec<u8>>> {
     // `nohup` leaves an input that is open only for writing.
     if file.is_terminal() || file.read(&mut []).is_err() {
@@ -56,11 +57,12 @@ fn wait_for(file: &File, event: PollFlags) -> io::Result<bool> {
     Ok(poll(&mut [PollFd::new(file, event)], Some(&TIMEOUT))? > 0)
 }
 
+/// Waits until all writers have closed the pipe, then copies its content with `tee(2)`.
 #[cfg(target_os = "linux")]
 fn peek_pipe(pipe: &File) -> io::Result<Option<Vec<u8>>> {
     use rustix::pipe::{SpliceFlags, fcntl_getpipe_size, fcntl_setpipe_size, tee};
 
-    // The writer ends only if all fits. By default Linux allows no larger pipe.
+    // Nothing drains the pipe, so its writer can finish only if all output fits. 1 MiB is Linux's default maximum.
     _ = fcntl_setpipe_size(pipe, 1 << 20);
     if !wait_for(pipe, PollFlags::HUP)? {
         return Ok(None);
