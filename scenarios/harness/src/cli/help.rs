@@ -4,7 +4,7 @@ use clap::Command;
 
 /// The groups with their commands. Any other command is one of the built-in systems.
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Run stories", &["run", "fuzz", "list", "explore", "merge"]),
+    ("Run stories", &["run", "fuzz", "list", "explore", "merge", "compose"]),
     ("Test without a story", &["exec", "check", "maelstrom", "cargo"]),
     ("Understand a failure", &["replay", "shrink", "explain", "debug", "inspect", "bundle"]),
     ("Test the tests", &["determinism", "bugs", "mutants"]),
