@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::Instant;
 use super::instant::real_origin;
 use crate::NodeId;
-use crate::engine::executor::Wait;
+use crate::engine::executor::{self, Wait};
 use crate::engine::{CONTEXT, ThreadContext, WorldState};
 use crate::model::timers::TimerKey;
 
@@ -152,9 +152,16 @@ impl WorldState {
     /// Sets a timer for the time at which the clock of a node shows `deadline`.
     #[inline(always)]
     pub(crate) fn arm(&mut self, node: NodeId, deadline: u64, cause: u64, waker: &Waker) -> TimerKey {
+        // The waker of a task is copied without an indirect call.
+        let waker = executor::task_of(waker).map_or_else(|| clone_foreign(waker), executor::waker);
         let at = self.time_of(node, deadline);
         self.timers.arm(&mut self.queue, node, (deadline, at), cause, waker)
     }
+}
+
+#[cold]
+fn clone_foreign(waker: &Waker) -> Waker {
+    waker.clone()
 }
 
 impl Drop for Sleep {
@@ -197,7 +204,7 @@ impl Future for TrueSleep {
                 _ => {
                     let (queue, at) = (&mut world.queue, (self.deadline, self.deadline));
                     let cause = context.cause.get();
-                    self.key = Some(world.timers.arm(queue, NodeId::WORLD, at, cause, cx.waker()));
+                    self.key = Some(world.timers.arm(queue, NodeId::WORLD, at, cause, cx.waker().clone()));
                 }
             }
             Poll::Pending

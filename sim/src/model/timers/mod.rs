@@ -71,7 +71,7 @@ impl Timers {
         node: NodeId,
         (deadline, at): (u64, u64),
         cause: u64,
-        waker: &Waker,
+        waker: Waker,
     ) -> TimerKey {
         if self.free as usize >= self.slots.len() {
             self.add_slot();
@@ -79,7 +79,7 @@ impl Timers {
         let timer = &mut self.slots[self.free as usize];
         self.free = timer.next_free;
         // A free slot has no waker, so there is nothing to drop.
-        std::mem::forget(timer.waker.replace(waker.clone()));
+        std::mem::forget(timer.waker.replace(waker));
         (timer.node, timer.deadline, timer.at, timer.cause) = (node, deadline, at, cause);
         if at != NEVER {
             queue.push(at, timer.planned);
