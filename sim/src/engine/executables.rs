@@ -47,7 +47,7 @@ pub struct AbsentFeature {
 pub struct Usage {
     /// The name of the node.
     pub node: String,
-    /// The path of the program.
+    /// The path of the program, or of the link or script by which it was started.
     pub program: String,
     /// Real processor time, with that of the simulator for its calls.
     pub processor_time: Duration,

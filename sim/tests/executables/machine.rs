@@ -105,9 +105,10 @@ fn a_slow_run_names_the_program_that_used_the_time() {
     needs_tracing!();
     let mut sim = Sim::new(Seed(1));
     sim.limit_processor_time(Duration::from_millis(700));
-    let outcome = run_in(&mut sim, sh("sleep 5; sha256sum /dev/zero"));
+    let outcome =
+        run_in(&mut sim, sh("sleep 5; ln -s $(command -v sha256sum) /tmp; /tmp/sha256sum /dev/zero"));
     assert!(
-        outcome.now.as_secs() >= 5 && outcome.findings[0].message.contains("sha256sum on job"),
+        outcome.now.as_secs() >= 5 && outcome.findings[0].message.contains("; /tmp/sha256sum on job"),
         "{outcome:?}"
     );
     assert_eq!(sim.executables().exceeded, Some(Resource::Time));
@@ -124,6 +125,41 @@ fn threads_that_only_wait_for_each_other_get_through_time() {
             .take_while(|_| ask.send(()).is_ok() && answered.recv().is_ok() && start.elapsed().as_secs() < 1);
         assert!((500..3000).contains(&rounds.count()));
     }));
+}
+
+#[test]
+fn a_woken_compiler_finishes_before_its_caller_continues() {
+    needs_tracing!();
+    let program = node(|| {
+        let finished = |name: &str| {
+            let ((ask, asked), (answer, answered)) = (mpsc::channel(), mpsc::channel());
+            // More calls than a turn has.
+            let compile = move |()| answer.send((0..100).map(|_| std::process::id()).max());
+            thread::Builder::new()
+                .name(name.into())
+                .spawn(move || asked.iter().try_for_each(compile))
+                .unwrap();
+            let is_finished = |_: &u32| {
+                thread::sleep(Duration::from_millis(100));
+                ask.send(()).unwrap();
+                answered.try_recv().is_ok() || answered.recv().is_err()
+            };
+            (0..10).filter(is_finished).count()
+        };
+        assert_eq!(finished("C2 CompilerThread0"), 10);
+        assert!(finished("worker") < 10);
+    });
+    output(program.clone());
+    output(program.processors(4));
+}
+
+#[test]
+fn unbuffered_output_to_a_file_is_not_taken_for_polling() {
+    needs_tracing!();
+    let outcome = alone(1, sh("seq 20000 | dd of=numbers ibs=64k obs=2 status=none"));
+    // These 54,000 writes take 1.2 s at the rate of other calls.
+    assert!(outcome.now < Duration::from_millis(500), "{:?}", outcome.now);
+    assert!(outcome.unwrap().exit.is_success());
 }
 
 #[test]

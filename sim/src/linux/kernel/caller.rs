@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::Kernel;
 use super::abi::{Fd, Ptr};
 use super::failure::{Failure, Result, errno};
-use super::file::File;
+use super::file::{File, Kind};
 use super::memory::Memory;
 use super::process::{Process, Thread};
 use crate::engine::CONTEXT;
@@ -30,6 +30,11 @@ impl Caller<'_> {
     /// Returns the file that a descriptor refers to.
     pub(crate) fn file(&self, fd: Fd) -> Result<Rc<File>> {
         self.kernel.descriptor(self.process, fd.0).map(|descriptor| descriptor.file)
+    }
+
+    /// Returns whether a descriptor refers to a file of the file system, and not to a socket, pipe or device.
+    pub(crate) fn is_on_disk(&self, fd: Fd) -> bool {
+        self.file(fd).is_ok_and(|file| matches!(file.kind, Kind::Inode(_)))
     }
 
     /// Gives a file the lowest free descriptor.

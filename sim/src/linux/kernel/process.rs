@@ -41,7 +41,7 @@ pub(crate) struct Process {
     pub(crate) signals: Signals,
     pub(super) timers: Timers,
     /// The threads that have not ended, oldest first.
-    pub(super) threads: RefCell<Vec<Rc<Thread>>>,
+    pub(crate) threads: RefCell<Vec<Rc<Thread>>>,
     pub(super) has_ended: Cell<bool>,
 }
 
@@ -61,7 +61,9 @@ pub(crate) struct Thread {
     pub(super) io_priority: Cell<u32>,
     /// The complement of its affinity.
     pub(super) avoided_processors: Cell<u64>,
-    pub(super) is_waiting: Cell<bool>,
+    pub(crate) is_waiting: Cell<bool>,
+    /// The address in its last call of `futex`, if it belongs to an executable.
+    pub(crate) last_futex: Cell<u64>,
     pub(crate) waits: Cell<u64>,
     pub(super) polls: super::poll::Series,
     pub(crate) signals: ThreadSignals,

@@ -34,6 +34,9 @@ impl Thread {
         {
             return Err(End::Exceeds(limit));
         }
+        if call.number == libc::SYS_futex {
+            self.kernel.last_futex.set(rdi);
+        }
         let space = self.space.clone();
         let memory = Recorder::new(&space, call);
         let result = match call.number {
@@ -47,6 +50,7 @@ impl Thread {
         if has_waited && !self.caller(&*space).has_signal() {
             self.wake_up(call.number).await;
         }
+        self.yield_to_compilers(call, &result).await;
         self.set_breakpoints();
         self.registers.rax = match result {
             _ if call.number == libc::SYS_exit => return Err(End::Thread(rdi as c_int & 0xff)),

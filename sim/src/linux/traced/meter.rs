@@ -109,7 +109,7 @@ impl Thread {
         }
         let lacks_memory = reads_memory && self.lacks_memory();
         with_world(|world| {
-            let (node, program) = (world.node_name(self.process.node).to_owned(), self.process.name());
+            let (node, program) = (world.node_name(self.process.node).to_owned(), self.process.command());
             let (accounts, now) = (&mut world.executables, Duration::from_nanos(world.now));
             let all = &mut accounts.report.usage;
             let known = all

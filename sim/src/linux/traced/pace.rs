@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::clock::{self, pass};
 use super::thread::Thread;
+use crate::linux::kernel::abi::{Argument, Fd};
 use crate::linux::kernel::{Call, Result, errno};
 use crate::rand;
 
@@ -23,6 +24,9 @@ const SUSTAINED: u64 = 40_000;
 const BURST: u64 = 25_000;
 /// A program that starts searches for many files, which ends by itself. Each that is missing pays for this many calls.
 const SEARCH: u64 = 8;
+/// Unbuffered output to a file ends by itself too, so slowing it down would only cause timeouts. A `write` pays for this many
+/// calls: its own, and one of a runtime's monitor thread.
+const OUTPUT: u64 = 2;
 /// A call that keeps finding nothing takes twice as long after this many repeats, up to six times.
 const REPEATS: u64 = 4;
 /// After this many calls of a thread without a wait they take twice as long, since it is probably polling.
@@ -83,6 +87,11 @@ impl Load {
         self.hand_overs.update(|count| count.saturating_sub(rested.saturating_sub(GAP) / REST));
     }
 
+    /// Takes a number of calls off those that count against the sustained rate.
+    fn refund(&self, calls: u64) {
+        self.paid_until.update(|until| until.saturating_sub(calls * SUSTAINED));
+    }
+
     /// Returns how often the time of all calls and readings is doubled.
     fn doublings(&self) -> u64 {
         (self.hand_overs.get() / HAND_OVERS).saturating_sub(LAG)
@@ -139,6 +148,12 @@ impl Thread {
     /// Notes that a system call has returned. Returns whether it has waited.
     pub(super) fn note_call(&mut self, call: Call, result: &Result) -> bool {
         self.pace = Pace { refills: 0, rounds: 0, paused: Duration::ZERO, ..self.pace };
+        let is_output = call.number == libc::SYS_write
+            && matches!(result, Ok(1..))
+            && self.caller(&*self.space).is_on_disk(Fd::from_register(call.arguments[0]));
+        if is_output {
+            self.machine.load.refund(OUTPUT);
+        }
         let (pace, hand_overs) = (&mut self.pace, &self.machine.load.hand_overs);
         let has_waited = std::mem::replace(&mut pace.waits, self.kernel.waits.get()) != pace.waits;
         if has_waited {
@@ -149,8 +164,8 @@ impl Thread {
         pace.owed += (CALL << (pace.repeats / REPEATS).min(6)) - CALL;
         if *result == errno(libc::ENOENT) {
             hand_overs.set(0);
-            self.machine.load.paid_until.update(|until| until.saturating_sub(SEARCH * SUSTAINED));
-        } else if self.machine.kernel.has_heard_others.take() || is_io(call, result) {
+            self.machine.load.refund(SEARCH);
+        } else if self.machine.kernel.has_heard_others.take() || is_output || is_io(call, result) {
             hand_overs.set(0);
             pace.without_wait = 0;
         } else if has_waited

@@ -30,6 +30,8 @@ pub(crate) struct Family {
     pub(crate) group: Cell<pid_t>,
     pub(crate) session: Cell<pid_t>,
     pub(crate) program: RefCell<Vec<u8>>,
+    /// The path by which the program was started: perhaps a link or a script.
+    pub(crate) started_as: RefCell<Vec<u8>>,
     /// The variables at its start, each followed by a zero byte.
     pub(crate) environment: RefCell<Vec<u8>>,
     pub(in crate::linux::kernel) groups: RefCell<Vec<u32>>,
@@ -89,6 +91,13 @@ impl Process {
     /// Returns the path of its program.
     pub(crate) fn name(&self) -> String {
         String::from_utf8_lossy(&self.family.program.borrow()).into_owned()
+    }
+
+    /// Returns the path by which users know its program: Debian's `redis-server` is a link to `redis-check-rdb`.
+    pub(crate) fn command(&self) -> String {
+        let path = self.family.started_as.borrow();
+        let is_clear = path.starts_with(b"/") && !path.starts_with(b"/proc/") && !path.starts_with(b"/dev/");
+        if is_clear { String::from_utf8_lossy(&path).into_owned() } else { self.name() }
     }
 
     /// Returns the path of its program.
@@ -152,6 +161,7 @@ impl Kernel {
             group: from.group.clone(),
             session: from.session.clone(),
             program: from.program.clone(),
+            started_as: from.started_as.clone(),
             environment: from.environment.clone(),
             groups: from.groups.clone(),
             switches: from.switches.clone(),

@@ -152,6 +152,7 @@ impl Kernel {
         process.command_line.replace(joined(program.arguments));
         process.family.environment.replace(joined(program.environment));
         process.family.program.replace(program.file.path.clone());
+        process.family.started_as.replace(program.given.to_vec());
         process.family.has_executed.set(true);
         process.family.switches.is_undumpable.set(false);
         process.identity.update(Identity::after_exec);

@@ -26,6 +26,7 @@ use iced_x86::Instruction;
 use self::access::Access;
 use self::sites::Owner;
 use self::stalls::{Interest, Place, Visit};
+use super::compilers::is_compiler;
 use super::image;
 use super::processor::decoder;
 use super::thread::Thread;
@@ -61,9 +62,14 @@ pub(super) struct Preemption {
 }
 
 impl Thread {
+    /// Returns the node's stalls, unless this thread is a JIT compiler, for which others would wait.
+    fn stalls(&self) -> Option<&Stalls> {
+        self.machine.stalls.as_ref().filter(|_| !is_compiler(&self.kernel))
+    }
+
     /// Returns the node's stalls, if another thread may use this one's memory at the same time.
     fn parallel_stalls(&self) -> Option<&Stalls> {
-        self.machine.stalls.as_ref().filter(|_| {
+        self.stalls().filter(|_| {
             self.machine.handle.program.processors > 1
                 && (self.process.has_several_threads() || self.space.code.borrow().shares_memory)
         })
@@ -98,7 +104,7 @@ impl Thread {
     }
 
     async fn visit_call(&self, place: Place) {
-        let Some(stalls) = &self.machine.stalls else { return };
+        let Some(stalls) = self.stalls() else { return };
         // While a new program still has the old descriptors, its parent must have the time to start another one.
         let must_last = matches!(place, Place::WakeUp { number: libc::SYS_execve, .. });
         let wakes = matches!(place, Place::WakeUp { .. });
