@@ -13,7 +13,8 @@ use tokio::runtime::Handle;
 
 use crate::outcome::{Outcome, Verdict, Violation};
 
-/// The claims of an attempt that needs a fork, and of one that also needs threads.
+/// The claims of an attempt that needs a fork, and of one that also needs threads. They also serve as tags between processes,
+/// since users construct [`Violation`] by its fields, and a new one would break their code.
 const NO_PROCESSES: &str = "the world has no processes";
 const ONE_THREAD: &str = "all tasks can share the thread of the world";
 
