@@ -1,6 +1,6 @@
 //! The JIT compilers of a JVM run as soon as they have work.
 //!
-//! HotSpot asks another thread to compile a hot loop, and goes on interpreting it. Turns end at system calls, so a loop without
+//! HotSpot asks another thread to compile a hot loop, and keeps interpreting it. Turns end at system calls, so a loop without
 //! any would stay interpreted, and take tens of times as long.
 
 use std::time::Duration;
