@@ -2,7 +2,9 @@
 
 use std::arch::asm;
 use std::hint::black_box;
+use std::io::{IoSlice, Write};
 use std::net::UdpSocket;
+use std::os::unix::fs::FileExt;
 use std::ptr::null_mut;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -156,10 +158,18 @@ fn a_woken_compiler_finishes_before_its_caller_continues() {
 #[test]
 fn unbuffered_output_to_a_file_is_not_taken_for_polling() {
     needs_tracing!();
-    let outcome = alone(1, sh("seq 20000 | dd of=numbers ibs=64k obs=2 status=none"));
-    // These 54,000 writes take 1.2 s at the rate of other calls.
-    assert!(outcome.now < Duration::from_millis(500), "{:?}", outcome.now);
-    assert!(outcome.unwrap().exit.is_success());
+    output(node(|| {
+        let file = std::fs::File::create("output").unwrap();
+        let check = |name: &str, write: &dyn Fn() -> std::io::Result<usize>| {
+            let start = Instant::now();
+            (0..40_000).for_each(|_| assert_eq!(write().unwrap(), 1));
+            // At the rate of other calls these take at least 600 ms.
+            assert!(start.elapsed() < Duration::from_millis(500), "{name}: {:?}", start.elapsed());
+        };
+        check("write", &|| (&file).write(b"x"));
+        check("writev", &|| (&file).write_vectored(&[IoSlice::new(b"x")]));
+        check("pwrite", &|| file.write_at(b"x", 0));
+    }));
 }
 
 #[test]

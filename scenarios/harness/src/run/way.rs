@@ -13,8 +13,8 @@ use tokio::runtime::Handle;
 
 use crate::outcome::{Outcome, Verdict, Violation};
 
-/// The claims of an attempt that needs a fork, and of one that also needs threads. They also serve as tags between processes,
-/// since users construct [`Violation`] by its fields, and a new one would break their code.
+/// The claims of an attempt that needs a fork, and of one that also needs threads. Code recognises both cases by these texts:
+/// adding a field to [`Violation`] instead would break the struct literals of users.
 const NO_PROCESSES: &str = "the world has no processes";
 const ONE_THREAD: &str = "all tasks can share the thread of the world";
 

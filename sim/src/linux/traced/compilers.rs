@@ -1,16 +1,16 @@
-//! The JIT compilers of a JVM run as soon as they have work.
+//! Gives the JIT compiler threads of a JVM priority over the thread that wakes them.
 //!
-//! HotSpot asks another thread to compile a hot loop, and keeps interpreting it. Turns end at system calls, so a loop without
-//! any would stay interpreted, and take tens of times as long.
+//! HotSpot compiles a hot loop in a background thread, and interprets it meanwhile. The simulator mostly switches threads at
+//! system calls, so during a loop without calls the compiler would never run, and the loop would stay slow.
 
 use std::time::Duration;
 
 use super::thread::Thread;
 use crate::linux::kernel::{self, Call, Result};
 
-/// How the names of the compilers' threads begin.
+/// The names of HotSpot's compiler threads, which Linux cuts to 15 bytes.
 const NAMES: [&[u8]; 2] = [b"C1 CompilerThre", b"C2 CompilerThre"];
-/// The first pause of a thread that waits for a compiler, and how often it is doubled before the thread continues anyway.
+/// A thread waits for the compilers with exponential backoff, and gives up after about 16 ms in all.
 const FIRST_PAUSE: Duration = Duration::from_micros(2);
 const DOUBLINGS: u32 = 12;
 
@@ -19,7 +19,7 @@ pub(super) fn is_compiler(thread: &kernel::Thread) -> bool {
 }
 
 impl Thread {
-    /// If a call has woken compilers, pauses until they wait again.
+    /// If `call` has woken a compiler thread by a futex, pauses this thread until all compiler threads are blocked again.
     pub(super) async fn yield_to_compilers(&self, call: Call, result: &Result) {
         if call.number != libc::SYS_futex || !matches!(result, Ok(1..)) || is_compiler(&self.kernel) {
             return;

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | [`launcher`], [`tracee`], [`image`], [`pinning`], [`meter`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
-//! | [`thread`], [`calls`], [`pace`], [`naps`], [`compilers`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which take turns in them |
+//! | [`thread`], [`calls`], [`pace`], [`naps`], [`compilers`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which run one at a time in the real processes |
 //! | [`preemption`] | stalls of threads, between instructions and at calls |
 //! | [`processor`] | the instructions whose results depend on the host |
 //! | [`machine`], [`streams`], [`cores`] | one start of a node |

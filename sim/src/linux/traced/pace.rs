@@ -24,9 +24,11 @@ const SUSTAINED: u64 = 40_000;
 const BURST: u64 = 25_000;
 /// A program that starts searches for many files, which ends by itself. Each that is missing pays for this many calls.
 const SEARCH: u64 = 8;
-/// Unbuffered output to a file ends by itself too, so slowing it down would only cause timeouts. A `write` pays for this many
-/// calls: its own, and one of a runtime's monitor thread.
+/// The calls that each write to a file takes off the rate limit: the write itself, and one for background threads such as Go's
+/// monitor. A program usually has a fixed amount to write, so throttling it saves no calls and only makes it miss timeouts.
 const OUTPUT: u64 = 2;
+const WRITES: [i64; 5] =
+    [libc::SYS_write, libc::SYS_writev, libc::SYS_pwrite64, libc::SYS_pwritev, libc::SYS_pwritev2];
 /// A call that keeps finding nothing takes twice as long after this many repeats, up to six times.
 const REPEATS: u64 = 4;
 /// After this many calls of a thread without a wait they take twice as long, since it is probably polling.
@@ -148,7 +150,7 @@ impl Thread {
     /// Notes that a system call has returned. Returns whether it has waited.
     pub(super) fn note_call(&mut self, call: Call, result: &Result) -> bool {
         self.pace = Pace { refills: 0, rounds: 0, paused: Duration::ZERO, ..self.pace };
-        let is_output = call.number == libc::SYS_write
+        let is_output = WRITES.contains(&call.number)
             && matches!(result, Ok(1..))
             && self.caller(&*self.space).is_on_disk(Fd::from_register(call.arguments[0]));
         if is_output {

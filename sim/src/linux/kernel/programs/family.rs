@@ -30,7 +30,7 @@ pub(crate) struct Family {
     pub(crate) group: Cell<pid_t>,
     pub(crate) session: Cell<pid_t>,
     pub(crate) program: RefCell<Vec<u8>>,
-    /// The path by which the program was started: perhaps a link or a script.
+    /// The path that was passed to `execve`. Unlike `program`, it may be a symbolic link or a script.
     pub(crate) started_as: RefCell<Vec<u8>>,
     /// The variables at its start, each followed by a zero byte.
     pub(crate) environment: RefCell<Vec<u8>>,
@@ -93,7 +93,8 @@ impl Process {
         String::from_utf8_lossy(&self.family.program.borrow()).into_owned()
     }
 
-    /// Returns the path by which users know its program: Debian's `redis-server` is a link to `redis-check-rdb`.
+    /// Returns the path to show in reports: that passed to `execve`, unless it is relative or in `/proc` or `/dev`. The resolved
+    /// path can mislead: Debian's `redis-server` is a link to `redis-check-rdb`.
     pub(crate) fn command(&self) -> String {
         let path = self.family.started_as.borrow();
         let is_clear = path.starts_with(b"/") && !path.starts_with(b"/proc/") && !path.starts_with(b"/dev/");

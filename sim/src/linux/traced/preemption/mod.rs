@@ -62,7 +62,7 @@ pub(super) struct Preemption {
 }
 
 impl Thread {
-    /// Returns the node's stalls, unless this thread is a JIT compiler, for which others would wait.
+    /// Returns the node's source of random stalls; `None` for a JIT compiler thread, whose stall would leave hot loops interpreted.
     fn stalls(&self) -> Option<&Stalls> {
         self.machine.stalls.as_ref().filter(|_| !is_compiler(&self.kernel))
     }
