@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use stormglass_sim::{Seed, Sim, time};
+use stormglass_sim::{Seed, Sim, World, time};
 
 use crate::{in_fork, run, run_within};
 
@@ -63,23 +63,55 @@ fn a_process_that_never_waits_is_named() {
     assert!(message.contains("process 'spins' (started at sim/tests/processes/life.rs:"), "{message}");
 }
 
+/// Calls `f` while another thread repeats `work`.
+fn beside<R>(work: impl Fn() + Sync, f: impl FnOnce() -> R) -> R {
+    let has_ended = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !has_ended.load(Ordering::Relaxed) {
+                work();
+            }
+        });
+        let result = f();
+        has_ended.store(true, Ordering::Relaxed);
+        result
+    })
+}
+
 #[test]
 fn a_panic_in_a_fork_does_not_wait_for_a_backtrace_of_another_thread() {
     let panics = || Sim::new(Seed(1)).run(|_| async { panic!("expected") }).findings.len() as u8;
-    let has_ended = AtomicBool::new(false);
-    let results: Vec<_> = std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while !has_ended.load(Ordering::Relaxed) {
-                panics();
-            }
-        });
-        let results =
-            (0..10).map(|_| in_fork(10 * SECOND, || vec![panics()]).map_err(|error| error.to_string()));
-        let results = results.collect();
-        has_ended.store(true, Ordering::Relaxed);
-        results
-    });
+    let fork = |_| in_fork(10 * SECOND, || vec![panics()]).map_err(|error| error.to_string());
+    let results: Vec<_> = beside(|| _ = panics(), || (0..10).map(fork).collect());
     assert_eq!(results, vec![Ok(vec![1]); 10]);
+}
+
+/// Runs `main` as a process in many forks. Returns the first failure.
+fn first_failure(main: fn()) -> Option<String> {
+    let story = |world: World| async move {
+        let node = world.process("node", main);
+        time::sleep(SECOND).await;
+        assert!(!world.is_up(node));
+    };
+    (0..300).find_map(|seed| run_within(10 * SECOND, seed, story).err())
+}
+
+#[test]
+fn a_fork_works_while_other_threads_start_and_end() {
+    // std frees the name under its lock. For a long one that waits for the allocator, which a fork locks.
+    let start = || std::thread::Builder::new().name("n".repeat(2000)).spawn(|| ()).unwrap().join().unwrap();
+    assert_eq!(beside(start, || first_failure(|| ())), None);
+}
+
+#[test]
+fn a_fork_works_while_other_threads_read_the_environment() {
+    let read = || {
+        std::hint::black_box(std::env::vars_os());
+        std::thread::sleep(SECOND / 1000);
+    };
+    // SAFETY: the process has one thread, and an environment of its own.
+    let write = || unsafe { std::env::set_var("NAME", "value") };
+    assert_eq!(beside(read, || first_failure(write)), None);
 }
 
 #[test]

@@ -24,7 +24,7 @@ mod threads;
 #[cfg(target_arch = "x86_64")]
 mod trap;
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, Once, PoisonError};
 use std::time::Duration;
 
 use stormglass_sim::guard::{self, ForkError};
@@ -34,6 +34,9 @@ use stormglass_sim::{Config, Seed, Sim, World};
 fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, ForkError> {
     static ONE_TEST: Mutex<()> = Mutex::new(());
     let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
+    // Some tests run a world outside of a fork. What the first one initialises must not be half done in a fork.
+    static FIRST_WORLD: Once = Once::new();
+    FIRST_WORLD.call_once(|| _ = Sim::new(Seed(0)).run(|_| async {}));
     guard::in_fork(limit, f)
 }
 

@@ -6,6 +6,7 @@
 
 mod demangle;
 pub(crate) mod executable;
+mod locks;
 mod meter;
 pub(crate) mod notes;
 pub(crate) mod progress;
@@ -35,49 +36,62 @@ pub fn is_fork() -> bool {
 /// Runs `f` in a fork of this process and returns its result. What `f` changes in memory is lost.
 ///
 /// The fork has only the calling thread. Others should be idle: their locks and unfinished initialisations
-/// stay held in the fork. `limit` is the longest real time for which a process in the world may run without
-/// blocking.
+/// stay held in the fork. They may start, end, print and read the environment. `limit` is the longest real time for
+/// which a process in the world may run without blocking.
 ///
 /// # Errors
 /// If the fork cannot be created, ends early, or exceeds `limit`.
 pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, ForkError> {
     let page = prepare()?;
+    let mut attempt = 0;
+    loop {
+        attempt += 1;
+        let (child, mut reader) = match fork()? {
+            Side::Parent { child, reader } => (child, reader),
+            Side::Child(writer) => {
+                progress::use_page(page);
+                run(writer, attempt, f)
+            }
+        };
+        let sent = collect(&mut reader, child, page.state(), limit);
+        let is_complete =
+            sent.as_ref().is_ok_and(|bytes| matches!(bytes[..], [.., RESULT | PANIC] | [RETRY]));
+        let status = end(child, is_complete);
+        let mut sent = sent?;
+        return match sent.pop() {
+            Some(RETRY) if sent.is_empty() => continue,
+            Some(RESULT) => Ok(sent),
+            Some(PANIC) => Err(ForkError::Ended(String::from_utf8_lossy(&sent).into_owned())),
+            _ if page.state().is_blocked() => {
+                Err(ForkError::Hangs(page.state().description(), Duration::ZERO))
+            }
+            _ if page.state().has_exited() => Err(ForkError::Ended(crate::guard::EXIT.to_owned())),
+            _ => Err(ForkError::Ended(describe(status))),
+        };
+    }
+}
+
+/// A process after [`fork`], with its end of the pipe for the result.
+enum Side {
+    Parent { child: libc::pid_t, reader: io::PipeReader },
+    Child(io::PipeWriter),
+}
+
+fn fork() -> io::Result<Side> {
     // Held while forking, so that the fork does not inherit them locked by another thread. Buffered output
     // would be written twice.
     let mut output = (io::stdout().lock(), io::stderr().lock());
-    // Closed before another thread can fork, which would keep it open.
-    let (mut reader, writer) = io::pipe()?;
-    let no_backtrace = backtraces::none();
+    // The writer is dropped before those locks: the fork of another thread would keep it open.
+    let (reader, writer) = io::pipe()?;
+    let _no_backtrace = backtraces::none();
     output.0.flush()?;
     // SAFETY: the child continues with the calling thread only. It uses nothing that other threads may have locked: libc
-    // makes its own locks usable, those of the output and of backtraces are held, and the caller forks where other threads
-    // are idle.
-    let child = unsafe { libc::fork() };
-    if child == 0 {
-        drop((output, no_backtrace, reader));
-        progress::use_page(page);
-        run(writer, f)
-    }
-    let error = io::Error::last_os_error();
-    drop(writer);
-    drop((output, no_backtrace));
-    match child {
-        -1 => Err(error.into()),
-        child => {
-            let sent = collect(&mut reader, child, page.state(), limit);
-            let is_complete = sent.as_ref().is_ok_and(|bytes| matches!(bytes.last(), Some(&RESULT | &PANIC)));
-            let status = end(child, is_complete);
-            let mut sent = sent?;
-            match sent.pop() {
-                Some(RESULT) => Ok(sent),
-                Some(PANIC) => Err(ForkError::Ended(String::from_utf8_lossy(&sent).into_owned())),
-                _ if page.state().is_blocked() => {
-                    Err(ForkError::Hangs(page.state().description(), Duration::ZERO))
-                }
-                _ if page.state().has_exited() => Err(ForkError::Ended(crate::guard::EXIT.to_owned())),
-                _ => Err(ForkError::Ended(describe(status))),
-            }
-        }
+    // makes its own locks usable, those of the output and of backtraces are held, `run` tries others of std, and the caller
+    // forks where other threads are idle.
+    match unsafe { libc::fork() } {
+        -1 => Err(io::Error::last_os_error()),
+        0 => Ok(Side::Child(writer)),
+        child => Ok(Side::Parent { child, reader }),
     }
 }
 
@@ -90,6 +104,9 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
     progress::use_page(prepare()?);
     IS_FORK.store(true, Ordering::Relaxed);
     stay_on_one_processor();
+    // The same allocations as in a fork lead to the same addresses.
+    // SAFETY: other threads are idle.
+    unsafe { locks::are_held(Duration::from_secs(3600)) };
     Ok(f())
 }
 
@@ -128,6 +145,13 @@ fn time_used(by: libc::c_int) -> Duration {
 /// The last byte that a fork sends: says whether the rest is a result or a panic message.
 const RESULT: u8 = b'+';
 const PANIC: u8 = b'!';
+/// The only byte from a fork that has inherited one of the [`locks`], and has run nothing.
+const RETRY: u8 = b'?';
+
+/// How many forks try the [`locks`]. The next one runs regardless, since it may not need them.
+const ATTEMPTS: u32 = 20;
+/// How much longer each attempt waits for them. A timeout on a busy machine only costs another fork.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// Waits for a fork to exit and returns its status. If its output is incomplete, it is killed after a second,
 /// since it may have called `exec`.
@@ -161,11 +185,15 @@ fn end(child: libc::pid_t, is_complete: bool) -> i32 {
 }
 
 /// Runs `f` in the fork, and ends the fork.
-fn run(mut writer: io::PipeWriter, f: impl FnOnce() -> Vec<u8>) -> ! {
+fn run(writer: io::PipeWriter, attempt: u32, f: impl FnOnce() -> Vec<u8>) -> ! {
     IS_FORK.store(true, Ordering::Relaxed);
     stay_on_one_processor();
     // SAFETY: the fork ends with its parent.
     unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+    // SAFETY: a new fork has one thread.
+    if attempt <= ATTEMPTS && unsafe { locks::are_held(LOCK_TIMEOUT * attempt) } {
+        send_and_exit(writer, &[RETRY]);
+    }
     let (mut bytes, last) = match catch_unwind(AssertUnwindSafe(f)) {
         Ok(bytes) => (bytes, RESULT),
         Err(panic) => {
@@ -175,8 +203,12 @@ fn run(mut writer: io::PipeWriter, f: impl FnOnce() -> Vec<u8>) -> ! {
         }
     };
     bytes.push(last);
+    send_and_exit(writer, &bytes)
+}
+
+fn send_and_exit(mut writer: io::PipeWriter, bytes: &[u8]) -> ! {
     // If the parent is gone, nothing is left to do.
-    let _ = writer.write_all(&bytes).and_then(|()| io::stdout().flush());
+    let _ = writer.write_all(bytes).and_then(|()| io::stdout().flush());
     // SAFETY: ends this process without destructors, which would belong to threads that do not exist here.
     unsafe { libc::_exit(0) }
 }

@@ -87,7 +87,10 @@ interpose! {
     fn unsetenv(name: *const c_char) -> c_int, absent fail(libc::ENOSYS);
     if let Some(_fork) = is_fork().then_some(()) => {
         // SAFETY: the caller's own name.
-        unsafe { valid(name) }.map_or_else(|| fail(libc::EINVAL), |name| replace(name, None))
+        let Some(bytes) = (unsafe { valid(name) }) else { return fail(libc::EINVAL) };
+        // Every fork removes a variable that is not set. A copy would make addresses depend on the size of the environment.
+        // SAFETY: the name is valid.
+        if unsafe { libc::getenv(name) }.is_null() { 0 } else { replace(bytes, None) }
     };
 
     // The caller's own string becomes the entry, or names one to remove.
