@@ -34,15 +34,20 @@ fn read_all(input: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Returns the content of stdin. A file or pipe is not consumed, because a surrounding `while read` loop may need the rest.
-/// Returns `None` if the input is not available within [`TIMEOUT`], or a pipe cannot be copied whole.
+/// Returns the content of stdin. It is not consumed, because a surrounding `while read` loop may need the rest.
+/// Returns `None` if the input is not available within [`TIMEOUT`], or cannot be copied whole.
 fn peek(mut file: File) -> io::Result<Option<Vec<u8>>> {
     // `nohup` leaves an input that is open only for writing.
     if file.is_terminal() || file.read(&mut []).is_err() {
         return Ok(Some(Vec::new()));
     }
-    if file.metadata()?.file_type().is_fifo() {
+    let kind = file.metadata()?.file_type();
+    if kind.is_fifo() {
         return peek_pipe(&file);
+    }
+    #[cfg(target_os = "linux")]
+    if kind.is_socket() {
+        return peek_socket(&file);
     }
     if !wait_for(&file, PollFlags::IN)? {
         return Ok(None);
@@ -55,6 +60,19 @@ fn peek(mut file: File) -> io::Result<Option<Vec<u8>>> {
 
 fn wait_for(file: &File, event: PollFlags) -> io::Result<bool> {
     Ok(poll(&mut [PollFd::new(file, event)], Some(&TIMEOUT))? > 0)
+}
+
+/// Waits until the peer has shut the socket down, then copies its content. Node.js and ksh use sockets as pipes.
+#[cfg(target_os = "linux")]
+fn peek_socket(socket: &File) -> io::Result<Option<Vec<u8>>> {
+    use rustix::net::{RecvFlags, recv};
+
+    if !wait_for(socket, PollFlags::RDHUP)? {
+        return Ok(None);
+    }
+    let mut bytes = vec![0; rustix::io::ioctl_fionread(socket)? as usize];
+    let (count, _) = recv(socket, &mut bytes[..], RecvFlags::PEEK)?;
+    (count == bytes.len()).then(|| read_all(&bytes[..])).transpose()
 }
 
 /// Waits until all writers have closed the pipe, then copies its content with `tee(2)`.

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::Write;
+use std::os::fd::OwnedFd;
 use std::process::Command;
 
 use serde_json::Value;
@@ -26,6 +27,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("flaky::each_test_has_its_rate_and_finding", each_test_has_its_rate_and_finding),
     ("flaky::input_arrives_and_files_are_kept", input_arrives_and_files_are_kept),
     ("flaky::a_pipe_arrives_and_is_not_consumed", a_pipe_arrives_and_is_not_consumed),
+    ("flaky::a_socket_arrives_and_is_not_consumed", a_socket_arrives_and_is_not_consumed),
     ("flaky::cargo_builds_once_on_this_machine", cargo_builds_once_on_this_machine),
     ("flaky::a_stored_command_opens", a_stored_command_opens),
     ("flaky::procfs_has_mappings_traffic_and_init", procfs_has_mappings_traffic_and_init),
@@ -144,8 +146,17 @@ fn input_arrives_and_files_are_kept() {
 }
 
 fn a_pipe_arrives_and_is_not_consumed() {
+    let (reader, writer) = std::io::pipe().unwrap();
+    arrives_and_is_not_consumed(&reader.into(), writer);
+}
+
+fn a_socket_arrives_and_is_not_consumed() {
+    let (reader, writer) = std::os::unix::net::UnixStream::pair().unwrap();
+    arrives_and_is_not_consumed(&reader.into(), writer);
+}
+
+fn arrives_and_is_not_consumed(reader: &OwnedFd, mut writer: impl Write) {
     let Some(folder) = story("", "wc -c") else { return };
-    let (reader, mut writer) = std::io::pipe().unwrap();
     let exec = |options: &str| {
         let mut exec = command(folder.path(), &format!("exec --seed 1 {options}-- sh c.sh"));
         finish(exec.stdin(reader.try_clone().unwrap())).code(0)
