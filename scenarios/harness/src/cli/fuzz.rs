@@ -32,7 +32,7 @@ pub(crate) struct Fuzz {
     /// Number of seeds per story [default: 1000, or unlimited with --time]
     #[arg(long, value_name = "N")]
     seeds: Option<u64>,
-    /// Stop after this much real time
+    /// Stop after this much real time. Runs in flight, up to two per job, still finish
     #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
     time: Option<Duration>,
     /// First seed, as a number, or a text from which it is drawn, such as `night-417`: different texts have no
