@@ -23,7 +23,6 @@ const STACK: usize = 64 << 10;
 ///
 /// # Safety
 /// No other thread may be running.
-#[expect(clippy::disallowed_methods, reason = "no world runs yet")]
 pub(super) unsafe fn are_held(timeout: Duration) -> bool {
     // SAFETY: the caller waits for this thread, and no other one runs.
     let lock_environment = || unsafe { std::env::remove_var("STORMGLASS_NEVER_SET") };
