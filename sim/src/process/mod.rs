@@ -192,7 +192,7 @@ impl World {
     /// - A reference into a static variable means the variable of the process that uses it. Sent to the test or to another process,
     ///   it may point to a value that does not exist there, and reading it is undefined behaviour. Send a clone.
     /// - In an executable without symbols, no static variable may own memory when the first process is created.
-    /// - The test's own crate is recognised by the name of the executable's file, so a copy must keep that name.
+    /// - Do not rename the test executable: its file name tells which static variables belong to the test's own crate.
     /// - The variables of shared libraries are common to all processes.
     /// - What a crashed process has allocated is not freed, since others may have it. At the restart, blocks of a megabyte or more
     ///   move from RAM to a temporary file, if they are glibc's.

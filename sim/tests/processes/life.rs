@@ -86,7 +86,7 @@ fn a_panic_in_a_fork_does_not_wait_for_a_backtrace_of_another_thread() {
     assert_eq!(results, vec![Ok(vec![1]); 10]);
 }
 
-/// Runs `main` as a process in many forks. Returns the first failure.
+/// Runs `main` as a simulated process for 300 seeds, each in its own fork. Returns the error of the first that hangs or fails.
 fn first_failure(main: fn()) -> Option<String> {
     let story = |world: World| async move {
         let node = world.process("node", main);
@@ -98,7 +98,7 @@ fn first_failure(main: fn()) -> Option<String> {
 
 #[test]
 fn a_fork_works_while_other_threads_start_and_end() {
-    // std frees the name under its lock. For a long one that waits for the allocator, which a fork locks.
+    // A long name widens the race: std frees it while holding its lock, and freeing a large block waits while `fork` runs.
     let start = || std::thread::Builder::new().name("n".repeat(2000)).spawn(|| ()).unwrap().join().unwrap();
     assert_eq!(beside(start, || first_failure(|| ())), None);
 }

@@ -34,7 +34,7 @@ use stormglass_sim::{Config, Seed, Sim, World};
 fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, ForkError> {
     static ONE_TEST: Mutex<()> = Mutex::new(());
     let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
-    // Some tests run a world outside of a fork. What the first one initialises must not be half done in a fork.
+    // Finish the simulator's one-time initialisation first. A test that does not fork could otherwise be in the middle of it.
     static FIRST_WORLD: Once = Once::new();
     FIRST_WORLD.call_once(|| _ = Sim::new(Seed(0)).run(|_| async {}));
     guard::in_fork(limit, f)

@@ -34,7 +34,7 @@ fn read_all(input: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Returns the content of stdin. It is not consumed, because a surrounding `while read` loop may need the rest.
+/// Reads stdin without consuming it, so that a shell's `while read` loop around this command still gets its remaining lines.
 /// Returns `None` if the input is not available within [`TIMEOUT`], or cannot be copied whole.
 fn peek(mut file: File) -> io::Result<Option<Vec<u8>>> {
     // `nohup` leaves an input that is open only for writing.

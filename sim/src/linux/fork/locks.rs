@@ -1,7 +1,8 @@
-//! Private locks of std that a fork may have inherited from another thread, which will never release them.
+//! Detects whether a forked child has inherited one of std's internal locks in a locked state.
 //!
-//! Each thread takes one as it starts and ends, and another to read the environment. So even the threads of an otherwise idle
-//! `cargo test` hold them now and then. They cannot be taken before forking, so the fork tries them.
+//! std takes one lock when a thread starts or ends, and another to read the environment. If a thread holds either during `fork`,
+//! it stays locked in the child, where that thread does not exist. The parent cannot acquire these private locks before it
+//! forks, so the child checks them afterwards.
 
 use std::ffi::{c_int, c_void};
 use std::os::unix::thread::JoinHandleExt;
@@ -19,7 +20,8 @@ unsafe extern "C" {
 /// Smaller than the stacks of worlds and processes, so that libc does not reuse it for those.
 const STACK: usize = 64 << 10;
 
-/// Returns whether a new thread fails to take the locks within `timeout`. If so, the fork must exit.
+/// Spawns a thread that needs both locks, and returns `true` if it has not finished within `timeout`.
+/// That thread may then be stuck, so the caller must exit the process.
 ///
 /// # Safety
 /// No other thread may be running.

@@ -35,9 +35,11 @@ pub fn is_fork() -> bool {
 
 /// Runs `f` in a fork of this process and returns its result. What `f` changes in memory is lost.
 ///
-/// The fork has only the calling thread. Others should be idle: their locks and unfinished initialisations
-/// stay held in the fork. They may start, end, print and read the environment. `limit` is the longest real time for
-/// which a process in the world may run without blocking.
+/// Only the calling thread exists in the fork. A lock that another thread holds at that moment stays locked there, and an
+/// initialisation in progress never completes, so other threads should be idle. Starting or ending a thread, printing and
+/// reading environment variables are safe: this function handles those locks.
+///
+/// `limit` is the longest real time for which a process in the world may run without blocking.
 ///
 /// # Errors
 /// If the fork cannot be created, ends early, or exceeds `limit`.
@@ -104,7 +106,7 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
     progress::use_page(prepare()?);
     IS_FORK.store(true, Ordering::Relaxed);
     stay_on_one_processor();
-    // The same allocations as in a fork lead to the same addresses.
+    // Called only for its allocations, so that a debugged run has the same addresses as a forked one.
     // SAFETY: other threads are idle.
     unsafe { locks::are_held(Duration::from_secs(3600)) };
     Ok(f())
@@ -145,12 +147,12 @@ fn time_used(by: libc::c_int) -> Duration {
 /// The last byte that a fork sends: says whether the rest is a result or a panic message.
 const RESULT: u8 = b'+';
 const PANIC: u8 = b'!';
-/// The only byte from a fork that has inherited one of the [`locks`], and has run nothing.
+/// Sent instead of a result when the check in [`locks`] fails: the child has run nothing, and the parent forks again.
 const RETRY: u8 = b'?';
 
-/// How many forks try the [`locks`]. The next one runs regardless, since it may not need them.
+/// After this many failed checks of the [`locks`], the next child skips the check: its code may never need them.
 const ATTEMPTS: u32 = 20;
-/// How much longer each attempt waits for them. A timeout on a busy machine only costs another fork.
+/// The timeout of the check is this times the number of the attempt. A false alarm on a busy machine only costs a retry.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// Waits for a fork to exit and returns its status. If its output is incomplete, it is killed after a second,

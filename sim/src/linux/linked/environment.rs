@@ -88,7 +88,8 @@ interpose! {
     if let Some(_fork) = is_fork().then_some(()) => {
         // SAFETY: the caller's own name.
         let Some(bytes) = (unsafe { valid(name) }) else { return fail(libc::EINVAL) };
-        // Every fork removes a variable that is not set. A copy would make addresses depend on the size of the environment.
+        // The check in `fork::locks` removes an unset variable in every fork. Copying the array for that would make heap
+        // addresses depend on the size of the environment.
         // SAFETY: the name is valid.
         if unsafe { libc::getenv(name) }.is_null() { 0 } else { replace(bytes, None) }
     };

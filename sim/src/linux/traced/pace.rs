@@ -24,8 +24,8 @@ const SUSTAINED: u64 = 40_000;
 const BURST: u64 = 25_000;
 /// A program that starts searches for many files, which ends by itself. Each that is missing pays for this many calls.
 const SEARCH: u64 = 8;
-/// The calls that each write to a file takes off the rate limit: the write itself, and one for background threads such as Go's
-/// monitor. A program usually has a fixed amount to write, so throttling it saves no calls and only makes it miss timeouts.
+/// Each write to a file refunds this many calls to the rate limit: one for itself, one for background threads such as Go's sysmon.
+/// The limit is meant for polling loops. A throttled writer would make just as many calls, and run into timeouts.
 const OUTPUT: u64 = 2;
 const WRITES: [i64; 5] =
     [libc::SYS_write, libc::SYS_writev, libc::SYS_pwrite64, libc::SYS_pwritev, libc::SYS_pwritev2];

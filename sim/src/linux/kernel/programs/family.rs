@@ -93,8 +93,10 @@ impl Process {
         String::from_utf8_lossy(&self.family.program.borrow()).into_owned()
     }
 
-    /// Returns the path to show in reports: that passed to `execve`, unless it is relative or in `/proc` or `/dev`. The resolved
-    /// path can mislead: Debian's `redis-server` is a link to `redis-check-rdb`.
+    /// Returns the program's path for reports.
+    ///
+    /// Prefers the path passed to `execve`, because resolving links can mislead: Debian's `redis-server` links to
+    /// `redis-check-rdb`. Falls back to the resolved path if the given one is relative, or in `/proc` or `/dev`.
     pub(crate) fn command(&self) -> String {
         let path = self.family.started_as.borrow();
         let is_clear = path.starts_with(b"/") && !path.starts_with(b"/proc/") && !path.starts_with(b"/dev/");

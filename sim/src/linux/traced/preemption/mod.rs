@@ -62,7 +62,8 @@ pub(super) struct Preemption {
 }
 
 impl Thread {
-    /// Returns the node's source of random stalls; `None` for a JIT compiler thread, whose stall would leave hot loops interpreted.
+    /// Returns the generator of random stalls, if this thread may be stalled. JIT compiler threads are exempt: while one is
+    /// stalled, hot loops keep running in the slow interpreter.
     fn stalls(&self) -> Option<&Stalls> {
         self.machine.stalls.as_ref().filter(|_| !is_compiler(&self.kernel))
     }
