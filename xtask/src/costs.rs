@@ -27,8 +27,7 @@ pub(crate) struct Costs {
     program: Option<PathBuf>,
 }
 
-const HEADER: &str =
-    "# Format 1, written by `cargo xtask costs`: name, setup, limits. See `Costs` in scenarios/kit.\n";
+const HEADER: &str = "# Format 1, written by `cargo xtask costs`: name, setup, limits. See `Costs` in scenarios/builtin/kit.\n";
 
 /// For each row, by its name and setup, the values of each quantity: one in a table, those of all runs in a measurement.
 type Rows = BTreeMap<String, BTreeMap<String, Vec<u64>>>;
@@ -67,11 +66,11 @@ impl Costs {
 }
 
 fn table(system: &str) -> PathBuf {
-    root().join(format!("scenarios/stories/{system}/src/stories/costs.tsv"))
+    root().join(format!("scenarios/builtin/stories/{system}/src/stories/costs.tsv"))
 }
 
 fn systems_with_table() -> Result<Vec<String>, String> {
-    let folders = root().join("scenarios/stories").read_dir().map_err(|error| error.to_string())?;
+    let folders = root().join("scenarios/builtin/stories").read_dir().map_err(|error| error.to_string())?;
     let names = folders.flatten().map(|folder| folder.file_name().to_string_lossy().into_owned());
     let mut systems: Vec<String> = names.filter(|name| table(name).is_file()).collect();
     systems.sort();

@@ -40,13 +40,15 @@ impl NewSystem {
             return Err(format!("the name `{name}` is taken"));
         }
         add(name).map_err(|error| format!("{name} cannot be added: {error}"))?;
-        println!("added systems/{name} and scenarios/stories/{name}; `cargo xtask test {name}` tests them");
+        println!(
+            "added systems/{name} and scenarios/builtin/stories/{name}; `cargo xtask test {name}` tests them"
+        );
         Ok(())
     }
 }
 
 fn add(name: &str) -> io::Result<()> {
-    for parent in ["systems", "scenarios/stories"].map(|folder| root().join(folder)) {
+    for parent in ["systems", "scenarios/builtin/stories"].map(|folder| root().join(folder)) {
         copy(&parent.join(TEMPLATE), &parent.join(name), name)?;
     }
     for list in LISTS.map(|file| root().join(file)) {

@@ -99,8 +99,8 @@ fn every_snippet_of_a_guide_is_compiled() {
         "systems/base/src/sequential/check.rs",
         "systems/raft/src/bugs/mod.rs",
         "systems/examples/mapreduce_own.rs",
-        "scenarios/kit/src/story/one_server.rs",
-        "scenarios/stories/counter/src/lib.rs",
+        "scenarios/builtin/kit/src/story/one_server.rs",
+        "scenarios/builtin/stories/counter/src/lib.rs",
     ]
     .map(|path| bare(&fs::read_to_string(root().join(path)).expect(path)));
     let mut seen = 0;

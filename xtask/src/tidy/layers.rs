@@ -10,7 +10,7 @@ const FRAMEWORK: [(&str, &[&str]); 6] = [
     ("checker", &[]),
     ("scenarios/harness", &["sim", "checker", "macros"]),
     // Its tests depend on it, to turn on its feature.
-    ("scenarios/tools", &["sim", "checker", "harness", "tools"]),
+    ("scenarios/frontends", &["sim", "checker", "harness", "tools"]),
     // It reads source; the code that it writes finds the simulator by its symbols.
     ("scenarios/mutants", &[]),
     // It compares the checker with recorded histories; everything else it runs as commands.
@@ -37,7 +37,7 @@ pub(super) fn dependencies_point_down(tree: &Tree) -> Vec<Violation> {
 fn may_depend(folder: &str, name: &str) -> bool {
     match FRAMEWORK.iter().find(|(known, _)| *known == folder) {
         Some((_, allowed)) => allowed.contains(&name),
-        None if folder == "scenarios/kit" => ["sim", "checker", "harness", "base"].contains(&name),
+        None if folder == "scenarios/builtin/kit" => ["sim", "checker", "harness", "base"].contains(&name),
         None => !folder.starts_with("systems") || !matches!(name, "harness" | "tools" | "kit"),
     }
 }
@@ -97,17 +97,20 @@ mod tests {
                 "scenarios/harness/Cargo.toml",
                 "stormglass-sim.workspace = true\nstormglass-base = { workspace = true }",
             ),
-            ("scenarios/kit/Cargo.toml", "stormglass-base.workspace = true\nstormglass-kv.workspace = true"),
+            (
+                "scenarios/builtin/kit/Cargo.toml",
+                "stormglass-base.workspace = true\nstormglass-kv.workspace = true",
+            ),
             (
                 "systems/kvraft/Cargo.toml",
                 "stormglass-harness.workspace = true\nstormglass-raft.workspace = true",
             ),
-            ("scenarios/stories/kv/Cargo.toml", "stormglass-kit.workspace = true"),
+            ("scenarios/builtin/stories/kv/Cargo.toml", "stormglass-kit.workspace = true"),
         ];
         let expected = [
             "sim/Cargo.toml:2",
             "scenarios/harness/Cargo.toml:2",
-            "scenarios/kit/Cargo.toml:2",
+            "scenarios/builtin/kit/Cargo.toml:2",
             "systems/kvraft/Cargo.toml:1",
         ];
         assert_eq!(caught(dependencies_point_down, &files), expected);

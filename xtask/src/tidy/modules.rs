@@ -7,7 +7,7 @@ use super::source::{code, heads, words};
 use super::tree::{File, Tree};
 
 const CRATES: [&str; 6] =
-    ["sim", "checker", "systems/base", "scenarios/harness", "scenarios/tools", "scenarios/kit"];
+    ["sim", "checker", "systems/base", "scenarios/harness", "scenarios/frontends", "scenarios/builtin/kit"];
 
 /// Modules that import each other for a reason: each is one subject in several files.
 const ACCEPTED: [(&str, &[&str]); 0] = [];

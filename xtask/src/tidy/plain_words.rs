@@ -56,7 +56,7 @@ const PARAPHRASES: [(&str, &str); 22] = [
 
 /// The folders of the framework's crates.
 const FRAMEWORK: [&str; 6] =
-    ["scenarios/tools/", "checker/", "scenarios/mutants/", "scenarios/harness/", "sim/", "xtask/"];
+    ["scenarios/frontends/", "checker/", "scenarios/mutants/", "scenarios/harness/", "sim/", "xtask/"];
 
 /// Reads only prose, since released names in code keep their words.
 pub(super) fn terms_are_standard(tree: &Tree) -> Vec<Violation> {
