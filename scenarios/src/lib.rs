@@ -48,7 +48,7 @@ pub use stormglass_checker as checker;
 pub use stormglass_harness::Fall;
 pub use stormglass_harness::{
     Call, Client, Finding, History, Operations, Outcome, ReadResult, Seeds, Stage, Step, Story, Tested,
-    Verdict, Violation, Weather, WriteResult, check, lies, linearizable, story, weather,
+    Verdict, Violation, ViolationKind, Weather, WriteResult, check, lies, linearizable, story, weather,
 };
 #[cfg(feature = "labs")]
 pub use stormglass_labs as labs;

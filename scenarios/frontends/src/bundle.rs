@@ -13,8 +13,8 @@ use flate2::write::GzEncoder;
 use stormglass_harness::Finding;
 use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, Inputs, Limits, Named, command_line, is_bundle, is_story_file,
-    manifest_of, print_line, printable, shell_word,
+    Catalog, CommandError, CommandResult, Inputs, Limits, Named, command_line, is_bundle, manifest_of,
+    print_line, printable, shell_word,
 };
 use stormglass_sim::inputs::{Answer, Kind};
 
@@ -51,7 +51,7 @@ impl Bundle {
         }
         let subject = self.run.subject(stories)?;
         let story = &subject.unit.story;
-        if !is_story_file(story) {
+        if !subject.profile(stories).is_loaded_from_file() {
             return Err(CommandError::usage(format!(
                 "`{story}` is part of this program, which replays its findings as they are; a bundle is for a story file or `exec`"
             )));

@@ -8,7 +8,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
 use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, FrontEnd, Harness, Hashes, Unit, exit_code, is_story_file,
+    Catalog, CommandError, CommandResult, EXEC, FrontEnd, Harness, Hashes, Unit, exit_code, names_story_file,
     parse, parse_words, print_json, printable, recording,
 };
 
@@ -69,7 +69,7 @@ impl FrontEnd for Executables {
         if exec::saved::is_command(&unit.story) {
             return Some(exec::saved::story_of(unit));
         }
-        is_story_file(&unit.story).then(|| story_file::story_of(unit))
+        names_story_file(&unit.story).then(|| story_file::story_of(unit))
     }
 }
 

@@ -40,7 +40,7 @@ pub use stormglass_macros::story;
 pub use stormglass_sim as sim;
 
 pub use campaign::Finding;
-pub use outcome::{Operations, Outcome, Tested, Verdict, Violation};
+pub use outcome::{Operations, Outcome, Tested, Verdict, Violation, ViolationKind};
 pub use story::clients::{Client, Step};
 pub use story::history::{Call, History, linearizable};
 pub use story::kv_history::{ReadResult, WriteResult};

@@ -5,12 +5,11 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use stormglass_harness::Story;
-use stormglass_harness::internal::{Unit, hash_text, printable, write_atomically};
+use stormglass_harness::internal::{COMMAND_SUFFIX, Unit, hash_text, printable, write_atomically};
 
 use super::story::Command;
 
 const FORMAT: u32 = 1;
-const ENDING: &str = ".exec.toml";
 
 #[derive(Serialize, Deserialize)]
 struct Stored<C> {
@@ -19,7 +18,7 @@ struct Stored<C> {
 }
 
 pub(crate) fn is_command(story: &str) -> bool {
-    story.ends_with(ENDING)
+    story.ends_with(COMMAND_SUFFIX)
 }
 
 /// Returns the story that a worker runs for a unit.
@@ -54,7 +53,7 @@ impl Command {
     /// Writes the story file, and returns the name of its story.
     pub(super) fn save(&self, folder: &Path) -> io::Result<String> {
         let stored = Stored { format: FORMAT, command: Command { keep: None, ..self.clone() } };
-        let path = folder.join(self.name() + ENDING);
+        let path = folder.join(self.name() + COMMAND_SUFFIX);
         write_atomically(&path, toml::to_string(&stored).map_err(io::Error::other)?.as_bytes())?;
         Ok(path.display().to_string())
     }

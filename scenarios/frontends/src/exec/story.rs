@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::{EXEC, Unit, seed_of, span};
+use stormglass_harness::internal::{EXEC, Profile, Unit, seed_of, span};
 use stormglass_harness::{Outcome, Stage, Story, Verdict, Violation};
 use stormglass_sim::Config;
 use stormglass_sim::process::{Exit, Program};
@@ -90,6 +90,7 @@ impl Command {
         let (command, shows_output, seed) = (self.clone(), unit.shows_logs, unit.seed);
         Story::new(EXEC, CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
             .named(name)
+            .with_profile(Profile::Command)
             .epoch(self.date.unwrap_or(Config::default().epoch + time_of_day(seed)))
             .timeout(self.timeout)
             .limit(self.deadline.saturating_add(Duration::from_secs(60)))

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
+use stormglass_harness::internal::Profile;
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::sync::Notify;
 use stormglass_sim::time::{sleep, timeout};
@@ -35,7 +36,10 @@ pub(crate) fn story(store: Store) -> Story {
     // Every wait of the story has a timeout.
     let limit = settings.time_limit + Duration::from_secs(600) + Duration::from_millis(10 * settings.latency);
     let run = move |stage| run(stage, store.clone());
-    Story::new(name, "The nodes' answers satisfy the workload", run).requires_fair_schedule().limit(limit)
+    Story::new(name, "The nodes' answers satisfy the workload", run)
+        .with_profile(Profile::Maelstrom)
+        .requires_fair_schedule()
+        .limit(limit)
 }
 
 pub(super) struct Test {

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::{Finding, Pool, Shard, Unit};
-use crate::outcome::Outcome;
-use crate::run::catalog::is_story_file;
+use crate::outcome::{Outcome, names_story_file};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
@@ -116,7 +115,7 @@ impl Corpus {
 }
 
 fn is_existing_file(name: &str) -> bool {
-    is_story_file(name) && Path::new(name).is_file()
+    names_story_file(name) && Path::new(name).is_file()
 }
 
 /// Returns the streams that the finding overrides but its run does not use, a sign that the program has

@@ -10,9 +10,9 @@ use stormglass_sim::chance::Overrides;
 
 use super::reworded::is_same_failure;
 use super::{Unit, build, write_atomically};
-use crate::outcome::{Outcome, is_default};
+use crate::outcome::{Outcome, Profile, is_default};
 use crate::recording::{self, Store};
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::run::catalog::Catalog;
 use crate::support::inputs::Hashes;
 use crate::support::streams::STYLE;
 use crate::support::terminal::print_note;
@@ -113,6 +113,10 @@ impl Finding {
         name + ".json"
     }
 
+    pub(crate) fn profile(&self) -> Profile {
+        self.expected.as_ref().map_or_else(|| Profile::of_stored_name(&self.story), Outcome::profile)
+    }
+
     /// Returns the run for a worker.
     pub(crate) fn unit(&self) -> Unit {
         let unit = Unit::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule);
@@ -120,7 +124,7 @@ impl Finding {
         if self.format == 1 {
             overrides.calm(STYLE.to_string());
         }
-        if self.format < 3 && is_story_file(&self.story) {
+        if self.format < 3 && self.profile().is_loaded_from_file() {
             overrides.calm(crate::run::start::SHARED_START);
         }
         Unit { overrides, until_ns: self.until_ns, ..unit }
@@ -173,8 +177,9 @@ impl Finding {
         // The finding matters more than its inputs.
         let warn =
             |error: &_| print_note(format!("{}: its inputs are not recorded: {error}", path.display()));
-        let inputs =
-            (is_story_file(&self.story) && !is_stream).then(save).and_then(|it| it.inspect_err(warn).ok());
+        let inputs = (self.profile().is_loaded_from_file() && !is_stream)
+            .then(save)
+            .and_then(|it| it.inspect_err(warn).ok());
         self.text(Some(Attachments { programs, inputs }))
     }
 

@@ -56,9 +56,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, names_story_file};
 pub(crate) use crate::run::Unit;
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
 
@@ -360,7 +360,7 @@ fn is_running(state: &Path) -> CommandError {
 /// Returns the stories of the plan.
 fn find_stories<'a>(plan: &Plan, stories: &'a Catalog) -> Result<Vec<&'a Story>, CommandError> {
     let find = |name: &String| {
-        if is_story_file(name) {
+        if names_story_file(name) {
             return stories.file(name).map_err(CommandError::Usage);
         }
         let found = stories.iter().find(|story| story.name() == name);

@@ -59,7 +59,7 @@ fn write_failure(
         None => Unit::new(&outcome.story, outcome.seed, outcome.bug.as_deref()).under(outcome.schedule),
     };
     let name = format!("{}.html", unit.name());
-    let effort = Effort { budget: RUNS_PER_PAGE, ..super::shrink::effort(&unit.story, workers) };
+    let effort = Effort { budget: RUNS_PER_PAGE, ..super::shrink::effort(outcome.profile(), workers) };
     let shrunk = shrink(unit.clone(), &effort, &mut |_| {}).ok();
     let summary = shrunk.as_ref().and_then(Shrunk::summary);
     let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());

@@ -15,6 +15,7 @@ use super::run::describe;
 use super::select;
 use super::subject::{Named, Source, Subject};
 use crate::campaign::{Limits, Unit};
+use crate::outcome::ViolationKind;
 use crate::run::catalog::Catalog;
 use crate::run::{self, way};
 use crate::story::{Story, Threads};
@@ -95,7 +96,7 @@ impl Debug {
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
         print_line(&describe(&outcome, &self.run.what))?;
         // A history is checked after the run.
-        if outcome.fall.as_ref().is_some_and(|violation| violation.oracle == "linearizable") {
+        if outcome.violation_kind() == Some(ViolationKind::Linearizable) {
             stormglass_sim::property::stormglass_failure();
         }
         Ok(outcome.verdict.exit_code())

@@ -13,8 +13,8 @@ use super::subject::Named;
 use super::trace_diff::{DifferenceReport, Recording, trace_diff};
 use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
-use crate::outcome::Outcome;
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::outcome::{Outcome, names_story_file};
+use crate::run::catalog::Catalog;
 use crate::run::way;
 use crate::story::Story;
 use crate::support::error::CommandError;
@@ -117,7 +117,7 @@ impl Determinism {
     fn units(&self, stories: &Catalog) -> Result<Vec<Unit>, CommandError> {
         let bug = self.bug.as_deref();
         if let [what] = &self.stories[..]
-            && !is_story_file(what)
+            && !names_story_file(what)
             && (what.contains(':') || Path::new(what).is_file())
         {
             return match bug {

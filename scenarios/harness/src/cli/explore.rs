@@ -16,7 +16,7 @@ use crate::campaign::{Finding, Unit};
 use crate::outcome::{Outcome, Verdict};
 use crate::report;
 use crate::run;
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::run::catalog::Catalog;
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
@@ -61,7 +61,7 @@ struct Report<'a> {
 
 impl Explore {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        if is_story_file(&self.story) {
+        if stories.profile(&self.story).is_loaded_from_file() {
             return Err(CommandError::usage(
                 "executables have too many orders of events to explore: use `fuzz`",
             ));

@@ -90,7 +90,11 @@ impl Fuzz {
         self.publish.write_pages(&result, stories, self.workers, Some(campaign.elapsed()))?;
         // Last: a campaign that is killed before this prints its result when it is resumed.
         campaign.remove_state()?;
-        Ok(if story_files_repeat(self.workers, &result.plan)? { code } else { Verdict::Broken.exit_code() })
+        Ok(if story_files_repeat(stories, self.workers, &result.plan)? {
+            code
+        } else {
+            Verdict::Broken.exit_code()
+        })
     }
 
     /// Starts or resumes the campaign. It is resumed by --resume, and by the same command line with --from: a

@@ -7,10 +7,9 @@ use std::path::{Path, PathBuf};
 use super::run::run_one;
 use crate::campaign::{Limits, Unit, write_atomically};
 use crate::cli::output::{is_stdout, write_output};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{Outcome, Profile, Verdict};
 use crate::page::Page;
 use crate::report;
-use crate::run::catalog::is_story_file;
 use crate::shrink::without_faults;
 use crate::story::Story;
 use crate::support::error::CommandError;
@@ -41,10 +40,11 @@ pub(super) fn repeat_with_trace(
 /// Does the same for the option `--logs`: shows on stderr all that the nodes print or log.
 pub(super) fn run_with_logs(
     unit: Unit,
+    profile: Profile,
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(Outcome, Option<String>), CommandError> {
-    if is_story_file(&unit.story) {
+    if profile.is_loaded_from_file() {
         return run_with_trace(Unit { shows_logs: true, ..unit }, limits, path);
     }
     let (outcome, Some(trace)) = repeat_with_trace(unit.clone(), limits, path)? else {

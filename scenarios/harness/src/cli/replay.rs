@@ -16,7 +16,7 @@ use crate::cli::output::{is_stdout, output_file};
 use crate::outcome::{Outcome, Verdict};
 use crate::page::Page;
 use crate::recording::changes::read_here;
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line, print_note};
 use crate::support::units::span;
@@ -59,7 +59,9 @@ impl Replay {
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         let (outcome, text) =
             match (self.logs, self.html.is_some() || self.pcap.is_some() || summary.is_some()) {
-                (true, _) => run_with_logs(unit.clone(), self.limits, Some(&trace))?,
+                (true, _) => {
+                    run_with_logs(unit.clone(), stories.profile(&unit.story), self.limits, Some(&trace))?
+                }
                 (false, true) => run_with_trace(unit.clone(), self.limits, Some(&trace))?,
                 (false, false) => (run_traced(unit.clone(), self.limits, &trace)?, None),
             };
@@ -107,7 +109,7 @@ impl Replay {
             ));
         }
         print_note(difference);
-        if is_story_file(&unit.story) && !source.differs && finding.stormglass == build() {
+        if outcome.profile().is_loaded_from_file() && !source.differs && finding.stormglass == build() {
             print_likely_source(&unit, &outcome, &source, self.limits)?;
         }
         Ok(if is_fixed(&finding, &outcome) { outcome.verdict.exit_code() } else { INTERNAL })
@@ -200,7 +202,7 @@ fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> 
         };
         return Some(format!("it no longer fails ({failure}), {why}"));
     }
-    let why = if is_same_build && is_story_file(&finding.story) {
+    let why = if is_same_build && outcome.profile().is_loaded_from_file() {
         "neither the story nor its programs have changed".to_owned()
     } else if is_same_build {
         "this program wrote the file, so the run is not deterministic: `determinism` finds out why".to_owned()

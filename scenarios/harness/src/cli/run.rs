@@ -13,10 +13,10 @@ use super::{CommandResult, select};
 use crate::campaign::Limits;
 use crate::campaign::{Schedules, Unit};
 use crate::cli::output::{is_stdout, output_file, write_output};
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, names_story_file};
 use crate::page::Page;
 use crate::report;
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line, printable};
 
@@ -51,7 +51,7 @@ pub(crate) struct Run {
 
 impl Run {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        if let Some((story, seed)) = self.story.split_once(':').filter(|_| !is_story_file(&self.story)) {
+        if let Some((story, seed)) = self.story.split_once(':').filter(|_| !names_story_file(&self.story)) {
             return Err(CommandError::usage(format!(
                 "`run` takes the seed as an option: `run {story} --seed {seed}`; or `replay {}`",
                 self.story
@@ -62,7 +62,9 @@ impl Run {
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
         let unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
         let (outcome, trace) = match (&self.trace, &self.html) {
-            (trace, _) if self.logs => run_with_logs(unit.clone(), self.limits, trace.as_deref())?,
+            (trace, _) if self.logs => {
+                run_with_logs(unit.clone(), story.profile(), self.limits, trace.as_deref())?
+            }
             (trace, Some(_)) => run_with_trace(unit.clone(), self.limits, trace.as_deref())?,
             (Some(path), None) => (run_traced(unit.clone(), self.limits, path)?, None),
             (None, None) => (run_one(unit.clone(), self.limits)?, None),

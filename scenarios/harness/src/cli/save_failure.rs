@@ -43,7 +43,7 @@ pub fn save_failure(
 ) -> Result<Saved, CommandError> {
     let unit = Unit::new(&outcome.story, outcome.seed, None);
     let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
-    stories.file(&unit.story).map_err(CommandError::Usage)?;
+    let profile = stories.file(&unit.story).map_err(CommandError::Usage)?.profile();
     // This run also records the inputs.
     if is_repeatable {
         let again = workers.one().run_all(vec![unit.clone()])?.remove(0);
@@ -60,7 +60,7 @@ pub fn save_failure(
     if time.is_zero() || !is_repeatable {
         return Ok(Saved { path, reduced: None });
     }
-    let effort = Effort { time, ..effort(&unit.story, workers) };
+    let effort = Effort { time, ..effort(profile, workers) };
     let shrunk = match shrink(unit, &effort, &mut |_| {}) {
         Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
             print_note(format!("{} is not reduced: {why}", path.display()));

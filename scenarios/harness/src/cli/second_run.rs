@@ -5,7 +5,7 @@ use crate::campaign::{Plan, Unit, Workers};
 use crate::outcome::Outcome;
 use crate::recording;
 use crate::recording::changes::read_here;
-use crate::run::catalog::is_story_file;
+use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
@@ -42,9 +42,13 @@ pub fn repeats(workers: Workers, unit: &Unit, first: &Outcome) -> Result<bool, C
 }
 
 /// Runs the first seed of each story file of a campaign as a branch and alone. Returns whether all have repeated.
-pub(super) fn story_files_repeat(workers: Workers, plan: &Plan) -> Result<bool, CommandError> {
+pub(super) fn story_files_repeat(
+    stories: &Catalog,
+    workers: Workers,
+    plan: &Plan,
+) -> Result<bool, CommandError> {
     let mut all = true;
-    for story in plan.stories.iter().filter(|story| is_story_file(story)) {
+    for story in plan.stories.iter().filter(|story| stories.profile(story).is_loaded_from_file()) {
         let unit = Unit::new(story, plan.from, None);
         let branch = workers.one().run_all(vec![Unit { may_branch: true, ..unit.clone() }])?.remove(0);
         all &= repeats(workers, &unit, &branch)?;

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::outcome::names_story_file;
+use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
 
@@ -12,7 +13,7 @@ use crate::support::error::CommandError;
 /// A pattern is a whole name, a system (`raft`), a prefix, or a story file; `-` may stand for `_`.
 pub(crate) fn stories<'a>(stories: &'a Catalog, patterns: &[String]) -> Result<Vec<&'a Story>, CommandError> {
     let (files, names): (Vec<String>, Vec<String>) =
-        patterns.iter().cloned().partition(|it| is_story_file(it));
+        patterns.iter().cloned().partition(|it| names_story_file(it));
     let mut chosen =
         if names.is_empty() && !files.is_empty() { Vec::new() } else { by_name(stories, &names)? };
     for file in files {

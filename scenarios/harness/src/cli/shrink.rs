@@ -13,7 +13,8 @@ use super::progress::Progress;
 use super::subject::Named;
 use crate::campaign::{Finding, Workers};
 use crate::cli::output::{is_stdout, output_file, write_output};
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::outcome::Profile;
+use crate::run::catalog::Catalog;
 use crate::shrink::{Effort, shrink};
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
@@ -56,20 +57,20 @@ struct Report<'a> {
 }
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
-pub(super) fn effort(story: &str, workers: Workers) -> Effort {
+pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
     let effort = Effort { workers, budget: 5000, time: Duration::MAX, costly: None };
-    match is_story_file(story) {
-        // A command of `exec` has only stalls, in many small streams.
-        true if story.ends_with(".exec.toml") => Effort { time: Duration::from_secs(60), ..effort },
-        true => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
-        false => effort,
+    match profile {
+        // A command has only stalls, in many small streams. A Rust story also has operations to remove.
+        Profile::Command | Profile::Executables => Effort { time: Duration::from_secs(60), ..effort },
+        Profile::Cluster => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
+        Profile::Linked | Profile::Maelstrom => effort,
     }
 }
 
 impl Shrink {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
-        let mut effort = effort(&subject.unit.story, self.workers);
+        let mut effort = effort(subject.profile(stories), self.workers);
         if let Some(budget) = self.budget {
             (effort.budget, effort.time) = (budget, Duration::MAX);
         }

@@ -10,10 +10,10 @@ use stormglass_sim::World;
 
 use super::{args, select};
 use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit};
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, Profile, names_story_file};
 use crate::recording::changes::{Changes, listed};
 use crate::recording::{self, FOLDER, Manifest, Store};
-use crate::run::catalog::{Catalog, is_story_file};
+use crate::run::catalog::Catalog;
 use crate::run::visit::visit;
 use crate::story::Threads;
 use crate::support::error::CommandError;
@@ -79,7 +79,7 @@ impl Named {
     /// Returns the run, and makes this command use its inputs. Fails if its story or its bug does not exist.
     pub fn subject(&self, stories: &Catalog) -> Result<Subject, CommandError> {
         let what = &self.what;
-        if is_story_file(what) {
+        if names_story_file(what) {
             return Err(CommandError::usage(format!(
                 "`{what}` is a story; a run of it is written {what}:SEED"
             )));
@@ -160,7 +160,7 @@ impl Named {
 /// Returns the story of a finding. A story file that is not where the finding says is searched from the folders above
 /// the finding, since the command may run in another folder than the campaign did.
 fn story_near(finding: &Path, story: &str) -> String {
-    if !is_story_file(story) || Path::new(story).is_file() {
+    if !names_story_file(story) || Path::new(story).is_file() {
         return story.to_owned();
     }
     let finding = std::path::absolute(finding).unwrap_or_default();
@@ -169,6 +169,12 @@ fn story_near(finding: &Path, story: &str) -> String {
 }
 
 impl Subject {
+    /// Returns the profile of the run. A finding also knows whether a Rust story starts executables.
+    pub fn profile(&self, stories: &Catalog) -> Profile {
+        let stored = self.file.as_ref().map(|(_, finding)| finding.profile());
+        stories.profile(&self.unit.story).of_run(stored == Some(Profile::Executables))
+    }
+
     /// Repeats the run, and returns it as a finding of this build. Fails unless it ends as its file says.
     pub fn confirmed(&self, limits: Limits) -> Result<Finding, CommandError> {
         let outcome = limits.pool(1).run_all(vec![self.unit.clone()])?.remove(0);
@@ -224,7 +230,7 @@ impl Subject {
 
 /// Parses `STORY:SEED[:BUG]`.
 fn reference(text: &str) -> Result<Unit, CommandError> {
-    if let Some((file, seed)) = text.rsplit_once(':').filter(|(file, _)| is_story_file(file)) {
+    if let Some((file, seed)) = text.rsplit_once(':').filter(|(file, _)| names_story_file(file)) {
         let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
         return Ok(Unit::new(file, seed, None));
     }

@@ -1,5 +1,7 @@
 //! The outcome of a run, and the exit code of each verdict.
 
+mod kind;
+mod profile;
 mod tested;
 
 use std::collections::BTreeMap;
@@ -9,14 +11,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
+pub use kind::ViolationKind;
+pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
 pub use tested::{Operations, Tested};
 
 /// The name of the check that finds a run to have tested nothing.
-pub const UNTESTED: &str = "untested";
-
-/// The names of the checks that end a run of executables in order when it has used up its processor time or memory.
-pub(crate) const OUT_OF_TIME: &str = "out of time";
-pub(crate) const OUT_OF_MEMORY: &str = "out of memory";
+pub const UNTESTED: &str = ViolationKind::Untested.name();
 
 /// The name of the story of `stormglass exec`.
 pub const EXEC: &str = "exec";
@@ -83,7 +83,7 @@ impl fmt::Display for Verdict {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The name of the check that failed: `linearizable`, `always`, `invariant`, `panic`, `deadlock`,
-    /// `converges`, `hang`, `abort`, …
+    /// `converges`, `hang`, `abort`, … Use [`kind`](Self::kind) to branch on it.
     pub oracle: String,
     /// The claim, in a few words. It is the headline of the failure.
     pub claim: String,
@@ -264,7 +264,7 @@ impl Outcome {
 
     /// Returns whether the machine, and not the seed, has decided where the run ended.
     pub(crate) fn is_cut_short(&self) -> bool {
-        self.fall.as_ref().is_some_and(|violation| [OUT_OF_TIME, OUT_OF_MEMORY].contains(&&*violation.oracle))
+        matches!(self.violation_kind(), Some(ViolationKind::OutOfTime | ViolationKind::OutOfMemory))
     }
 
     /// Returns the virtual time at the end of the run.

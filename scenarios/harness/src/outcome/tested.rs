@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::activity::{Activity, Phase};
 
-use super::EventCounts;
+use super::{EventCounts, Profile};
 
 /// Begins the keys under which [`Outcome::seen`](super::Outcome::seen) holds these counts. Programs may build an outcome from
 /// its fields, so it cannot get another one.
@@ -127,22 +127,25 @@ impl Operations {
     }
 }
 
-/// The two keys of JSON that an outcome's events become.
+/// The keys of JSON that an outcome's events become.
 #[derive(Serialize, Deserialize)]
 struct Keys {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     tested: Tested,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    profile: Option<Profile>,
 }
 
 pub(super) fn serialize<S: Serializer>(events: &EventCounts, to: S) -> Result<S::Ok, S::Error> {
     let mut seen = events.clone();
-    Keys { tested: Tested::take(&mut seen), seen }.serialize(to)
+    Keys { tested: Tested::take(&mut seen), profile: Profile::take(&mut seen), seen }.serialize(to)
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventCounts, D::Error> {
-    let Keys { mut seen, tested } = Keys::deserialize(from)?;
+    let Keys { mut seen, tested, profile } = Keys::deserialize(from)?;
     tested.store(&mut seen);
+    profile.unwrap_or_default().store(&mut seen);
     Ok(seen)
 }

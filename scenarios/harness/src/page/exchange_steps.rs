@@ -7,6 +7,7 @@ use super::segments::Role;
 use super::spans::What;
 use super::steps::{Look, Run, Step, rarity};
 use super::words::{cut, list, time};
+use crate::outcome::ViolationKind;
 use crate::report::values::{self, without_runs};
 
 /// Returns a step for each exchange.
@@ -55,9 +56,12 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
             sorts,
             often,
             accidents: run.messages.all.iter().filter(|message| message.is_accident()).count(),
-            stalls: run
-                .violation
-                .is_some_and(|violation| matches!(&*violation.oracle, "converges" | "limit" | "deadlock")),
+            stalls: run.violation.is_some_and(|violation| {
+                matches!(
+                    violation.kind(),
+                    ViolationKind::Converges | ViolationKind::Limit | ViolationKind::Deadlock
+                )
+            }),
         }
     }
 

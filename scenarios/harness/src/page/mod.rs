@@ -46,8 +46,7 @@ use self::steps::{Look, Run, Step, steps};
 use self::trace::Trace;
 use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
-use crate::outcome::{Outcome, Violation};
-use crate::run::catalog::is_story_file;
+use crate::outcome::{Outcome, Violation, ViolationKind};
 use crate::{report, shrink};
 
 /// The number of log lines from which a trace is taken for one of real servers.
@@ -216,7 +215,8 @@ impl Page<'_> {
     ) -> Option<Cluster> {
         // Of a trace alone, the story is unknown.
         let has_many_logs = || run.trace.of_kind(trace::Kind::Log).count() >= MANY_LOG_LINES;
-        let is_cluster = self.outcome.map_or_else(has_many_logs, |outcome| is_story_file(&outcome.story));
+        let is_cluster =
+            self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile().is_explained_by_logs());
         is_cluster.then(|| Cluster::of(run, passing)).inspect(|cluster| cluster.weigh(run.trace, steps))
     }
 
@@ -291,7 +291,7 @@ fn waits(trace: &Trace<'_>, witness: &[String]) -> Vec<String> {
 
 /// Maps the clients of the witness to their nodes, where the names differ.
 fn client_names(run: &Run<'_, '_>) -> Option<String> {
-    let witness = &run.violation.filter(|violation| violation.oracle == "linearizable")?.witness;
+    let witness = &run.violation.filter(|violation| violation.kind() == ViolationKind::Linearizable)?.witness;
     let words: Vec<&str> = witness.split(|c: char| !c.is_alphanumeric()).collect();
     let numbers = client_numbers(run.trace, run.spans);
     let node = |client: u64| {

@@ -6,8 +6,7 @@ use stormglass_sim::Schedule;
 
 use super::values::{cut, without_runs};
 use super::{command, witness};
-use crate::outcome::{EXEC, OUT_OF_MEMORY, OUT_OF_TIME, Outcome, UNTESTED, Verdict, Violation};
-use crate::run::catalog::is_story_file;
+use crate::outcome::{Outcome, Verdict, Violation, ViolationKind as Kind};
 use crate::support::terminal::printable;
 use crate::support::units::span;
 
@@ -50,28 +49,33 @@ pub fn details(outcome: &Outcome) -> String {
 /// read like the opposite.
 fn event(outcome: &Outcome) -> Option<&str> {
     let violation = outcome.fall.as_ref()?;
-    let is_built_in =
-        is_story_file(&outcome.story) || outcome.story == EXEC || outcome.story.starts_with("maelstrom/");
-    let is_told = ["claim", "history", UNTESTED].contains(&&*violation.oracle);
+    let is_built_in = outcome.profile().has_built_in_claims();
+    let is_told = matches!(violation.kind(), Kind::Claim | Kind::History | Kind::Untested);
     violation.witness.lines().next().filter(|_| is_built_in && is_told)
 }
 
 /// Returns what has happened or the violated claim, with its node and time.
 pub fn headline(outcome: &Outcome) -> String {
     let Some(violation) = &outcome.fall else { return outcome.verdict.to_string().to_uppercase() };
-    let mut headline = match (violation.oracle.as_str(), outcome.verdict) {
+    let mut headline = match (violation.kind(), outcome.verdict) {
         (_, verdict) if event(outcome).is_some() => {
             let label = if verdict == Verdict::Undecided { "UNDECIDED" } else { "FAILED" };
             format!("{label}: {}", event(outcome).unwrap_or_default())
         }
-        (OUT_OF_TIME | OUT_OF_MEMORY, _) => violation.oracle.to_uppercase(),
-        ("linearizable", Verdict::Safety) => "NOT LINEARIZABLE".to_owned(),
-        ("panic", _) => "PANIC".to_owned(),
-        ("always" | "invariant" | "claim" | "unreachable" | "converges" | "harness", _) => {
-            labelled_claim(violation)
-        }
-        (oracle, Verdict::Undecided) => format!("UNDECIDED ({oracle})"),
-        (oracle, _) => oracle.to_uppercase(),
+        (Kind::OutOfTime | Kind::OutOfMemory, _) => violation.oracle.to_uppercase(),
+        (Kind::Linearizable, Verdict::Safety) => "NOT LINEARIZABLE".to_owned(),
+        (Kind::Panic, _) => "PANIC".to_owned(),
+        (
+            Kind::Always
+            | Kind::Invariant
+            | Kind::Claim
+            | Kind::Unreachable
+            | Kind::Converges
+            | Kind::Harness,
+            _,
+        ) => labelled_claim(violation),
+        (_, Verdict::Undecided) => format!("UNDECIDED ({})", violation.oracle),
+        _ => violation.oracle.to_uppercase(),
     };
     if let Some(node) = &violation.node {
         headline.push_str(&format!(" on {node}"));
@@ -83,10 +87,10 @@ pub fn headline(outcome: &Outcome) -> String {
 }
 
 fn labelled_claim(violation: &Violation) -> String {
-    let label = match violation.oracle.as_str() {
-        "converges" => "STALLED: waited in vain until",
-        "harness" => "BROKEN: expected that",
-        "unreachable" => "REACHED:",
+    let label = match violation.kind() {
+        Kind::Converges => "STALLED: waited in vain until",
+        Kind::Harness => "BROKEN: expected that",
+        Kind::Unreachable => "REACHED:",
         _ => "VIOLATED:",
     };
     format!("{label} {}", cut(&without_runs(&violation.claim), 200))

@@ -1,7 +1,7 @@
 //! The witness of a failure as readers get it: one sentence, and a few lines below it.
 
 use super::values::{cut, sentence, without_runs};
-use crate::outcome::Violation;
+use crate::outcome::{Violation, ViolationKind as Kind};
 
 /// The most characters of a line.
 const LONGEST: usize = 240;
@@ -14,8 +14,15 @@ const LINES_OF_STACKS: usize = 200;
 /// Returns the lines of a witness, the most important one first.
 pub(crate) fn witness(violation: &Violation) -> Vec<String> {
     // These are the checks whose witnesses print values. Others give advice, or are the program's own words.
-    let has_values = ["always", "invariant", "claim", "unreachable", "converges", "linearizable"]
-        .contains(&&*violation.oracle);
+    let has_values = matches!(
+        violation.kind(),
+        Kind::Always
+            | Kind::Invariant
+            | Kind::Claim
+            | Kind::Unreachable
+            | Kind::Converges
+            | Kind::Linearizable
+    );
     let mut lines = Vec::new();
     for line in violation.witness.lines() {
         // A quoted line is the output of a program.

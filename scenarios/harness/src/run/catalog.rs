@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
 use super::Unit;
+use crate::outcome::{Profile, names_story_file};
 use crate::recording;
 use crate::story::Story;
 use crate::support::inputs::{Hashes, hash_text};
@@ -33,13 +34,6 @@ pub struct Catalog {
     front_end: Option<&'static dyn FrontEnd>,
 }
 
-/// Returns whether a story's name is the path of a file.
-pub fn is_story_file(name: &str) -> bool {
-    Path::new(name)
-        .extension()
-        .is_some_and(|ending| ["toml", "yaml", "yml"].iter().any(|it| ending.eq_ignore_ascii_case(it)))
-}
-
 impl Catalog {
     /// Creates a catalog without story files.
     pub fn new(stories: Vec<Story>) -> Catalog {
@@ -57,6 +51,12 @@ impl Catalog {
         self.reader_of(path).ok_or_else(missing)?.file(path)
     }
 
+    /// Returns the profile of a story, which is loaded if necessary.
+    pub(crate) fn profile(&self, name: &str) -> Profile {
+        let story = self.stories.iter().find(|story| story.name() == name).or_else(|| self.file(name).ok());
+        story.map_or_else(|| Profile::of_stored_name(name), Story::profile)
+    }
+
     pub(crate) fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
         self.front_end
             .ok_or("this program does not read bundles: use the command `stormglass`")?
@@ -65,7 +65,7 @@ impl Catalog {
 
     /// Returns the front end, ready to read a story file.
     fn reader_of(&self, name: &str) -> Option<&'static dyn FrontEnd> {
-        self.front_end.filter(|_| is_story_file(name)).inspect(|_| recording::read_for(name))
+        self.front_end.filter(|_| names_story_file(name)).inspect(|_| recording::read_for(name))
     }
 
     pub(crate) fn installed(&self, name: &str) -> Vec<String> {
@@ -86,7 +86,7 @@ impl Catalog {
 
     /// Returns the story that a worker runs for a unit.
     pub(crate) fn story_of(&self, unit: &Unit) -> Result<Story, String> {
-        let has_inputs = is_story_file(&unit.story) || unit.command.is_some();
+        let has_inputs = names_story_file(&unit.story) || unit.command.is_some();
         stormglass_sim::inputs::read_for(has_inputs.then(|| recording::key(&unit.story)));
         self.front_end.and_then(|front_end| front_end.story_of(unit)).unwrap_or_else(|| {
             let story = self.stories.iter().find(|story| story.name() == unit.story);

@@ -229,8 +229,9 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
     let executables = sim.executables();
     let mut tested = Tested::of(&sim.activity());
+    let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded =
-        executables.exceeded.map(|resource| limits::take_violation(story, resource, &mut ran.findings));
+        executables.exceeded.map(|resource| limits::take_violation(profile, resource, &mut ran.findings));
     waits::add(&sim, &mut ran, is_stalled, unit.trace.is_some());
     drop(sim);
     let record_of_checks = record.clone();
@@ -263,6 +264,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
     tested.nothing.extend(record.gap.filter(|_| !outcome.verdict.is_failure()).map(|why| (why, 1)));
     tested.store(&mut outcome.seen);
+    profile.store(&mut outcome.seen);
     if let (Some(trace), Some(found)) = (&mut ran.trace, record_of_checks.take().counterexample) {
         trace.extend(order_line(&found, outcome.at_ns).bytes());
     }
@@ -372,11 +374,15 @@ fn violation(finding: &Finding) -> (Verdict, Violation) {
     let message = finding.message.trim();
     // The message of a property begins with its name: `name: detail`.
     let (head, detail) = message.split_once(": ").unwrap_or((message, message));
-    let (text, place) = if oracle == "panic" { split_place(message) } else { (head, None) };
+    let is_panic = finding.kind == FindingKind::Panic;
+    let (text, place) = if is_panic { split_place(message) } else { (head, None) };
     let claim = claim.map_or_else(|| first_line(text), str::to_owned);
-    let witness = if oracle == "panic" || claim != head { message } else { detail };
-    let caller =
-        finding.backtrace.as_deref().filter(|_| oracle == "refused").and_then(crate::run::caller::caller);
+    let witness = if is_panic || claim != head { message } else { detail };
+    let caller = finding
+        .backtrace
+        .as_deref()
+        .filter(|_| finding.kind == FindingKind::Refused)
+        .and_then(crate::run::caller::caller);
     let witness =
         caller.map_or_else(|| witness.to_owned(), |caller| format!("{witness} (called by {caller})"));
     let mut violation = Violation::new(oracle, claim, witness);

@@ -6,7 +6,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 
 use super::{Effort, Locate, Moment};
 use crate::campaign::{Finding, Pool, Unit};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{Outcome, Profile, Verdict};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
@@ -95,6 +95,7 @@ impl Failure {
 
 /// Runs candidates in worker processes.
 pub(super) struct WorkerCandidates {
+    pub(super) profile: Profile,
     unit: Unit,
     /// The limit on the events of a candidate, which is computed from the failing run.
     max_events: Option<u64>,
@@ -146,6 +147,7 @@ impl WorkerCandidates {
         let max_events = event_limit(&outcome);
         unit.max_events = max_events;
         Ok(WorkerCandidates {
+            profile: outcome.profile(),
             unit,
             max_events,
             failure,

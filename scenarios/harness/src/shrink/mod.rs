@@ -42,7 +42,6 @@ pub(crate) use part::{Size, without_faults};
 
 use crate::campaign::{Finding, Unit, Workers};
 use crate::outcome::{Outcome, Verdict};
-use crate::run::catalog::is_story_file;
 use crate::support::error::CommandError;
 use crate::support::streams::{EPISODES, STYLE};
 
@@ -96,9 +95,9 @@ pub(crate) fn shrink(
 ) -> Result<Shrunk, CommandError> {
     let overrides = unit.overrides.clone();
     let until_ns = unit.until_ns;
-    let is_file = is_story_file(&unit.story);
-    let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
     let mut candidates = WorkerCandidates::new(unit, effort)?;
+    let is_file = candidates.profile.is_loaded_from_file();
+    let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
     let search = if effort.costly.is_some() { costly::search } else { search };
     let mut shrunk = search(&mut candidates, overrides, &mut |size| progress(&named(size)))?;
     (shrunk.before, shrunk.after) = (named(&shrunk.before), named(&shrunk.after));

@@ -16,6 +16,7 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{Config, Schedule, guard};
 
+use crate::outcome::Profile;
 use crate::story::stage::Stage;
 
 type Run = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
@@ -42,6 +43,7 @@ pub struct Story {
     pub(crate) timeout: Option<Duration>,
     /// The number of consecutive seeds with one start; `None` if the world cannot be branched.
     pub(crate) seeds_per_start: Option<u64>,
+    profile: Profile,
     run: Run,
 }
 
@@ -91,6 +93,7 @@ impl Story {
             threads: Threads::AsNeeded,
             timeout: None,
             seeds_per_start: None,
+            profile: Profile::Linked,
             run,
         }
     }
@@ -198,6 +201,16 @@ impl Story {
     #[doc(hidden)]
     pub fn named(self, name: &'static str) -> Story {
         Story { name, ..self }
+    }
+
+    /// Declares which front end has made the story.
+    #[doc(hidden)]
+    pub fn with_profile(self, profile: Profile) -> Story {
+        Story { profile, ..self }
+    }
+
+    pub(crate) fn profile(&self) -> Profile {
+        self.profile
     }
 
     /// Returns the value set by [`min_seeds`](Story::min_seeds).

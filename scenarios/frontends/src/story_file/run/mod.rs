@@ -21,7 +21,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{join_all, select};
-use stormglass_harness::internal::{Unit, span};
+use stormglass_harness::internal::{Profile, Unit, span};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::process::Program;
 use stormglass_sim::time::{sleep, timeout};
@@ -86,7 +86,11 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     let storm = setup.storm.as_ref().map_or(STORM, |storm| storm.after + storm.lasts + storm.recovery);
     // The deadlines of the phases end a run earlier, with a better message.
     let limit = 2 * storm + 8 * setup.deadline + Duration::from_secs(3600);
-    let story = Story::new("file", claim, run).named(&setup.name).limit(limit).timeout(setup.timeout);
+    let story = Story::new("file", claim, run)
+        .named(&setup.name)
+        .with_profile(Profile::Cluster)
+        .limit(limit)
+        .timeout(setup.timeout);
     let story = setup.date.into_iter().fold(story, Story::epoch).branches(start::seeds(setup));
     if setup.storm.is_some() && setup.progress.is_none() { story } else { story.requires_fair_schedule() }
 }

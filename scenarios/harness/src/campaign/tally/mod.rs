@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
 use super::schedules::read_counts;
-use crate::outcome::{EventCounts, Outcome, Tested, UNTESTED, Verdict};
-use crate::run::catalog::is_story_file;
+use crate::outcome::{EventCounts, Outcome, Profile, Tested, Verdict, ViolationKind};
 use crate::story::Story;
 use crate::support::terminal::printable;
 
@@ -71,6 +70,9 @@ pub(crate) struct StoryTally {
     /// The number of runs after which an event that never occurred causes a warning.
     #[serde(rename = "enough")]
     pub(crate) min_runs: u64,
+    /// The profile of the runs. It is absent for linked stories and in files of earlier versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    profile: Option<Profile>,
 }
 
 /// One distinct failure: all runs with the same signature.
@@ -147,6 +149,7 @@ impl StoryTally {
             warnings: Vec::new(),
             expected: story.expected().iter().map(|event| (*event).to_owned()).collect(),
             min_runs: story.seeds_needed(),
+            profile: None,
         }
     }
 
@@ -167,6 +170,7 @@ impl StoryTally {
         }
         self.simulated_ns = self.simulated_ns.saturating_add(other.simulated_ns);
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(other.slowest_convergence_ns);
+        self.profile = self.profile.or(other.profile);
         add(&mut self.seen, &other.seen);
         self.tested.add(&other.tested);
         add(&mut self.schedules, &other.schedules);
@@ -202,10 +206,11 @@ impl StoryTally {
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
         let mut seen = outcome.seen.clone();
         self.tested.add(&Tested::take(&mut seen));
+        self.profile = Profile::take(&mut seen).or(self.profile);
         add(&mut self.seen, &seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
-        if outcome.fall.as_ref().is_some_and(|violation| violation.oracle == UNTESTED) {
+        if outcome.violation_kind() == Some(ViolationKind::Untested) {
             // It only matters if no run has tested anything.
             return Counted::default();
         }
@@ -278,7 +283,10 @@ impl StoryTally {
 
     /// Warns of the events that the programs of a story file have declared and never reached.
     pub(crate) fn warn_of_missed_assertions(&mut self) {
-        for (event, _) in self.seen.iter().filter(|(_, times)| **times == 0 && is_story_file(&self.story)) {
+        if !self.profile.unwrap_or_else(|| Profile::of_stored_name(&self.story)).is_loaded_from_file() {
+            return;
+        }
+        for (event, _) in self.seen.iter().filter(|(_, times)| **times == 0) {
             self.warnings.push(format!("never seen in {} runs: {}", self.runs, printable(event)));
         }
     }

@@ -11,7 +11,7 @@ use stormglass_sim::process::branch::{self, Snapshot};
 use stormglass_sim::{Seed, Sim, guard};
 
 use super::channel::{Answer, Channel, Request};
-use crate::outcome::OUT_OF_MEMORY;
+use crate::outcome::ViolationKind;
 use crate::run::start::Course;
 use crate::run::way::Way;
 use crate::run::{Completed, STACK, Unit, perform};
@@ -174,8 +174,10 @@ impl State {
     fn finish(mut self, ran: Option<Completed>) {
         let is_final = |ran: &Completed| {
             // These may be due to the memory that snapshots take.
-            let is_doubtful = |oracle: &str| [OUT_OF_MEMORY, "refused"].contains(&oracle) && self.depth > 0;
-            !ran.attempt.outcome.fall.as_ref().is_some_and(|violation| is_doubtful(&violation.oracle))
+            let kind = ran.attempt.outcome.violation_kind();
+            let is_doubtful =
+                matches!(kind, Some(ViolationKind::OutOfMemory | ViolationKind::Refused)) && self.depth > 0;
+            !is_doubtful
         };
         let answer = ran.filter(is_final).map_or(Answer::Failed, |ran| {
             let retry_with = ran.retry_with(&self.request.loops);

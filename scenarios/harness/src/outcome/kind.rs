@@ -1,0 +1,86 @@
+//! The checks that can fail, as a type.
+
+use super::{Outcome, Violation};
+
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $kind:ident = $name:literal,)*) => {
+        /// The check that reported a [`Violation`].
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[non_exhaustive]
+        pub enum ViolationKind {
+            $($(#[$doc])* $kind,)*
+            /// Any other check, such as a story's own. [`Violation::oracle`] has its name.
+            Other,
+        }
+
+        impl ViolationKind {
+            /// Returns the name that [`Violation::oracle`] and JSON use for this kind.
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(ViolationKind::$kind => $name,)*
+                    ViolationKind::Other => "other",
+                }
+            }
+        }
+
+        impl Violation {
+            /// Returns the check that reported this violation.
+            pub fn kind(&self) -> ViolationKind {
+                match self.oracle.as_str() {
+                    $($name => ViolationKind::$kind,)*
+                    _ => ViolationKind::Other,
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// A history is not linearizable, or the search for an order ran out of its budget.
+    Linearizable = "linearizable",
+    /// Another check of a history failed or was undecided.
+    History = "history",
+    /// An `always!` assertion was false.
+    Always = "always",
+    /// Code that must never run was reached.
+    Unreachable = "unreachable",
+    /// An invariant of the story was false.
+    Invariant = "invariant",
+    /// A claim of the story was false.
+    Claim = "claim",
+    /// A program's assertions could not be read.
+    Assertions = "assertions",
+    /// A task or thread panicked.
+    Panic = "panic",
+    /// The process of the run ended abnormally.
+    Abort = "abort",
+    /// The process of the run was killed from outside.
+    Killed = "killed",
+    /// The system did not recover by its deadline.
+    Converges = "converges",
+    /// Everything waits, and nothing can happen any more.
+    Deadlock = "deadlock",
+    /// Tasks keep running while simulated time stands still.
+    Livelock = "livelock",
+    /// A step did not return.
+    Hang = "hang",
+    /// The run reached its limit of events or simulated time.
+    Limit = "limit",
+    /// Executables used up the CPU time of the run.
+    OutOfTime = "out of time",
+    /// A node used up its memory.
+    OutOfMemory = "out of memory",
+    /// The run tested nothing.
+    Untested = "untested",
+    /// The code under test asked for something that is not simulated.
+    Refused = "refused",
+    /// Stormglass itself failed.
+    Harness = "harness",
+}
+
+impl Outcome {
+    /// Returns the kind of the violation, if there is one.
+    pub fn violation_kind(&self) -> Option<ViolationKind> {
+        self.fall.as_ref().map(Violation::kind)
+    }
+}

@@ -1,0 +1,120 @@
+//! The kinds of stories, which differ in how their runs are limited, shrunk and reported.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::{EXEC, EventCounts, Outcome};
+
+/// What a story runs. The front end that loads a story sets it, and every outcome carries it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Profile {
+    /// A Rust story whose nodes are linked into the test program.
+    #[default]
+    Linked,
+    /// A Rust story that starts executables. This is only known once it has run.
+    Executables,
+    /// A story file or a Compose file.
+    Cluster,
+    /// A command of `stormglass exec`.
+    Command,
+    /// A test of `stormglass maelstrom`.
+    Maelstrom,
+}
+
+/// The keys that mark the profile in [`Outcome::seen`]. Programs may build an outcome from its
+/// fields, so it cannot get another field.
+const KEYS: [(Profile, &str); 4] = [
+    (Profile::Executables, "stormglass/profile/executables"),
+    (Profile::Cluster, "stormglass/profile/cluster"),
+    (Profile::Command, "stormglass/profile/command"),
+    (Profile::Maelstrom, "stormglass/profile/maelstrom"),
+];
+
+/// Ends the name of a file in which `stormglass exec` has saved a command.
+pub const COMMAND_SUFFIX: &str = ".exec.toml";
+
+/// Returns whether an argument or a stored story name is the path of a file to load. Once the story
+/// is loaded, use its [`Profile`].
+pub fn names_story_file(name: &str) -> bool {
+    let extension = Path::new(name).extension().unwrap_or_default();
+    ["toml", "yaml", "yml"].iter().any(|known| extension.eq_ignore_ascii_case(known))
+}
+
+impl Profile {
+    /// Infers the profile from a record that has only the story's name: a file of an earlier
+    /// version, or the outcome of a worker that crashed.
+    pub(crate) fn of_stored_name(name: &str) -> Profile {
+        if name == EXEC || name.ends_with(COMMAND_SUFFIX) {
+            Profile::Command
+        } else if names_story_file(name) {
+            Profile::Cluster
+        } else if name.starts_with("maelstrom/") {
+            Profile::Maelstrom
+        } else {
+            Profile::Linked
+        }
+    }
+
+    /// Returns the profile of one run of a story with this profile.
+    pub(crate) fn of_run(self, has_executables: bool) -> Profile {
+        if self == Profile::Linked && has_executables { Profile::Executables } else { self }
+    }
+
+    /// Returns whether a file defines the story, so that findings record what it reads from the host.
+    pub fn is_loaded_from_file(self) -> bool {
+        matches!(self, Profile::Cluster | Profile::Command)
+    }
+
+    /// Returns whether the claims are worded by Stormglass and not by the user.
+    pub(crate) fn has_built_in_claims(self) -> bool {
+        matches!(self, Profile::Cluster | Profile::Command | Profile::Maelstrom)
+    }
+
+    /// Returns whether the programs' logs explain a run better than their messages, which are bytes.
+    pub(crate) fn is_explained_by_logs(self) -> bool {
+        matches!(self, Profile::Executables | Profile::Cluster | Profile::Command)
+    }
+
+    /// Returns whether using up the CPU time or memory is a failure. A test must end, but a cluster
+    /// of servers may just be expensive to simulate.
+    pub(crate) fn fails_at_resource_limit(self) -> bool {
+        matches!(self, Profile::Linked | Profile::Command | Profile::Maelstrom)
+    }
+
+    /// Marks the profile among the events of an outcome.
+    pub(crate) fn store(self, seen: &mut EventCounts) {
+        seen.extend(
+            KEYS.iter().filter(|(profile, _)| *profile == self).map(|(_, key)| ((*key).to_owned(), 1)),
+        );
+    }
+
+    /// Removes the mark from the events of an outcome.
+    pub(crate) fn take(seen: &mut EventCounts) -> Option<Profile> {
+        KEYS.iter().find_map(|(profile, key)| seen.remove(*key).map(|_| *profile))
+    }
+}
+
+impl Outcome {
+    pub(crate) fn profile(&self) -> Profile {
+        let marked = KEYS.iter().find(|(_, key)| self.seen.contains_key(*key));
+        marked.map_or_else(|| Profile::of_stored_name(&self.story), |(profile, _)| *profile)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::outcome::{Verdict, Violation};
+
+    #[test]
+    fn the_profile_survives_json_and_is_not_an_event() {
+        let mut outcome = Outcome::lost("a.toml", 1, None, Verdict::Safety, Violation::new("claim", "", ""));
+        assert_eq!(outcome.profile(), Profile::Cluster);
+        Profile::Linked.of_run(true).store(&mut outcome.seen);
+        let json = serde_json::to_value(&outcome).unwrap();
+        assert!(json["profile"] == "executables" && json["seen"].is_null(), "{json}");
+        assert_eq!(serde_json::from_value::<Outcome>(json).unwrap().profile(), Profile::Executables);
+    }
+}
