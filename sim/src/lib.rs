@@ -191,6 +191,8 @@ pub mod chance {
 #[doc(hidden)]
 pub mod activity {
     pub use crate::engine::activity::{Activity, Operations, Phase, count_operation};
+    pub use crate::engine::caught::CaughtPanic;
+    pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
 }
 
 /// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.

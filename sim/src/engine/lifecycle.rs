@@ -11,8 +11,10 @@ use futures::FutureExt;
 
 use crate::NodeId;
 use crate::engine::executor::{self, Runnable};
+use crate::engine::observed::{Observed, record_ending};
 use crate::engine::trace::code;
 use crate::engine::{CONTEXT, WorldState};
+use crate::model::exit::Exit;
 use crate::model::network::Waiters;
 use crate::model::random::{StreamId, StreamName, mix, name_hash};
 use crate::model::timers::clock::Clock;
@@ -67,6 +69,7 @@ pub(crate) struct Node {
     pub(crate) executable: Option<Rc<dyn std::any::Any>>,
     /// What its executable adds to the monotonic clock, wrapping, to get the time since its machine has booted.
     pub(crate) uptime_offset: u64,
+    pub(crate) observed: Observed,
 }
 
 impl Node {
@@ -99,6 +102,7 @@ impl Node {
             synced_path: None,
             executable: None,
             uptime_offset: 0,
+            observed: Observed::default(),
         }
     }
 }
@@ -140,6 +144,8 @@ pub(crate) fn start(node: NodeId) {
             state.terminations_received = state.terminations;
             state.starts += 1;
             state.error = None;
+            state.observed.was_terminated = false;
+            state.observed.had_disk_fault = false;
             let (starts, factory, site) = (state.starts, state.factory.clone(), state.site);
             world.activity.add_start(node);
             world.record_node(node, if starts == 1 { "start" } else { "restart" }, starts);
@@ -171,9 +177,12 @@ pub(crate) fn main_task<F: Future + 'static>(
 
 /// Ends the tasks that the main function of a node has spawned, as those of a process end with it. Records an error.
 fn end_main(node: NodeId, result: Result<(), String>) {
-    if let Err(error) = result {
+    if let Err(error) = &result {
         record_error(node, error.clone());
         tracing::error!("the node's main function failed: {error}");
+    }
+    if !CONTEXT.with(|context| context.fenced.get()) {
+        record_ending(node, Exit::Code(result.is_err().into()));
     }
     let removed = CONTEXT.with(|context| context.executor.borrow_mut().end_main(node, context.task.get()));
     for task in removed {

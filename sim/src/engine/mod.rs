@@ -6,6 +6,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod candidates;
+pub(crate) mod caught;
 pub(crate) mod containers;
 mod context;
 pub(crate) mod coverage;
@@ -16,6 +17,7 @@ pub(crate) mod libc_hooks;
 pub(crate) mod lifecycle;
 pub(crate) mod net;
 pub(crate) mod node_disk;
+pub(crate) mod observed;
 pub(crate) mod panics;
 pub(crate) mod property;
 pub(crate) mod real_files;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::NodeId;
 use crate::engine::trace::code;
 use crate::engine::{CONTEXT, WorldState, fenced_error};
-use crate::model::disk::{Disk, DiskConfig, DiskEvent, Draw};
+use crate::model::disk::{Disk, DiskConfig, DiskEvent, Draw, Fault};
 use crate::model::link::Latency;
 use crate::model::random::{Chance, DecisionKind, Ratio, StreamId, StreamName, mix};
 
@@ -102,6 +102,13 @@ impl WorldState {
     fn record_disk(&mut self, node: NodeId, event: &DiskEvent, detail: Option<&str>) {
         if event.fault.is_some() {
             self.activity.add_fault("disk fault");
+        }
+        let is_full =
+            |errno| std::io::Error::from_raw_os_error(errno).kind() == std::io::ErrorKind::StorageFull;
+        let is_harmful =
+            |fault: &Fault| !matches!(fault, Fault::ShortRead | Fault::ShortWrite | Fault::Stall(_));
+        if event.fault.as_ref().is_some_and(is_harmful) || event.result.is_err_and(is_full) {
+            self.nodes[node.index()].observed.had_disk_fault = true;
         }
         let result = event.result.unwrap_or_else(|errno| u64::MAX - u64::from(errno.unsigned_abs()));
         let a = crate::model::random::name_hash(&event.path) ^ crate::model::random::name_hash(event.op);

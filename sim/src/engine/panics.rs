@@ -40,8 +40,15 @@ pub(crate) fn install() {
         let capture = || guard::without_forks(|| Backtrace::force_capture().to_string());
         let backtrace =
             CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();
-        NOTE.with(|note| note.replace(Some(Note { message, location, backtrace })));
+        let note = Note { message, location, backtrace };
+        guard::suspend(|| super::caught::record(&note));
+        put(Some(note));
     });
+}
+
+/// Returns whether this thread is in a panic that the hook has not seen.
+pub(crate) fn is_unrecorded() -> bool {
+    std::thread::panicking() && NOTE.try_with(|note| note.borrow().is_none()).unwrap_or(false)
 }
 
 /// Takes the record of the panic that was just caught.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 
 use super::activity::Activity;
+use super::caught::Caught;
 use super::context::CONTEXT;
 use super::coverage::Coverage;
 use super::crash_point::CrashDecision;
@@ -88,6 +89,9 @@ pub(crate) struct WorldState {
     /// The function that crashes nodes at crash points.
     pub(crate) crash_decision: Option<CrashDecision>,
     pub(crate) activity: Activity,
+    pub(crate) caught: Caught,
+    /// Creates the builder of the runtime for the async main function of a process.
+    pub(crate) main_runtime: Option<fn() -> tokio::runtime::Builder>,
     pub(crate) buggify: bool,
     /// Whether calls travel over byte streams.
     pub(crate) rpc_over_streams: bool,
@@ -149,6 +153,8 @@ impl WorldState {
             watchers: Vec::new(),
             crash_decision: None,
             activity: Activity::NONE,
+            caught: Caught::NONE,
+            main_runtime: None,
             buggify: false,
             rpc_over_streams: false,
             short_io: Ratio::ZERO,
@@ -187,6 +193,8 @@ impl WorldState {
         self.now = 0;
         self.epoch = config.epoch;
         self.activity = Activity::NONE;
+        self.caught = Caught::NONE;
+        self.main_runtime = None;
         self.events = 0;
         self.digest = mix(seed.0);
         self.event_limit = u64::MAX;

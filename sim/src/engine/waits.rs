@@ -56,6 +56,11 @@ impl Misses {
     pub(crate) const fn new() -> Misses {
         Misses { ports: BTreeMap::new(), names: RefCell::new(BTreeMap::new()) }
     }
+
+    /// Returns a name that a node has looked up without success.
+    pub(crate) fn name_sought_by(&self, node: NodeId) -> Option<String> {
+        self.names.borrow().keys().find(|(client, _)| *client == node).map(|(_, name)| name.clone())
+    }
 }
 
 impl WorldState {
@@ -63,6 +68,7 @@ impl WorldState {
     #[cold]
     pub(crate) fn miss_port(&mut self, client: NodeId, server: NodeId, port: u16) {
         self.misses.ports.insert(Refusal { client, server, port }, self.now);
+        self.count_refusal(client, server, port);
     }
 
     /// Records that a name was not found.

@@ -68,6 +68,7 @@ mod fork_error;
 pub(crate) mod fresh_thread;
 mod needs;
 pub(crate) mod output;
+mod platform;
 mod remains;
 pub(crate) mod standing;
 
@@ -76,7 +77,7 @@ use std::sync::OnceLock;
 
 pub use crate::linux::fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 #[doc(hidden)]
-pub use crate::linux::fork::{in_place_of_fork, processor_time_of_children};
+pub use crate::linux::fork::{in_place_of_fork, processor_time_of_children, static_variables};
 pub(crate) use crate::linux::fork::{may_have_logger, progress};
 pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
 pub use fork_error::ForkError;
@@ -84,6 +85,8 @@ pub use fresh_thread::on_fresh_thread;
 #[doc(hidden)]
 pub use needs::Needs;
 pub use output::without_capture;
+#[doc(hidden)]
+pub use platform::warn_of_platform;
 pub use remains::refuse_files;
 pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
 use standing::{Restored, Standing};

@@ -2,6 +2,7 @@
 
 pub mod container;
 pub(crate) mod disk;
+pub(crate) mod exit;
 pub(crate) mod link;
 pub(crate) mod network;
 pub(crate) mod random;

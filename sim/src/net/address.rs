@@ -213,7 +213,11 @@ impl WorldState {
         if ip.is_loopback() || ip.is_unspecified() {
             return Some(from);
         }
-        self.net.addresses.get(&ip).copied()
+        let node = self.net.addresses.get(&ip).copied();
+        if let (None, Some(client)) = (node, self.nodes.get(from.index())) {
+            client.observed.unknown_address.set(Some(ip));
+        }
+        node
     }
 
     /// Returns one of the addresses of a node, with a port.

@@ -27,6 +27,7 @@
 pub mod branch;
 pub(crate) mod exec;
 pub(crate) mod options;
+mod wait;
 
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Usage};
 pub use exec::{Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to};
@@ -38,6 +39,7 @@ pub use options::Options;
 use std::future::Future;
 use std::sync::Arc;
 
+use crate::engine::{is_simulated, with_world};
 use crate::linux::linked;
 use crate::world::IntoExit;
 use crate::{NodeId, World, guard};
@@ -75,7 +77,8 @@ where
     T: Future<Output: IntoExit>,
 {
     fn run(&self) -> Result<(), String> {
-        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let chosen = guard::suspend(|| is_simulated().then(|| with_world(|world| world.main_runtime)));
+        let mut builder = chosen.flatten().unwrap_or(tokio::runtime::Builder::new_current_thread)();
         let runtime = builder.enable_all().build().map_err(|error| format!("no tokio runtime: {error}"))?;
         runtime.block_on(self()).into_exit()
     }
@@ -135,7 +138,8 @@ impl World {
     /// simulated.
     ///
     /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again
-    /// at every restart. The process ends when it returns.
+    /// at every restart. The process ends when it returns. An async function gets tokio's
+    /// multi-thread runtime in a story of edition 2, and otherwise the current-thread runtime.
     ///
     /// ```standalone_crate
     /// use std::time::Duration;
@@ -254,6 +258,7 @@ impl World {
         });
         // The process runs once the caller waits.
         let node = linked::add_process(name, command_line, main);
+        with_world(|world| world.nodes[node.index()].observed.is_linked = true);
         for file in files {
             if let Err(error) = self.disk(node, |disk| file.write(disk)) {
                 panic!("cannot write {} to the disk of '{name}': {error}", file.path.display());

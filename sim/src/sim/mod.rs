@@ -15,6 +15,7 @@ use futures::future::LocalBoxFuture;
 
 use crate::config::Config;
 use crate::engine::candidates::Candidates;
+use crate::engine::caught::{self, Caught, CaughtPanic};
 use crate::engine::executables::{EndlessLoop, Report};
 use crate::engine::executor::TaskKey;
 use crate::engine::waits::{self, Waiting};
@@ -125,6 +126,25 @@ impl Sim {
         CONTEXT.with(|context| context.has_backtraces.set(false));
     }
 
+    /// Sets whether panics that the program catches are findings. Those whose message contains one
+    /// of the `supervised` texts are ignored.
+    #[doc(hidden)]
+    pub fn watch_panics(&mut self, are_findings: bool, supervised: Vec<&'static str>) {
+        with_world(|world| world.caught = Caught { are_findings, supervised, ..Caught::NONE });
+    }
+
+    /// Returns the first panics that were neither supervised nor findings.
+    #[doc(hidden)]
+    pub fn caught_panics(&self) -> Vec<CaughtPanic> {
+        with_world(|world| world.caught.panics.clone())
+    }
+
+    /// Sets the kind of runtime that the async main function of a process gets.
+    #[doc(hidden)]
+    pub fn main_runtime(&mut self, builder: fn() -> tokio::runtime::Builder) {
+        with_world(|world| world.main_runtime = Some(builder));
+    }
+
     /// Runs the world until the future that `f` returns completes, or until a finding. The nodes then stop
     /// where they are, and another `run` continues from there.
     pub fn run<F: Future>(&mut self, f: impl FnOnce(World) -> F) -> Outcome<F::Output> {
@@ -153,6 +173,7 @@ impl Sim {
             // Nothing can handle them any more.
             let panics = std::mem::take(&mut context.world.borrow_mut().panics);
             panics.iter().filter_map(Weak::upgrade).for_each(|panic| panic.settle());
+            caught::settle(context);
             context.world.borrow_mut().end_all_lines();
             context.running.set(false);
             context.node.set(NodeId::WORLD);

@@ -58,6 +58,11 @@ pub(crate) fn may_have_logger() -> bool {
     true
 }
 
+/// Returns nothing: on this platform the symbols of the program are not read.
+pub fn static_variables(_: &dyn Fn(&str) -> bool) -> Vec<std::ops::Range<usize>> {
+    Vec::new()
+}
+
 pub(crate) mod progress {
     use std::fmt::Arguments;
 

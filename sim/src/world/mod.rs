@@ -3,6 +3,7 @@
 mod disks;
 mod network;
 mod nodes;
+mod observed;
 
 pub use disks::Damage;
 pub(crate) use nodes::add_node;

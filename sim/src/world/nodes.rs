@@ -239,6 +239,7 @@ impl World {
             world.activity.add_stop(node, "graceful stop");
             world.record_node(node, "terminate", 0);
             world.nodes[node.index()].terminations += 1;
+            world.nodes[node.index()].observed.was_terminated = true;
             let mut wakers = Vec::new();
             world.nodes[node.index()].signal.drain_into(&mut wakers);
             wakers

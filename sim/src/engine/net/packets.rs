@@ -61,6 +61,7 @@ impl WorldState {
         let source = self.address_of(from, packet.route.from, packet.source);
         let target = self.address_of(to, packet.route.to, packet.target);
         let Some(slot) = self.receiving_port(to, target, source, self.flow(from, packet.source)) else {
+            self.count_refusal(from, to, packet.target);
             // A kernel answers with ICMP. Not every socket learns of it.
             if let Some(slot) = self.informed_sender(from, to, packet) {
                 let room = self.net.ports.at(slot).errors().map_or(0, |_| QUOTED);
@@ -97,6 +98,7 @@ impl WorldState {
         to: NodeId,
         packet: Packet,
     ) -> Option<Waker> {
+        self.count_control_message(to, from);
         let bytes = self.net.messages.get(index).payload.to_vec();
         let target = self.address_of(to, packet.route.to, packet.target);
         self.net.messages.release(index);

@@ -124,6 +124,9 @@ impl WorldState {
         let message = self.net.messages.get_mut(index);
         let (network::Header { from, to, .. }, payload) =
             (message.header, std::mem::take(&mut *message.payload));
+        if payload.len() <= HEADER {
+            self.count_control_message(from, to);
+        }
         let lost = self.accept_segment(from, to, route, &payload);
         *self.net.messages.get_mut(index).payload = payload;
         match lost {

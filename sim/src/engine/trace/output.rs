@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::engine::{CONTEXT, WorldState};
+use crate::engine::{CONTEXT, WorldState, panics};
 use crate::guard::output::{Standard, print};
 use crate::{NodeId, text};
 
@@ -51,6 +51,9 @@ pub(crate) fn collect(stream: Standard, bytes: &[u8]) -> bool {
     let collected = CONTEXT.if_used(|context| {
         let mut world = context.world.try_borrow_mut().ok().filter(|_| context.running.get())?;
         world.print(context.node.get(), stream, bytes);
+        if panics::is_unrecorded() && !context.fenced.get() {
+            world.record_panic_output(context.node.get(), bytes);
+        }
         Some(())
     });
     collected.flatten().is_some()

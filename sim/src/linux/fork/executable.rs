@@ -32,6 +32,11 @@ pub(crate) fn variables() -> &'static [Variable] {
     VARIABLES.get_or_init(|| crate::guard::suspend(|| read().unwrap_or_default()))
 }
 
+/// Returns the memory of the writable static variables whose paths `is_wanted` accepts.
+pub fn static_variables(is_wanted: &dyn Fn(&str) -> bool) -> Vec<Range<usize>> {
+    variables().iter().filter(|it| is_wanted(&it.name)).map(|it| it.memory.clone()).collect()
+}
+
 /// Returns the index of the variable that contains an address.
 pub(crate) fn find(variables: &[Variable], address: usize) -> Option<usize> {
     let index = variables.partition_point(|it| it.memory.start <= address).checked_sub(1)?;

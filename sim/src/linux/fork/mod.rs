@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 pub(crate) use executable::may_have_logger;
+pub use executable::static_variables;
 use meter::Meter;
 use progress::{Page, State};
 pub use watch::on_watched_thread;

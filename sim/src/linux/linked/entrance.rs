@@ -17,6 +17,7 @@ use crate::guard::{is_inside, suspend};
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
 use crate::linux::interpose::refuse_confined;
 use crate::linux::kernel::{self, Action, Call, Caller, Delivery, Failure, Key, Result, Signal};
+use crate::process::Exit;
 
 pub(super) fn install() {
     process::install(ProcessCalls {
@@ -77,7 +78,7 @@ fn handle_signals(caller: &Caller<'_>, was_interrupted: bool) -> bool {
             Delivery::End(signal) if signal == libc::SIGABRT || is_fault(signal) => {
                 faults::end_by_signal(signal)
             }
-            Delivery::End(signal) => life::end(Some(format!("signal {signal}"))),
+            Delivery::End(signal) => life::end(Exit::Signal(signal), Some(format!("signal {signal}"))),
             Delivery::Handle { signal, action, mask } => {
                 may_restart &= action.flags & libc::SA_RESTART as u64 != 0;
                 run_handler(signal, action);

@@ -20,10 +20,10 @@ use crate::engine::executor::Runnable;
 use crate::engine::lifecycle::{self, NodeAborts, NodeStatus, StopKind};
 use crate::engine::property::found;
 use crate::engine::trace::logs;
-use crate::engine::{CONTEXT, NeverYields, panics, report, with_world};
+use crate::engine::{CONTEXT, NeverYields, observed, panics, report, with_world};
 use crate::linux::kernel::{self, Signal};
 use crate::outcome::FindingKind;
-use crate::process::AnyMain;
+use crate::process::{AnyMain, Exit};
 use crate::{NodeId, guard, world};
 
 /// The size of the stack of a main thread, as on Linux.
@@ -155,18 +155,19 @@ impl Drop for Process {
 fn run(main: &AnyMain) -> ! {
     let result = catch_unwind(AssertUnwindSafe(|| main()));
     answer(|| match result {
-        Ok(result) => end(result.err()),
+        Ok(result) => end(Exit::Code(result.is_err().into()), result.err()),
         Err(payload) => end_by_panic(payload),
     })
 }
 
 /// Ends the process of the running thread, with an error or without.
-pub(super) fn end(error: Option<String>) -> ! {
+pub(super) fn end(exit: Exit, error: Option<String>) -> ! {
     let node = CONTEXT.with(|context| context.node.get());
     thread::current().running.release();
     if let Some(error) = error {
         lifecycle::record_error(node, error);
     }
+    observed::record_ending(node, exit);
     lifecycle::stop(node, StopKind::Exit);
     thread::stop()
 }

@@ -327,6 +327,7 @@ impl Machine {
             lifecycle::record_error(self.node, error);
         }
         let starts = with_world(|world| world.nodes[self.node.index()].starts);
+        crate::engine::observed::record_ending(self.node, exit);
         lifecycle::stop(self.node, StopKind::Exit);
         // This task has ended with its node, but the observers are code of the test.
         CONTEXT.with(|context| {

@@ -57,6 +57,10 @@ impl WorldState {
     /// Gives a reply to the task that waits for it.
     #[inline(always)]
     pub(crate) fn reply_arrives(&mut self, index: u32, call: CallKey, status: Status) -> Option<Waker> {
+        if status != Status::Ok {
+            let Header { from, to, .. } = self.net.messages.get(index).header;
+            self.count_control_message(from, to);
+        }
         match self.net.calls.get(call) {
             // A refusal is only final if no other copy of the request can take effect.
             Some(call) if call.reply.is_none() && (status == Status::Ok || call.copies <= 1) => {

@@ -1,13 +1,12 @@
 //! Executables as nodes: what a test sees of them. [`traced`] runs them.
 
-mod exit;
 mod guest;
 mod handle;
 mod inspection;
 mod job;
 mod program;
 
-pub use exit::Exit;
+pub use crate::model::exit::Exit;
 pub use guest::Guest;
 pub use inspection::{MappedCode, ThreadState};
 pub use job::Job;
@@ -16,7 +15,6 @@ pub use program::{Program, Stream};
 pub use crate::model::container::{self, REPORTS};
 
 use std::cell::RefCell;
-use std::future::poll_fn;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -118,25 +116,6 @@ impl World {
         node
     }
 
-    /// Waits until the executable of a node has ended, and all its output was delivered. Returns at once if it is down.
-    ///
-    /// # Panics
-    /// If the node does not run an executable.
-    #[track_caller]
-    pub fn wait(self, node: NodeId) -> impl Future<Output = Exit> {
-        let end = self.executable(node).end();
-        poll_fn(move |cx| end.poll(cx))
-    }
-
-    /// Returns how the executable of a node has ended; `None` while it runs.
-    ///
-    /// # Panics
-    /// If the node does not run an executable.
-    #[track_caller]
-    pub fn exit_of(self, node: NodeId) -> Option<Exit> {
-        self.executable(node).end().exit.get()
-    }
-
     /// Appends bytes to the standard input of an executable. Never waits: what the program has not read is kept until the
     /// node stops. Does nothing if the node is down or the input is closed.
     ///
@@ -157,7 +136,7 @@ impl World {
     }
 
     #[track_caller]
-    fn executable(self, node: NodeId) -> Rc<Handle> {
+    pub(super) fn executable(self, node: NodeId) -> Rc<Handle> {
         match with_shared_world(|world| world.nodes[node.index()].executable.clone()?.downcast().ok()) {
             Some(handle) => handle,
             None => panic!("node '{}' does not run an executable", self.name(node)),

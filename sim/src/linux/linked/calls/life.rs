@@ -8,6 +8,7 @@ use crate::linux::interpose::process::process;
 use crate::linux::interpose::{confined, fail, interpose, world};
 use crate::linux::linked::waiting::answer;
 use crate::linux::linked::{exit, faults, life};
+use crate::process::Exit;
 
 interpose! {
     // These three never return. A return type makes that a property of the answers, not of the macro.
@@ -55,5 +56,5 @@ fn end(code: c_int) -> c_int {
     if process().is_none() {
         leave();
     }
-    answer(|| life::end((code != 0).then(|| format!("exit code {code}"))))
+    answer(|| life::end(Exit::Code(code), (code != 0).then(|| format!("exit code {code}"))))
 }

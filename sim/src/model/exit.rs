@@ -1,8 +1,8 @@
-//! The end of an executable.
+//! The end of a program.
 
 use std::fmt;
 
-/// How the first process of an executable has ended.
+/// How a linked process, or the first process of an executable, has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Exit {

@@ -1,0 +1,120 @@
+//! Panics that never reach the simulator, because tokio, a thread or the program catches them.
+
+use std::time::Duration;
+
+use super::panics::Note;
+use super::property::found;
+use super::{CONTEXT, ThreadContext, WorldState};
+use crate::NodeId;
+use crate::outcome::FindingKind;
+
+/// The most panics that a run keeps, and the most bytes that it keeps of a panic hook's output.
+const MAX_PANICS: usize = 64;
+const MAX_OUTPUT: usize = 4096;
+
+/// A panic in a world.
+#[derive(Clone, Debug)]
+pub struct CaughtPanic {
+    /// The node whose code panicked.
+    pub node: NodeId,
+    /// The message, followed by the place in parentheses.
+    pub message: String,
+    /// The file, line and column; `None` if only the program's own panic hook has seen them.
+    pub place: Option<String>,
+    at: Duration,
+    backtrace: Option<String>,
+}
+
+/// The panics of a run, and how it treats them.
+pub(crate) struct Caught {
+    /// Whether a panic is a finding even if something catches it.
+    pub(crate) are_findings: bool,
+    /// Panics whose message contains one of these texts are expected.
+    pub(crate) supervised: Vec<&'static str>,
+    pub(crate) panics: Vec<CaughtPanic>,
+}
+
+impl Caught {
+    pub(crate) const NONE: Caught =
+        Caught { are_findings: false, supervised: Vec::new(), panics: Vec::new() };
+
+    fn is_supervised(&self, message: &str) -> bool {
+        self.supervised.iter().any(|text| message.contains(text))
+    }
+
+    fn remove_supervised(&mut self) {
+        let mut panics = std::mem::take(&mut self.panics);
+        panics.retain(|panic| !self.is_supervised(&panic.message));
+        self.panics = panics;
+    }
+}
+
+/// Records a panic when it begins. If it will be a finding, the run stops after the current step.
+pub(crate) fn record(note: &Note) {
+    CONTEXT.with(|context| {
+        // If the state is borrowed, the simulator itself has panicked, which is always reported.
+        let Ok(mut world) = context.world.try_borrow_mut() else { return };
+        let at = Duration::from_nanos(world.now);
+        let caught = &mut world.caught;
+        let message = format!("{} ({})", note.message, note.location);
+        // The destructors of a crashed node would not run on a real machine.
+        if context.fenced.get() || caught.is_supervised(&message) || caught.panics.len() >= MAX_PANICS {
+            return;
+        }
+        caught.panics.push(CaughtPanic {
+            node: context.node.get(),
+            message,
+            place: Some(note.location.clone()),
+            at,
+            backtrace: Some(note.backtrace.clone()),
+        });
+        if caught.are_findings {
+            context.stop.set(true);
+        }
+    });
+}
+
+impl WorldState {
+    /// Records what a panicking thread prints in a program that has replaced the panic hook. That
+    /// output is the only sign of the panic, and may come in several writes.
+    #[cold]
+    pub(crate) fn record_panic_output(&mut self, node: NodeId, bytes: &[u8]) {
+        let at = Duration::from_nanos(self.now);
+        let message = String::from_utf8_lossy(bytes).into_owned();
+        let caught = &mut self.caught;
+        match caught
+            .panics
+            .last_mut()
+            .filter(|last| last.place.is_none() && last.node == node && last.at == at)
+        {
+            Some(last) if last.message.len() < MAX_OUTPUT => last.message.push_str(&message),
+            Some(_) => {}
+            None => {
+                caught.remove_supervised();
+                caught.panics.push(CaughtPanic { node, message, place: None, at, backtrace: None });
+                caught.panics.truncate(MAX_PANICS);
+            }
+        }
+    }
+}
+
+/// At the end of a run, forgets the panics that have become findings, and makes one of the first
+/// other panic if the run asks for that.
+pub(crate) fn settle(context: &ThreadContext) {
+    let first = {
+        let WorldState { caught, findings, event_limit, .. } = &mut *context.world.borrow_mut();
+        caught.remove_supervised();
+        if findings.iter().any(|finding| finding.kind == FindingKind::Panic) {
+            let is_reported = |text: &str| findings.iter().any(|finding| finding.message.contains(text));
+            return caught.panics.retain(|panic| panic.place.is_some() && !is_reported(&panic.message));
+        }
+        if !caught.are_findings || caught.panics.is_empty() {
+            return;
+        }
+        // No step is running that the limit could abort.
+        *event_limit = u64::MAX;
+        std::mem::take(&mut caught.panics).swap_remove(0)
+    };
+    context.node.set(first.node);
+    found(FindingKind::Panic, first.message, first.backtrace);
+}

@@ -1,0 +1,126 @@
+//! Facts about each node from which a harness can tell whether its program worked: how its starts
+//! ended, and whether it reached other nodes. Recording them has no effect on a run.
+
+use std::cell::Cell;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::{WorldState, with_world};
+use crate::NodeId;
+use crate::model::exit::Exit;
+
+/// An exit of a node's program, or the return of its main function. Crashes are not included.
+#[derive(Clone, Debug)]
+pub struct Ending {
+    /// The virtual time.
+    pub at: Duration,
+    /// The number of the start that ended, from 1.
+    pub start: u64,
+    /// The exit status. An error from the main function is code 1.
+    pub exit: Exit,
+    /// The message of the error, unless the program succeeded.
+    pub error: Option<String>,
+    /// Whether this start had received SIGTERM.
+    pub was_terminated: bool,
+    /// Whether a disk operation of this start had met an injected fault or a full disk.
+    pub had_disk_fault: bool,
+}
+
+/// What a node has exchanged with other nodes.
+#[derive(Clone, Copy, Debug)]
+pub struct Traffic {
+    /// The number of its messages that arrived at an open port.
+    pub accepted: u64,
+    /// The number of messages with data that it received.
+    pub received: u64,
+}
+
+/// An attempt of a node to reach something that was not there.
+#[derive(Clone, Debug)]
+pub struct FailedAttempt {
+    /// The node that refused it, if the address exists.
+    pub server: Option<NodeId>,
+    /// A sentence without a full stop.
+    pub text: String,
+}
+
+/// The record of one node.
+#[derive(Default)]
+pub(crate) struct Observed {
+    pub(crate) is_linked: bool,
+    pub(crate) endings: Vec<Ending>,
+    /// These two describe the current start.
+    pub(crate) was_terminated: bool,
+    pub(crate) had_disk_fault: bool,
+    /// The number of received messages without data: acknowledgements, resets and refusals.
+    /// Links count all messages anyway, so the frequent ones need no second counter.
+    pub(crate) control_messages: u64,
+    /// The number of its messages that arrived at a closed port.
+    pub(crate) refusals: u64,
+    last_refusal: Option<ClosedPort>,
+    pub(crate) unknown_address: Cell<Option<IpAddr>>,
+}
+
+#[derive(Clone, Copy)]
+struct ClosedPort {
+    server: NodeId,
+    port: u16,
+    /// Whether the server had bound the port, but only at another of its addresses.
+    is_bound_elsewhere: bool,
+}
+
+impl WorldState {
+    /// Records that a message of `client` has arrived at a closed port.
+    #[cold]
+    pub(crate) fn count_refusal(&mut self, client: NodeId, server: NodeId, port: u16) {
+        use crate::model::network::Protocol::{Call, Datagram, Stream};
+        let is_bound =
+            [Call, Datagram, Stream].iter().any(|kind| self.net.bindings.is_bound(kind.port(server, port)));
+        let observed = &mut self.nodes[client.index()].observed;
+        observed.refusals += u64::from(client != server);
+        // A later refusal by the same server while it is down would hide the cause.
+        if observed.last_refusal.is_none_or(|last| !last.is_bound_elsewhere) {
+            observed.last_refusal = Some(ClosedPort { server, port, is_bound_elsewhere: is_bound });
+        }
+    }
+
+    /// Records that a message without data has arrived.
+    pub(crate) fn count_control_message(&mut self, from: NodeId, to: NodeId) {
+        self.nodes[to.index()].observed.control_messages += u64::from(from != to);
+    }
+
+    pub(crate) fn failed_attempt(&self, node: NodeId) -> Option<FailedAttempt> {
+        let observed = &self.nodes[node.index()].observed;
+        let client = self.node_name(node);
+        if let Some(ClosedPort { server, port, is_bound_elsewhere }) = observed.last_refusal {
+            let why = if is_bound_elsewhere {
+                "the port is bound to another address, such as 127.0.0.1, instead of 0.0.0.0"
+            } else {
+                "nothing listens on the port"
+            };
+            let text = format!("{client} was refused at {}:{port}: {why}", self.node_name(server));
+            return Some(FailedAttempt { server: Some(server), text });
+        }
+        let address = || observed.unknown_address.get().map(|address| address.to_string());
+        let host = self.misses.name_sought_by(node).or_else(address)?;
+        Some(FailedAttempt {
+            server: None,
+            text: format!("{client} looked for '{host}', which is not a node"),
+        })
+    }
+}
+
+/// Records that the program of a node has ended. Its error, if any, must be recorded first.
+pub(crate) fn record_ending(node: NodeId, exit: Exit) {
+    with_world(|world| {
+        let state = &mut world.nodes[node.index()];
+        state.observed.endings.push(Ending {
+            at: Duration::from_nanos(world.now),
+            start: state.starts,
+            exit,
+            error: state.error.as_ref().map(|(_, message)| message.clone()),
+            was_terminated: state.observed.was_terminated,
+            had_disk_fault: state.observed.had_disk_fault,
+        });
+    });
+}

@@ -1,0 +1,36 @@
+//! The notice for platforms on which code under test can bypass the simulator.
+
+use std::io::Write;
+use std::sync::Once;
+
+/// Says once on the standard error what this platform cannot intercept, if there is anything.
+pub fn warn_of_platform() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        if let Some(notice) = notice(std::env::consts::ARCH, super::COVERED) {
+            // The test runner would capture `eprintln!`, and hide it if the test passes.
+            super::suspend(|| _ = std::io::stderr().write_all(notice.as_bytes()));
+        }
+    });
+}
+
+/// Returns the notice for a platform. One without processes has no simulated kernel to bypass.
+fn notice(architecture: &str, has_processes: bool) -> Option<String> {
+    (has_processes && architecture != "x86_64").then(|| {
+        format!(
+            "stormglass: raw system calls cannot be intercepted on {architecture}. Code that bypasses libc, as \
+             rustix and tempfile do, uses the host's real files, network and clock, and its runs may not repeat\n"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::notice;
+
+    #[test]
+    fn only_a_platform_without_the_trap_gets_a_notice() {
+        assert!(notice("aarch64", true).unwrap().contains("cannot be intercepted on aarch64"));
+        assert_eq!(notice("x86_64", true), None);
+    }
+}
