@@ -28,6 +28,14 @@ fn a_story_runs_in_a_campaign() {
     run(folder.path(), &["stormglass", "--list"]).has(0, &["0 tests"]);
 }
 
+#[test]
+fn determinism_compares_only_stories_that_ran() {
+    let folder = tempfile::tempdir().unwrap();
+    let compare = |story| run(folder.path(), &["stormglass", "determinism", story, "--seeds", "2"]);
+    compare("story/failing/depends_on_the_host").has(1, &["DIFFERS"]);
+    compare("story/failing/is_refused").has(70, &["NOT COMPARED"]);
+}
+
 /// Returns whether gdb can run programs here, and says so if not.
 fn has_gdb() -> bool {
     let ran = Command::new("gdb").args(["-batch", "-ex", "run", "true"]).output();

@@ -70,3 +70,16 @@ async fn an_executable_aborts(stage: Stage) {
     let node = stage.world().exec("shell", program);
     assert!(stage.world().wait(node).await.is_success());
 }
+
+#[stormglass::story]
+#[ignore = "part of other tests"]
+async fn depends_on_the_host(_: Stage) {
+    let pid = stormglass::sim::guard::suspend(std::process::id);
+    stormglass::sim::time::sleep(Duration::from_micros(pid.into())).await;
+}
+
+#[stormglass::story(native = true)]
+#[ignore = "part of other tests"]
+async fn is_refused(stage: Stage) {
+    stage.world().process("server", || ());
+}

@@ -194,6 +194,7 @@ fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> Outcome {
     let known = unit.fork.or((story.threads() == Threads::Always).then_some(Fork::Threads));
     let state = match (state, known) {
         (Some(state), Some(fork)) => return state.fork(unit, fork, forks),
+        (None, Some(_)) if !guard::is_fork() => return unit.lost(Verdict::Broken, way::request_for_fork()),
         (None, Some(_)) => return attempt(Way::Threads).outcome,
         (_, None) if is_alone => return attempt(Way::Tasks).outcome,
         (None, None) => return forks.examine(attempt(Way::Tasks)),

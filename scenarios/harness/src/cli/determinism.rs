@@ -13,7 +13,7 @@ use super::subject::Named;
 use super::trace_diff::{DifferenceReport, Recording, trace_diff};
 use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
-use crate::outcome::{Outcome, names_story_file};
+use crate::outcome::{Outcome, Verdict, names_story_file};
 use crate::run::catalog::Catalog;
 use crate::run::way;
 use crate::story::Story;
@@ -89,6 +89,11 @@ impl Determinism {
             }
         }
         drop(progress);
+        if let Some(outcome) = first.values().find(|outcome| !is_comparable(outcome)) {
+            self.print_incomparable(outcome)?;
+            let is_broken = outcome.verdict == Verdict::Broken;
+            return Ok(if is_broken { Verdict::Broken } else { Verdict::Undecided }.exit_code());
+        }
         self.print_agreement(first.len(), &digest_of(&first))?;
         Ok(0)
     }
@@ -99,6 +104,14 @@ impl Determinism {
         let mut pool = self.workers.at_any_addresses().one().of_program(Some(program));
         let tried = pool.drive(&mut || first.take(), &mut |_, _| {});
         tried.map_err(|error| CommandError::usage(format!("--against {}: {error}", program.display())))
+    }
+
+    fn print_incomparable(&self, outcome: &Outcome) -> Result<(), CommandError> {
+        if self.json {
+            return Ok(print_json(&serde_json::json!({ "not_compared": outcome }))?);
+        }
+        print_line(&crate::report::failure(outcome, &outcome.reference()))?;
+        Ok(print_line(&format!("{}: this run did not reach its end", "NOT COMPARED".yellow().bold()))?)
     }
 
     fn print_agreement(&self, runs: usize, digest: &str) -> Result<(), CommandError> {
@@ -247,7 +260,17 @@ fn digest_of(runs: &BTreeMap<Key, Outcome>) -> String {
     format!("{digest:#018x}")
 }
 
+/// Returns whether the story itself has ended a run. Two runs that were refused, lost their
+/// process or exceeded a limit of the host say nothing about determinism.
+fn is_comparable(outcome: &Outcome) -> bool {
+    outcome.digest.is_some() && outcome.verdict != Verdict::Broken && !outcome.is_cut_short()
+}
+
 fn same(one: &Outcome, two: &Outcome) -> bool {
+    if one.is_cut_short() && two.is_cut_short() {
+        // The host has decided where they ended. They are reported as not compared.
+        return true;
+    }
     (one.digest, one.at_ns, one.verdict, one.signature())
         == (two.digest, two.at_ns, two.verdict, two.signature())
 }

@@ -73,7 +73,7 @@ impl Attempt {
         }
         if needs.fork {
             outcome.verdict = Verdict::Broken;
-            outcome.fall = Some(Violation::new("refused", NO_PROCESSES, process::NEEDS_FORK));
+            outcome.fall = Some(request_for_fork());
             return outcome.into();
         }
         if needs.kernel && is_refused {
@@ -87,6 +87,11 @@ impl From<Outcome> for Attempt {
     fn from(outcome: Outcome) -> Attempt {
         Attempt { outcome, may_need_runtime: false, costs: Default::default() }
     }
+}
+
+/// Returns the refusal of a run that needs a fork.
+pub(crate) fn request_for_fork() -> Violation {
+    Violation::new("refused", NO_PROCESSES, process::NEEDS_FORK)
 }
 
 /// Turns a failure into the refusal of a run that needs threads.
