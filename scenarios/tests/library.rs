@@ -160,6 +160,59 @@ mod forks {
         });
     }
 
+    /// Returns an input that is different in a second start of the test, as a random one would be.
+    fn only_here(value: bool) -> bool {
+        value == std::env::var_os("STORMGLASS_CHECK_CALL").is_none()
+    }
+
+    #[test]
+    fn a_captured_value_is_the_one_that_is_tested() {
+        check_process(only_here(true));
+        assert!(message(|| check_process(only_here(false))).contains("a bug"));
+    }
+
+    #[test]
+    fn a_captured_value_on_the_heap_is_the_one_that_is_tested() {
+        let input = Box::new(only_here(false));
+        let text = message(|| {
+            check(Seeds::one(1), move |world| {
+                let input = input.clone();
+                world.process("node", move || assert!(*input, "a bug"));
+                sleep(SECOND)
+            });
+        });
+        assert!(text.contains("a bug"), "{text}");
+    }
+
+    #[test]
+    fn an_input_in_a_static_variable_is_the_one_that_is_tested() {
+        static INPUT: AtomicU64 = AtomicU64::new(0);
+        INPUT.store(only_here(true).into(), Ordering::Relaxed);
+        let text = message(|| {
+            check(Seeds::one(1), |world| async move {
+                world.process("node", || assert!(INPUT.load(Ordering::Relaxed) == 0, "a bug"));
+                sleep(SECOND).await;
+            });
+        });
+        assert!(text.contains("a bug"), "{text}");
+    }
+
+    #[test]
+    fn a_call_that_a_second_start_does_not_make_is_tested() {
+        if only_here(true) {
+            check_process(true);
+        }
+    }
+
+    #[test]
+    fn equal_inputs_keep_their_fresh_process() {
+        let variable = std::hint::black_box("STORMGLASS_CHECK_CALL");
+        check(Seeds::one(1), move |world| async move {
+            world.process("node", move || assert!(std::env::var_os(variable).is_some()));
+            sleep(SECOND).await;
+        });
+    }
+
     #[test]
     #[ignore = "part of another test"]
     fn twins_first() {

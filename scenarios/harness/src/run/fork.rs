@@ -114,10 +114,14 @@ impl Panic {
 
 /// Discards what this fork prints.
 pub(crate) fn silence() {
-    // If this fails, the output of a run is shown twice.
     if let Ok(nowhere) = File::options().write(true).open("/dev/null") {
-        _ = rustix::stdio::dup2_stdout(&nowhere).and(rustix::stdio::dup2_stderr(&nowhere));
+        redirect_output(&nowhere);
     }
+}
+
+/// Sends what this fork prints to a file. If that fails, it goes to the streams of the parent.
+pub(crate) fn redirect_output(file: &File) {
+    _ = rustix::stdio::dup2_stdout(file).and(rustix::stdio::dup2_stderr(file));
 }
 
 /// The processor time of a run without a limit of its own, in seconds.

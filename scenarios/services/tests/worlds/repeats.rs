@@ -17,38 +17,37 @@ fn seeds() -> u64 {
 }
 
 /// Runs a world with these seeds in a program of its own. Returns a line with the digest of each run.
-fn digests<F, T>(name: &str, seeds: Seeds, test: F) -> Vec<String>
+fn digests<F, T>(name: &'static str, seeds: Seeds, test: F) -> Vec<String>
 where
     F: Fn(World) -> T + Send + Sync + 'static,
     T: Future<Output = ()> + 'static,
 {
     // The test function runs in this program and in those that it starts. All use the same file.
-    let file: PathBuf = [env!("CARGO_TARGET_TMPDIR"), name].iter().collect();
+    // The closure captures only constants, so that `check` can use a program with fixed addresses.
+    let file = move || PathBuf::from_iter([env!("CARGO_TARGET_TMPDIR"), name]);
     if std::env::var_os("STORMGLASS_CHECK_CALL").is_none() {
-        fs::write(&file, "").unwrap();
+        fs::write(file(), "").unwrap();
     }
-    let written = file.clone();
     check(seeds, move |world| {
-        let (run, file) = (test(world), written.clone());
+        let (run, file) = (test(world), file());
         async move {
             run.await;
             let mut file = fs::OpenOptions::new().append(true).open(file).unwrap();
             writeln!(file, "{:016x} after {} events", world.digest(), world.events()).unwrap();
         }
     });
-    fs::read_to_string(file).unwrap().lines().map(str::to_owned).collect()
+    fs::read_to_string(file()).unwrap().lines().map(str::to_owned).collect()
 }
 
 /// Checks that a seed gives the same run in each program, whatever ran before it.
-fn repeats<F, T>(name: &str, test: F)
+fn repeats<F, T>(name: &'static str, test: F)
 where
     F: Fn(World) -> T + Clone + Send + Sync + 'static,
     T: Future<Output = ()> + 'static,
 {
-    let first = digests(&format!("{name}-first"), Seeds::range(0..seeds()), test.clone());
-    let second = digests(&format!("{name}-second"), Seeds::range(0..seeds()), test.clone());
-    let alone =
-        [7, 13].map(|seed| (seed, digests(&format!("{name}-{seed}"), Seeds::one(seed), test.clone())));
+    let first = digests(name, Seeds::range(0..seeds()), test.clone());
+    let second = digests(name, Seeds::range(0..seeds()), test.clone());
+    let alone = [7, 13].map(|seed| (seed, digests(name, Seeds::one(seed), test.clone())));
     if std::env::var_os("STORMGLASS_CHECK_CALL").is_some() {
         return;
     }

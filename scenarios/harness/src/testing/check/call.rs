@@ -27,18 +27,25 @@ pub(super) struct Call {
     pub(super) earlier: Vec<Option<String>>,
     /// Its place in the source, and the type of its closure.
     pub(super) place: String,
+    /// The [fingerprint](super::inputs) of its inputs; `None` if they cannot be compared.
+    pub(super) inputs: Option<u64>,
 }
 
 impl Call {
-    /// Begins a call with a closure of the type `F`.
+    /// Begins a call with a closure whose type has the name `path`.
     #[track_caller]
-    pub(super) fn begin<F>() -> Call {
+    pub(super) fn begin<F: ?Sized>(closure: &F, path: &str) -> Call {
         let thread = std::thread::current().name().map(str::to_owned);
         let earlier = RESULTS.with_borrow(Vec::clone);
         if earlier.is_empty() {
             THREADS.lock().unwrap_or_else(PoisonError::into_inner).extend(thread.clone());
         }
-        Call { thread, earlier, place: format!("{} {}", Location::caller(), std::any::type_name::<F>()) }
+        Call {
+            thread,
+            earlier,
+            place: format!("{} {path}", Location::caller()),
+            inputs: super::inputs::fingerprint(closure, path),
+        }
     }
 
     /// Keeps the result of this call for the later ones on its thread.

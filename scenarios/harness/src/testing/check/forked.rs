@@ -1,11 +1,13 @@
 //! Runs the seeds of a `check` call, each in its own fork of this program.
 
-use stormglass_sim::Seed;
+use std::io::{Read, Seek};
+
+use stormglass_sim::{Seed, guard};
 
 use super::{Run, failure_message};
 use crate::outcome::{Outcome, Verdict};
 use crate::run::fork::{self, Forks};
-use crate::run::way::{self, Attempt};
+use crate::run::way::{self, Attempt, Way};
 use crate::testing::seeds::Seeds;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
@@ -45,6 +47,24 @@ pub(super) fn check_after(first: &Outcome, seeds: Seeds, run: Run<'_>) -> Result
          static variable or what the test shares with its worlds, or code uses addresses, time or random numbers from \
          outside of the world"
     ))
+}
+
+/// Continues in forks of this process after a seed has asked for one. Their output passes through
+/// a file, since what the test runner captures in a fork is lost with it.
+pub(super) fn check_here(first: &Outcome, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
+    let Ok(mut file) = tempfile::tempfile() else { return check_after(first, seeds, run) };
+    let result = check_after(first, seeds, &|seed, way| {
+        if !matches!(way, Way::Probe { .. }) {
+            fork::redirect_output(&file);
+        }
+        guard::without_capture(|| run(seed, way))
+    });
+    let mut output = Vec::new();
+    match file.rewind().and_then(|()| file.read_to_end(&mut output)) {
+        Ok(_) => print!("{}", String::from_utf8_lossy(&output)),
+        Err(error) => eprintln!("stormglass: the output of the seeds cannot be read: {error}"),
+    }
+    result
 }
 
 /// See [`Forks::examine`].

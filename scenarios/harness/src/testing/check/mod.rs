@@ -2,6 +2,7 @@
 
 mod call;
 mod forked;
+mod inputs;
 mod rerun;
 
 use std::future::Future;
@@ -40,8 +41,12 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// outside of the world is lost after each seed. The same happens if code of the test or of a node calls
 /// tokio, blocks, or uses threads, files or sockets of std: it then does so in the world.
 ///
-/// The test function must therefore make the same calls in the same order each time. On a thread that is neither the test's nor
-/// the main thread, the seeds run in forks of this program instead, whose addresses differ from run to run.
+/// That process is used only if it arrives at this call with the same inputs: the values that
+/// `test` has captured, the static variables of the functions and modules around it, and the
+/// environment variables. If they differ, as under proptest, or own memory, as a `String` does, the
+/// seeds run in forks of this process, whose addresses differ from one test run to the next. So do
+/// those of a call on a thread that is neither the test's nor the main thread. Files and other
+/// static variables are not compared, so let `test` capture an input that varies.
 ///
 /// Nodes cannot change this machine, and the test only as [`guard`](guard#this-machine) says.
 ///
@@ -58,6 +63,7 @@ where
     F: Fn(World) -> T + Send + Sync + 'static,
     T: Future<Output = ()> + 'static,
 {
+    let call = Call::begin(&test, std::any::type_name::<F>());
     let test = Arc::new(test);
     let run = move |seed: Seed, way: Way| {
         let test = test.clone();
@@ -71,7 +77,6 @@ where
             if has_exited { way::ask_for_threads(outcome) } else { outcome }.into()
         })
     };
-    let call = Call::begin::<F>();
     let result = rerun::follow_request(&call, &run)
         .unwrap_or_else(|| check_all(&call, seeds.or_from_environment(), &run));
     call.end(&result);
@@ -81,7 +86,7 @@ where
 }
 
 /// Runs a seed in the calling process.
-type Run<'a> = &'a dyn Fn(Seed, Way) -> Attempt;
+type Run<'a> = &'a (dyn Fn(Seed, Way) -> Attempt + Sync);
 
 /// Runs the seeds until one fails. Returns the message of the failure.
 fn check_all(call: &Call, seeds: Seeds, run: Run<'_>) -> Result<(), String> {

@@ -7,7 +7,9 @@
 //!
 //! That program finds the call by the name of its thread, which must be the main thread or that of a test. A call on any other
 //! thread could be mistaken for another one, so its seeds run in forks of this program.
+//! So do those of a call whose [inputs](super::inputs) are not known to be the same there.
 
+use std::cell::Cell;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
@@ -21,10 +23,10 @@ use crate::run::way::{self, Attempt};
 use crate::testing::seeds::Seeds;
 
 /// The variable that marks a program which another one has started. It has the number of the call to run.
-const CALL: &str = "STORMGLASS_CHECK_CALL";
+pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
 
 /// The variable with a [`Request`].
-const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
+pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
 
 /// What the child needs to run a call of `check` for its parent.
 #[derive(Serialize, Deserialize)]
@@ -40,11 +42,10 @@ struct Request {
 const BEGIN: &str = "\u{2}stormglass\n";
 const END: &str = "\u{3}stormglass\n";
 
-/// What the other program prints instead of these if it arrives at another call.
-const OTHER_CALL: &str = "\u{4}stormglass\n";
-
-/// What the test harness prints if the name of a thread is that of a test.
-const ONE_TEST: &str = "running 1 test";
+thread_local! {
+    /// Whether another start of this test has made other calls. Further starts would be wasted.
+    static VARIES: Cell<bool> = const { Cell::new(false) };
+}
 
 /// In a program that another one has started for a call on this thread: returns the result that an earlier call had there,
 /// and answers at that call, which ends the program. Returns `None` in all other cases.
@@ -57,7 +58,6 @@ pub(super) fn follow_request(call: &Call, run: Run<'_>) -> Option<Result<(), Str
         return Some(earlier.clone().map_or(Ok(()), Err));
     }
     if request.call != *call {
-        eprint!("{OTHER_CALL}");
         std::process::exit(0);
     }
     answer(&request, run)
@@ -83,7 +83,7 @@ impl Rerun {
 fn run_again(request: &Request) -> Result<Option<Rerun>, String> {
     let call = &request.call;
     // A program that was started again starts no further one.
-    if !call.is_unambiguous() || std::env::var_os(CALL).is_some() {
+    if call.inputs.is_none() || VARIES.get() || !call.is_unambiguous() || std::env::var_os(CALL).is_some() {
         return Ok(None);
     }
     let mut command =
@@ -97,9 +97,12 @@ fn run_again(request: &Request) -> Result<Option<Rerun>, String> {
     let output = guard::with_fixed_addresses(|| command.output()).unwrap_or_else(|| command.output());
     let output = output.map_err(|error| format!("cannot start this program once more: {error}"))?;
     let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    let is_no_test = call.test().is_some() && !stdout.contains(ONE_TEST);
+    if !stderr.contains(BEGIN) {
+        VARIES.set(true);
+        return Ok(None);
+    }
     // Another thread of the same name may have arrived meanwhile.
-    if is_no_test || stderr.contains(OTHER_CALL) || !call.is_unambiguous() {
+    if !call.is_unambiguous() {
         return Ok(None);
     }
     let (errors, result) = between(&stderr);
@@ -135,7 +138,7 @@ pub(super) fn continue_after(call: &Call, seeds: Seeds, first: Attempt, run: Run
         return failure;
     }
     let repeated = if call.test().is_none() { again(&first)? } else { None };
-    repeated.map_or_else(|| forked::check_after(&first, seeds, run), Rerun::accept)
+    repeated.map_or_else(|| forked::check_here(&first, seeds, run), Rerun::accept)
 }
 
 /// Repeats a passing seed in a fresh process, since the failure to replay may occur only there.

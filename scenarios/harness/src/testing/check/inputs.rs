@@ -1,0 +1,94 @@
+//! A fingerprint of the inputs of a closure, which tells whether another start of this program has
+//! arrived at a call with the same values.
+//!
+//! Rust cannot compare closures, so this compares their bytes. Padding may make equal values look
+//! different. That is harmless: the seeds then run in forks of this process.
+
+use std::fs::File;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+
+use stormglass_sim::guard;
+
+use super::rerun::{CALL, REQUEST};
+
+const WORD: usize = size_of::<usize>();
+
+/// The size in bytes of the largest value that is compared.
+const MAX_SIZE: usize = 1 << 16;
+
+/// Hashes what a closure has captured, the static variables of the functions and modules around
+/// it, and the environment variables. `path` is the name of its type.
+///
+/// Returns `None` if one of these points to memory that may differ in another process.
+pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
+    let mut hasher = DefaultHasher::new();
+    let mut environment =
+        Vec::from_iter(std::env::vars_os().filter(|(name, _)| name != CALL && name != REQUEST));
+    environment.sort();
+    environment.hash(&mut hasher);
+
+    let start = std::hint::black_box(std::ptr::from_ref(closure)).expose_provenance();
+    let mut values = guard::static_variables(&|variable| is_in_scope(variable, path));
+    values.push(start..start + size_of_val(closure));
+    values.retain(|value| !value.is_empty());
+    if values.is_empty() {
+        return Some(hasher.finish());
+    }
+    // Unlike Rust code, the kernel may read padding and variables that other threads write.
+    let memory = File::open("/proc/self/mem").ok()?;
+    let maps = std::fs::read_to_string("/proc/self/maps").ok()?;
+    let mappings: Vec<Mapping<'_>> = maps.lines().map(Mapping::parse).collect::<Option<_>>()?;
+    for value in values {
+        let mut bytes = (value.len() <= MAX_SIZE).then(|| vec![0; value.len().next_multiple_of(WORD)])?;
+        memory.read_exact_at(&mut bytes[..value.len()], value.start as u64).ok()?;
+        for word in bytes.as_chunks::<WORD>().0 {
+            portable(usize::from_ne_bytes(*word), &mappings)?.hash(&mut hasher);
+        }
+    }
+    Some(hasher.finish())
+}
+
+/// Returns whether a static variable is declared in a function or module that contains `path`.
+/// Those that macros generate, such as the call sites of `tracing`, are not inputs.
+fn is_in_scope(variable: &str, path: &str) -> bool {
+    variable.rsplit_once("::").is_some_and(|(scope, name)| {
+        !name.starts_with("__") && path.strip_prefix(scope).is_some_and(|rest| rest.starts_with("::"))
+    })
+}
+
+/// A word in a form that means the same in every start of this program.
+#[derive(Hash)]
+enum Word {
+    Number(usize),
+    /// The offset in the program of a function or a constant.
+    Constant(usize),
+}
+
+fn portable(word: usize, mappings: &[Mapping<'_>]) -> Option<Word> {
+    let containing = |address: usize| mappings.iter().find(|mapping| mapping.memory.contains(&address));
+    let Some(target) = containing(word) else { return Some(Word::Number(word)) };
+    let program = containing(CALL.as_ptr().addr())?;
+    let is_constant = !target.is_writable && target.inode == program.inode;
+    is_constant.then(|| Word::Constant(word.wrapping_sub(program.memory.start)))
+}
+
+/// A line of `/proc/self/maps`.
+struct Mapping<'a> {
+    memory: Range<usize>,
+    is_writable: bool,
+    inode: &'a str,
+}
+
+impl Mapping<'_> {
+    fn parse(line: &str) -> Option<Mapping<'_>> {
+        let mut fields = line.split(' ');
+        let (start, end) = fields.next()?.split_once('-')?;
+        Some(Mapping {
+            memory: usize::from_str_radix(start, 16).ok()?..usize::from_str_radix(end, 16).ok()?,
+            is_writable: fields.next()?.contains('w'),
+            inode: fields.nth(2)?,
+        })
+    }
+}
