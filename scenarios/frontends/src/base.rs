@@ -25,6 +25,8 @@ pub(crate) struct Base {
     pub(crate) memory: Option<u64>,
     pub(crate) keeps_stdin_open: bool,
     pub(crate) health: Option<Vec<String>>,
+    /// Whether the healthcheck is that of the image, and not one that the service has declared.
+    pub(crate) inherits_health: bool,
     pub(crate) health_timeout: Duration,
     pub(crate) started: Option<Vec<String>>,
     pub(crate) started_as: Account,

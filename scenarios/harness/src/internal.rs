@@ -19,6 +19,7 @@ pub use crate::run::Unit;
 pub use crate::run::catalog::{Catalog, FrontEnd};
 pub use crate::story::history::violation;
 pub use crate::story::servers::Servers;
+pub use crate::story::starts::SharedStarts;
 pub use crate::support::error::{CommandError, CommandResult};
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::prefix::set_prefix;
@@ -28,6 +29,15 @@ pub use crate::support::test_program::TestProgram;
 pub use crate::support::units::{bytes, date, duration, span};
 pub use crate::support::wall::Stopwatch;
 pub use crate::testing::story_test::{Settings, StoryTest};
+
+/// What front ends record about a run, and the rule for many runs.
+pub mod verdict {
+    pub use crate::story::processes::ProcessLog;
+    pub use crate::verdict::{
+        Answers, COMPANION_STAYS, End, Evidence, Expectation, Gap, Process, Subject, Touch,
+        is_mostly_untested,
+    };
+}
 
 /// The recorded inputs of findings.
 pub mod recording {

@@ -20,6 +20,7 @@ mod shrink;
 mod story;
 mod support;
 mod testing;
+mod verdict;
 pub mod weather;
 
 pub use stormglass_checker as checker;

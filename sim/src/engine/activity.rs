@@ -44,6 +44,12 @@ pub struct Activity {
     partitioned_at: Option<u64>,
 }
 
+impl Default for Activity {
+    fn default() -> Activity {
+        Activity::NONE
+    }
+}
+
 impl Activity {
     pub(crate) const NONE: Activity = Activity {
         phase: Phase::Before,

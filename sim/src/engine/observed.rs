@@ -49,7 +49,8 @@ pub struct FailedAttempt {
 pub(crate) struct Observed {
     pub(crate) is_linked: bool,
     pub(crate) endings: Vec<Ending>,
-    /// These two describe the current start.
+    /// These three describe the current start.
+    pub(crate) has_listened: bool,
     pub(crate) was_terminated: bool,
     pub(crate) had_disk_fault: bool,
     /// The number of received messages without data: acknowledgements, resets and refusals.

@@ -95,6 +95,14 @@ impl World {
         self.note_on(node, &format!("fault: {} {what} {offset}", path.display()));
         Some(path)
     }
+
+    /// Returns whether the disk of a node has a file for which `is_data` holds.
+    #[doc(hidden)]
+    pub fn has_data(self, node: NodeId, is_data: &dyn Fn(&Path) -> bool) -> bool {
+        let mut files = Vec::new();
+        self.disk(node, |disk| list(disk, Path::new("/"), is_data, &mut files));
+        !files.is_empty()
+    }
 }
 
 /// Adds the files below a directory.

@@ -17,6 +17,16 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.is_linked)
     }
 
+    /// Returns whether the latest start of a node has opened a TCP listener.
+    pub fn has_listened(self, node: NodeId) -> bool {
+        with_world(|world| world.nodes[node.index()].observed.has_listened)
+    }
+
+    /// Returns whether the latest start of a node has met an injected disk fault or a full disk.
+    pub fn had_disk_fault(self, node: NodeId) -> bool {
+        with_world(|world| world.nodes[node.index()].observed.had_disk_fault)
+    }
+
     /// Returns the exits of a node, oldest first.
     pub fn endings(self, node: NodeId) -> Vec<Ending> {
         with_world(|world| world.nodes[node.index()].observed.endings.clone())

@@ -61,6 +61,7 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
         health: health(
             service.healthcheck.test.as_deref().or_else(|| check?.test.as_deref()).unwrap_or_default(),
         )?,
+        inherits_health: service.healthcheck.test.is_none(),
         health_timeout: timeout.filter(|it| !it.is_zero()).unwrap_or(HEALTH_TIMEOUT).min(MAX_HEALTH_TIMEOUT),
         started: service.post_start.as_ref().map(|hook| hook.command.clone()),
         started_as: login(hook_user.unwrap_or(&user), &service.group_add, image)?.account,

@@ -6,12 +6,13 @@ use std::io::Read;
 use std::path::Path;
 use std::rc::Rc;
 
-use stormglass_harness::Violation;
+use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
+use stormglass_harness::{Stage, Violation};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{self, Exit, Program, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::journal::{RUNNING, UNDECIDED, WELL_FORMED};
+use super::journal::{UNDECIDED, WELL_FORMED};
 use super::message::{Message, quoted};
 use super::network::Network;
 use super::settings::Settings;
@@ -24,6 +25,7 @@ pub(super) struct Node {
     pub(super) name: String,
     pub(super) id: NodeId,
     network: Network,
+    log: ProcessLog,
     message_limit: u64,
     /// The messages that the current start of the program has printed.
     outbox: Rc<RefCell<Option<UnboundedSender<Message>>>>,
@@ -66,7 +68,7 @@ pub(super) fn check(settings: &Settings) -> Result<(), String> {
 }
 
 impl Node {
-    pub(super) fn start(network: &Network, name: &str, settings: &Settings) -> Node {
+    pub(super) fn start(stage: &Stage, network: &Network, name: &str, settings: &Settings) -> Node {
         let outbox: Rc<RefCell<Option<UnboundedSender<Message>>>> = Rc::default();
         network.journal.borrow_mut().stderr.insert(name.to_owned(), Vec::new());
         let on_line = {
@@ -81,13 +83,11 @@ impl Node {
                 }
             }
         };
+        let log = stage.add_process(Process::new(name, "node", Subject::Node, Expectation::Resident));
         let on_exit = {
-            let (network, name) = (network.clone(), name.to_owned());
+            let (network, name, log) = (network.clone(), name.to_owned(), log.clone());
             move |exit: Exit| {
-                if exit != Exit::Stopped {
-                    let last_words = network.journal.borrow().last_words(&name);
-                    network.breach(RUNNING, format!("{name} has ended with {exit}\n{last_words}"));
-                }
+                log.ended(End::new(exit, format!("\n{}", network.journal.borrow().last_words(&name))))
             }
         };
         let id = network.world.exec(name, program(settings).on_line(on_line).on_exit(on_exit));
@@ -96,6 +96,7 @@ impl Node {
             name: name.to_owned(),
             id,
             network: network.clone(),
+            log,
             message_limit: settings.message_limit,
             outbox,
         };
@@ -111,6 +112,7 @@ impl Node {
 
     /// Spawns the tasks that carry messages. They run on the node, so they pause and crash with it.
     fn connect(&self) {
+        self.log.runs_on(self.id);
         let (outbox, mut printed) = unbounded_channel();
         self.outbox.replace(Some(outbox));
         let (world, id, network) = (self.network.world, self.id, self.network.clone());

@@ -57,7 +57,8 @@ async fn run(stage: Stage, store: Store) {
     let messages = (stage.seed().0 == store.test.seed).then(String::new);
     let journal = Rc::new(RefCell::new(Journal { messages, ..Journal::default() }));
     let network = Network::new(world, journal.clone());
-    let nodes: Vec<Node> = settings.nodes.iter().map(|name| Node::start(&network, name, &settings)).collect();
+    let nodes: Vec<Node> =
+        settings.nodes.iter().map(|name| Node::start(&stage, &network, name, &settings)).collect();
     let mut servers = services::start(&network);
     servers.extend(nodes.iter().map(|node| node.id));
     let operator = Client::start(&network, 0);
@@ -71,6 +72,7 @@ async fn run(stage: Stage, store: Store) {
     let clients = workers.iter().map(|worker| worker.client.clone()).collect();
     let ending = results::Ending::new(store, journal, clients);
     stage.check_at_end(move || ending.check());
+    stage.evidence(|evidence| evidence.expects_faults = !settings.nemesis.is_empty());
     let test = Test { stage, settings, network, nodes, operator, workers };
     select(pin!(test.phases()), pin!(test.network.breached.notified())).await;
 }

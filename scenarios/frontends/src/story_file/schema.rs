@@ -70,6 +70,7 @@ pub(super) struct Group {
 
     // Of nodes.
     pub(super) restart: Option<Spanned<Time>>,
+    pub(super) job: Option<Spanned<bool>>,
     pub(super) setup: Option<Words>,
     pub(super) started: Option<Words>,
     pub(super) ready: Option<Spanned<Condition>>,

@@ -206,6 +206,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
 }
 
 fn validate_client(client: &Group) -> Result<(), Mistake> {
+    forbid(client.job.as_ref(), "`job` is a key of [[node]]: every client must finish")?;
     forbid(client.restart.as_ref(), "`restart` is a key of [[node]]: a client runs once")?;
     forbid(
         client.setup.as_ref().or(client.first.setup.as_ref()),

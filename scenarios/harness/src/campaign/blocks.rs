@@ -4,23 +4,33 @@ use std::collections::{BTreeMap, VecDeque};
 use std::iter::Peekable;
 
 use crate::run::Unit;
+use crate::story::starts::SharedStarts;
 
 pub(super) struct Blocks<I: Iterator> {
     open: Peekable<I>,
-    /// The number of seeds in a block.
-    seeds: u64,
+    starts: Option<SharedStarts>,
+    /// Whether the next blocks are cut short, so that every start is tried before time runs out.
+    is_sampling: bool,
+    /// The blocks that no worker has taken yet, by their start.
+    waiting: BTreeMap<u64, VecDeque<Unit>>,
     /// The rest of each worker's block.
     reserved: BTreeMap<u64, VecDeque<Unit>>,
 }
 
 impl<I: Iterator<Item = Unit>> Blocks<I> {
-    pub(super) fn new(open: I, seeds: u64) -> Self {
-        Blocks { open: open.peekable(), seeds, reserved: BTreeMap::new() }
+    pub(super) fn new(open: I, starts: Option<SharedStarts>, has_deadline: bool) -> Self {
+        Blocks {
+            open: open.peekable(),
+            starts: starts.filter(|starts| starts.seeds > 1),
+            is_sampling: has_deadline && starts.is_some_and(|starts| starts.interleaved > 1),
+            waiting: BTreeMap::new(),
+            reserved: BTreeMap::new(),
+        }
     }
 
     /// Returns the next unit of a worker. When no block is left, it takes half of the longest rest.
     pub(super) fn next(&mut self, worker: u64) -> Option<Unit> {
-        if self.seeds == 1 {
+        if self.starts.is_none() {
             return self.open.next();
         }
         if self.reserved.get(&worker).is_none_or(VecDeque::is_empty) {
@@ -34,8 +44,18 @@ impl<I: Iterator<Item = Unit>> Blocks<I> {
     }
 
     fn next_block(&mut self) -> Option<VecDeque<Unit>> {
-        let block = self.open.peek()?.seed / self.seeds;
-        Some(std::iter::from_fn(|| self.open.next_if(|unit| unit.seed / self.seeds == block)).collect())
+        if self.waiting.is_empty() {
+            let (starts, first) = (self.starts?, self.open.peek()?.seed);
+            let most = if std::mem::take(&mut self.is_sampling) { 2 * starts.interleaved } else { u64::MAX };
+            let is_near = |unit: &Unit| {
+                unit.seed / starts.block() == first / starts.block() && unit.seed - first < most
+            };
+            while let Some(unit) = self.open.next_if(is_near) {
+                self.waiting.entry(starts.start_of(unit.seed)).or_default().push_back(unit);
+            }
+        }
+        let start = *self.waiting.iter().min_by_key(|(_, units)| units[0].seed)?.0;
+        self.waiting.remove(&start)
     }
 }
 
@@ -44,8 +64,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn interleaved_seeds_are_grouped_and_a_timed_campaign_samples_each_start_first() {
+        for (has_deadline, expected) in
+            [(false, [0, 2, 4, 6, 1, 3, 5, 7, 8]), (true, [0, 2, 1, 3, 4, 6, 5, 7, 8])]
+        {
+            let starts = Some(SharedStarts { seeds: 4, interleaved: 2 });
+            let mut blocks = Blocks::new((0..9).map(|seed| Unit::new("a", seed, None)), starts, has_deadline);
+            assert_eq!(Vec::from_iter(std::iter::from_fn(|| Some(blocks.next(1)?.seed))), expected);
+        }
+    }
+
+    #[test]
     fn workers_keep_to_their_blocks_and_then_share_the_rest() {
-        let mut blocks = Blocks::new((2..8).map(|seed| Unit::new("a", seed, None)), 4);
+        let mut blocks = Blocks::new(
+            (2..8).map(|seed| Unit::new("a", seed, None)),
+            Some(SharedStarts { seeds: 4, interleaved: 1 }),
+            false,
+        );
         let seeds = [1, 2, 1, 1, 1, 1, 1, 2].into_iter().filter_map(|worker| Some(blocks.next(worker)?.seed));
         assert_eq!(Vec::from_iter(seeds), [2, 4, 3, 6, 7, 5]);
     }

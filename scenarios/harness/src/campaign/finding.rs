@@ -14,11 +14,12 @@ use crate::outcome::{Outcome, Profile, is_default};
 use crate::recording::{self, Store};
 use crate::run::catalog::Catalog;
 use crate::support::inputs::Hashes;
-use crate::support::streams::STYLE;
+use crate::support::streams::{EARLY_FAULTS, STYLE};
 use crate::support::terminal::print_note;
 
 /// The format of findings. In format 1 no storm had episodes, and until format 2 each seed had its own start.
-const FORMAT: u32 = 3;
+/// In format 3 consecutive seeds shared a start, and the faults of a long storm could begin late.
+const FORMAT: u32 = 4;
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -126,6 +127,10 @@ impl Finding {
         }
         if self.format < 3 && self.profile().is_loaded_from_file() {
             overrides.calm(crate::run::start::SHARED_START);
+        }
+        if self.format < 4 && self.profile() == Profile::Cluster {
+            overrides.calm(crate::run::start::INTERLEAVED_STARTS);
+            overrides.calm(EARLY_FAULTS.to_string());
         }
         Unit { overrides, until_ns: self.until_ns, ..unit }
     }

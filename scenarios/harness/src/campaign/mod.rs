@@ -238,14 +238,15 @@ impl Campaign {
     /// Runs every seed of the plan that is not done, until the plan's time is over.
     pub(crate) fn run(&mut self, pool: &mut Pool, report: Report<'_>) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
-        let starts = Vec::from_iter(find_stories(&plan, &self.stories)?.iter().map(|it| it.seeds_per_start));
+        let starts = Vec::from_iter(find_stories(&plan, &self.stories)?.iter().map(|it| it.starts));
         let open = self.state.open_runs().map_while(|n| {
             let (story, seed) = plan.run(n)?;
             let unit =
                 Unit::new(&plan.stories[story], seed, plan.bug.as_deref()).under(plan.schedule.of(seed));
             Some(Unit { tag: usize::try_from(n).ok()?, may_branch: starts[story].is_some(), ..unit })
         });
-        let mut blocks = blocks::Blocks::new(open, starts.iter().flatten().copied().max().unwrap_or(1));
+        let widest = starts.iter().flatten().copied().max_by_key(|starts| starts.block());
+        let mut blocks = blocks::Blocks::new(open, widest, plan.time_ms.is_some());
         let clock = CpuClock::start(pool, self.state.cpu_ms);
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
         let mut next = |worker| {

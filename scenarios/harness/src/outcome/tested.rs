@@ -1,6 +1,6 @@
 //! What a run or a campaign has tested.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::activity::{Activity, Phase};
@@ -32,6 +32,26 @@ pub struct Tested {
     /// The number of runs that tested nothing, by the reason.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub nothing: BTreeMap<String, u64>,
+    /// The number of runs that each check has examined.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub checks: BTreeMap<String, u64>,
+    /// The exits that did not end their run, by process, status and reason.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub exits: BTreeMap<String, u64>,
+    /// The number of runs with each remark, such as an anomaly that the check allows.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub notes: BTreeMap<String, u64>,
+    /// The acknowledged writes whose key was not read afterwards.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub unread_writes: u64,
+    /// The seeds of the starts that runs have shared; at most 64 of them. They are text because many
+    /// JSON readers round large numbers.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub shared_starts: BTreeSet<String>,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// The clients' operations in one phase, by their outcomes.
@@ -47,6 +67,14 @@ pub struct Operations {
 }
 
 impl Tested {
+    /// The most shared starts that a result lists.
+    pub(crate) const MAX_STARTS: usize = 64;
+
+    /// Returns the number of runs that tested nothing.
+    pub fn untested_runs(&self) -> u64 {
+        self.nothing.values().sum()
+    }
+
     pub(crate) fn of(activity: &Activity) -> Tested {
         let [before_storm, during_storm, after_storm] = [Phase::Before, Phase::Storm, Phase::Calm]
             .map(|phase| activity.operations(phase))
@@ -89,9 +117,14 @@ impl Tested {
     }
 
     fn for_each(&self, mut visit: impl FnMut(&str, &str, u64)) {
-        for (group, counts) in
-            [("faults", &self.faults), ("absent", &self.absent), ("nothing", &self.nothing)]
-        {
+        for (group, counts) in [
+            ("faults", &self.faults),
+            ("absent", &self.absent),
+            ("nothing", &self.nothing),
+            ("checks", &self.checks),
+            ("exits", &self.exits),
+            ("notes", &self.notes),
+        ] {
             counts.iter().for_each(|(name, count)| visit(group, name, *count));
         }
         for (group, counts) in
@@ -102,6 +135,15 @@ impl Tested {
             visit(group, "unknown", counts.unknown);
         }
         visit("restarts", "", self.restarts);
+        visit("unread", "", self.unread_writes);
+        self.shared_starts.iter().for_each(|seed| visit("starts", seed, 1));
+    }
+
+    fn add_start(&mut self, seed: &str) {
+        self.shared_starts.insert(seed.to_owned());
+        if self.shared_starts.len() > Tested::MAX_STARTS {
+            self.shared_starts.pop_last();
+        }
     }
 
     fn count(&mut self, group: &str, name: &str, count: u64) {
@@ -109,6 +151,11 @@ impl Tested {
             "faults" => self.faults.entry(name.to_owned()).or_default(),
             "absent" => self.absent.entry(name.to_owned()).or_default(),
             "nothing" => self.nothing.entry(name.to_owned()).or_default(),
+            "checks" => self.checks.entry(name.to_owned()).or_default(),
+            "exits" => self.exits.entry(name.to_owned()).or_default(),
+            "notes" => self.notes.entry(name.to_owned()).or_default(),
+            "unread" => &mut self.unread_writes,
+            "starts" => return self.add_start(name),
             "before" => self.before_storm.field(name),
             "during" => self.during_storm.field(name),
             "after" => self.after_storm.field(name),

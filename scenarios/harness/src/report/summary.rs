@@ -6,7 +6,7 @@ use std::time::Duration;
 use owo_colors::OwoColorize;
 use stormglass_sim::Schedule;
 
-use super::tested::tested_lines;
+use super::tested::{coverage_lines, tested_lines};
 use crate::campaign::{CampaignResult, Plan, Shard, StoryTally};
 use crate::outcome::{Tested, Verdict};
 use crate::support::units::{pace, span};
@@ -36,6 +36,7 @@ pub(crate) fn summary(result: &CampaignResult, took: Option<Duration>) -> String
             extras(tally)
         ));
         if is_detailed && tally.runs > 0 {
+            text.push_str(&coverage_lines(tally.runs, &tally.tested));
             text.push_str(&tested_lines(&tally.tested));
         }
         for (replay, outcome) in &tally.corpus_failures {
@@ -164,7 +165,7 @@ fn extras(tally: &StoryTally) -> String {
     if tally.inconclusive > 0 {
         extras.push_str(&format!("  {} inconclusive", tally.inconclusive));
     }
-    if let untested @ 1.. = tally.tested.nothing.values().sum::<u64>() {
+    if let untested @ 1.. = tally.tested.untested_runs() {
         extras.push_str(&format!("  {untested} tested nothing"));
     }
     if tally.slowest_convergence_ns > 0 {

@@ -3,6 +3,7 @@
 use crate::outcome::{Operations, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::plural;
+use crate::verdict::is_mostly_untested;
 
 /// Returns the indented lines about faults, operations and absent features.
 pub(crate) fn tested_lines(tested: &Tested) -> String {
@@ -30,7 +31,46 @@ pub(crate) fn tested_lines(tested: &Tested) -> String {
         format!("faults: {faults}; {}", count(tested.restarts, "restart")),
         format!("operations: {}", list(operations, "; ", "none recorded")),
     ];
-    lines.into_iter().chain(absent_line(tested)).map(|line| format!("  {}\n", printable(&line))).collect()
+    lines
+        .into_iter()
+        .chain(evidence_lines(tested))
+        .chain(absent_line(tested))
+        .map(|line| format!("  {}\n", printable(&line)))
+        .collect()
+}
+
+/// Returns the lines about checks, tolerated exits and remarks.
+fn evidence_lines(tested: &Tested) -> Vec<String> {
+    let repeated =
+        |text: &str, times: u64| if times == 1 { text.to_owned() } else { format!("{text} ({times} times)") };
+    let mut lines = Vec::new();
+    for (label, counts) in [("checked", &tested.checks), ("exit", &tested.exits), ("note", &tested.notes)] {
+        lines.extend(counts.iter().map(|(text, times)| format!("{label}: {}", repeated(text, *times))));
+    }
+    if tested.unread_writes > 0 {
+        lines.push(format!("acknowledged writes that were not read back: {}", tested.unread_writes));
+    }
+    lines
+}
+
+/// Returns the indented lines that say how many runs of a campaign tested something, and why the
+/// others did not.
+pub(super) fn coverage_lines(runs: u64, tested: &Tested) -> String {
+    let starts = match tested.shared_starts.len() {
+        0 => String::new(),
+        1 => ", all from one shared start".to_owned(),
+        Tested::MAX_STARTS => format!(", from at least {} distinct starts", Tested::MAX_STARTS),
+        count => format!(", from {count} distinct starts"),
+    };
+    let mut lines = format!(
+        "  {} of {runs} runs tested something{starts}\n",
+        runs.saturating_sub(tested.untested_runs())
+    );
+    // If most runs tested nothing, the warnings of the campaign give the reasons.
+    for (why, count) in tested.nothing.iter().filter(|_| !is_mostly_untested(runs, tested)) {
+        lines.push_str(&format!("  {count} did not: {}\n", printable(why)));
+    }
+    lines
 }
 
 /// Returns the line about the features of Linux that programs asked for and did not get, if there are any.

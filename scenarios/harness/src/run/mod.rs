@@ -1,7 +1,7 @@
 //! Runs one story with one seed, and determines the [`Outcome`].
 
 pub(crate) mod branch;
-mod caller;
+
 pub(crate) mod catalog;
 pub(crate) mod costs;
 pub(crate) mod fork;
@@ -28,9 +28,10 @@ use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, p
 
 use self::start::Course;
 use self::way::{Attempt, Way};
-use crate::outcome::{Outcome, Tested, Verdict, Violation};
+use crate::outcome::{Outcome, Verdict, Violation};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
+use crate::verdict::{self, Conclusion, Extent, Objection, RunRecord};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -228,44 +229,41 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let mut ran = way.run(&mut sim, |world| story.run(Stage::new(world, bug, shared)));
     let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
     let executables = sim.executables();
-    let mut tested = Tested::of(&sim.activity());
+    let activity = sim.activity();
     let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded =
         executables.exceeded.map(|resource| limits::take_violation(profile, resource, &mut ran.findings));
     waits::add(&sim, &mut ran, is_stalled, unit.trace.is_some());
     drop(sim);
-    let record_of_checks = record.clone();
-    let course = record.borrow().course;
-    let mut record = record.replace(Record::new(course, false));
-    record.final_checks.retain(|_| !branch::is_abandoned());
+    if let Some(exceeded) = exceeded {
+        record.borrow_mut().violation.get_or_insert(exceeded);
+    }
+    let objections = objections(&record, &ran.findings);
+    let mut record = record.take();
+    let weather = take_weather(&mut record);
+    let extent = match ran.value {
+        Some(()) => Extent::Complete,
+        // A search for all orders also stops the runs that repeat earlier ones.
+        None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
+        None => Extent::Aborted,
+    };
+    let Record { course, evidence, inconclusive, .. } = record;
+    let mut conclusion =
+        verdict::conclude(RunRecord { extent, evidence, activity, objections, inconclusive });
+    conclusion.tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
+    conclusion.tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
 
-    let mut outcome = outcome(story.name(), course.seed, unit.bug.clone(), &ran);
+    let mut outcome = outcome_of(story.name(), course.seed, unit.bug.clone(), &ran, conclusion);
     outcome.schedule = course.schedule;
     // The world notices the cut-off only at its next event, which is later.
     outcome.at_ns = outcome.at_ns.min(unit.until_ns.unwrap_or(u64::MAX));
-    outcome.weather = record.weather;
-    let struck = std::mem::take(&mut *record.storm.borrow_mut()).struck;
-    outcome.weather.extend(struck.iter().take(MAX_LISTED_FAULTS).cloned());
-    if struck.len() > MAX_LISTED_FAULTS {
-        outcome.weather.push(format!("{} more faults", struck.len() - MAX_LISTED_FAULTS));
-    }
-    let (lies, number) = record.lies;
-    let others = number - lies.len();
-    outcome.weather.extend(lies);
-    if others > 0 {
-        outcome.weather.push(format!("{others} more lies"));
-    }
+    outcome.weather = weather;
     outcome.converged_ns = record.converged.map(nanos);
     for (event, times) in record.seen {
         *outcome.seen.entry(event).or_default() += times;
     }
-    (outcome.verdict, outcome.fall, outcome.excuse) =
-        conclude(record.violation.or(exceeded), record.inconclusive, &ran.findings, record.final_checks);
-    tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
-    tested.nothing.extend(record.gap.filter(|_| !outcome.verdict.is_failure()).map(|why| (why, 1)));
-    tested.store(&mut outcome.seen);
     profile.store(&mut outcome.seen);
-    if let (Some(trace), Some(found)) = (&mut ran.trace, record_of_checks.take().counterexample) {
+    if let (Some(trace), Some(found)) = (&mut ran.trace, record.counterexample) {
         trace.extend(order_line(&found, outcome.at_ns).bytes());
     }
     Completed {
@@ -273,6 +271,23 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
         trace: ran.trace,
         endless_loop: executables.endless_loop,
     }
+}
+
+/// Returns the lines of an outcome about the faults of its run.
+fn take_weather(record: &mut Record) -> Vec<String> {
+    let mut lines = std::mem::take(&mut record.weather);
+    let struck = record.storm.take().struck;
+    lines.extend(struck.iter().take(MAX_LISTED_FAULTS).cloned());
+    if struck.len() > MAX_LISTED_FAULTS {
+        lines.push(format!("{} more faults", struck.len() - MAX_LISTED_FAULTS));
+    }
+    let (lies, number) = std::mem::take(&mut record.lies);
+    let others = number - lies.len();
+    lines.extend(lies);
+    if others > 0 {
+        lines.push(format!("{others} more lies"));
+    }
+    lines
 }
 
 /// Returns the trace line with the linearization. Operations are numbered in the order of their calls.
@@ -292,7 +307,26 @@ pub(crate) fn outcome<T>(
     bug: Option<String>,
     ran: &stormglass_sim::Outcome<T>,
 ) -> Outcome {
-    let (verdict, violation, _) = conclude(None, None, &ran.findings, Vec::new());
+    let record = RunRecord {
+        extent: if ran.value.is_some() { Extent::Complete } else { Extent::CutOff },
+        evidence: Default::default(),
+        activity: Default::default(),
+        objections: ran.findings.iter().map(verdict::violation_of).collect(),
+        inconclusive: None,
+    };
+    outcome_of(story, seed, bug, ran, verdict::conclude(record))
+}
+
+fn outcome_of<T>(
+    story: &str,
+    seed: u64,
+    bug: Option<String>,
+    ran: &stormglass_sim::Outcome<T>,
+    conclusion: Conclusion,
+) -> Outcome {
+    let Conclusion { verdict, violation, inconclusive, tested } = conclusion;
+    let mut seen = ran.properties.iter().map(|(name, counts)| (name.clone(), counts.held)).collect();
+    tested.store(&mut seen);
     Outcome {
         story: story.into(),
         seed,
@@ -300,11 +334,11 @@ pub(crate) fn outcome<T>(
         schedule: Schedule::default(),
         verdict,
         fall: violation,
-        excuse: None,
+        excuse: inconclusive,
         at_ns: nanos(ran.now),
         digest: Some(ran.digest),
         events: ran.events,
-        seen: ran.properties.iter().map(|(name, counts)| (name.clone(), counts.held)).collect(),
+        seen,
         weather: Vec::new(),
         converged_ns: None,
         file: None,
@@ -315,94 +349,28 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// The verdict, the violation, and why the run is inconclusive.
-type Conclusion = (Verdict, Option<Violation>, Option<String>);
-
-/// Returns the most severe violation of those from the story, the world and the final checks.
+/// Collects what the story, the world and the final checks have found.
 ///
-/// The history is checked even if the run stalled, since a wrong answer is more severe. An inconclusive run
-/// suppresses liveness violations, never those of safety.
-fn conclude(
-    reported: Option<(Verdict, Violation)>,
-    inconclusive: Option<String>,
-    findings: &[Finding],
-    final_checks: Vec<FinalCheck>,
-) -> Conclusion {
-    let mut violations: Vec<(Verdict, Violation)> = reported.into_iter().collect();
+/// The history is checked even if the run stalled, since a wrong answer is more severe.
+fn objections(record: &RefCell<Record>, findings: &[Finding]) -> Vec<Objection> {
+    let mut found = Vec::from_iter(record.borrow_mut().violation.take().map(Objection::from));
     // A story that ends its run leaves a finding in the world, which repeats what the story reported.
-    let has_reported = !violations.is_empty() || inconclusive.is_some();
+    let has_reported = !found.is_empty() || record.borrow().inconclusive.is_some();
     let repeats = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
-    violations.extend(findings.iter().filter(|finding| !repeats(finding.kind)).map(violation));
-    if violations.iter().all(|(verdict, _)| *verdict < Verdict::Safety) {
-        for check in final_checks {
-            match catch_unwind(AssertUnwindSafe(check)) {
-                Ok(None) => {}
-                Ok(Some(found)) => violations.push(found),
-                Err(panic) => {
-                    let message = panic_message(&*panic);
-                    let found = Violation::new("harness", "the check of the history ends", message);
-                    violations.push((Verdict::Broken, found));
-                }
-            }
-        }
+    found.extend(findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::violation_of));
+    let final_checks = std::mem::take(&mut record.borrow_mut().final_checks);
+    if !branch::is_abandoned() && found.iter().all(|objection| objection.verdict < Verdict::Safety) {
+        found.extend(final_checks.into_iter().filter_map(run_final_check));
     }
-    // On a tie take the first: later findings are often its consequences.
-    let most_severe =
-        violations.into_iter().reduce(|worst, next| if next.0 > worst.0 { next } else { worst });
-    match (most_severe, inconclusive) {
-        (Some((verdict, _)), Some(reason)) if verdict <= Verdict::Liveness => {
-            (Verdict::Excused, None, Some(reason))
-        }
-        (None, Some(reason)) => (Verdict::Excused, None, Some(reason)),
-        (Some((verdict, violation)), _) => (verdict, Some(violation), None),
-        (None, None) => (Verdict::Holds, None, None),
-    }
+    found
 }
 
-/// Converts a finding of the world.
-fn violation(finding: &Finding) -> (Verdict, Violation) {
-    let (verdict, oracle, claim) = match finding.kind {
-        FindingKind::Panic => (Verdict::Safety, "panic", None),
-        FindingKind::Always => (Verdict::Safety, "always", None),
-        FindingKind::Invariant => (Verdict::Safety, "invariant", None),
-        FindingKind::Claim => (Verdict::Safety, "claim", None),
-        FindingKind::Deadlock => (Verdict::Liveness, "deadlock", Some("something can still happen")),
-        FindingKind::Livelock => (Verdict::Liveness, "livelock", Some("every task yields")),
-        FindingKind::Limit => (Verdict::Liveness, "limit", Some("the story ends")),
-        FindingKind::Refused => (Verdict::Broken, "refused", Some("the code under test is deterministic")),
-    };
-    let message = finding.message.trim();
-    // The message of a property begins with its name: `name: detail`.
-    let (head, detail) = message.split_once(": ").unwrap_or((message, message));
-    let is_panic = finding.kind == FindingKind::Panic;
-    let (text, place) = if is_panic { split_place(message) } else { (head, None) };
-    let claim = claim.map_or_else(|| first_line(text), str::to_owned);
-    let witness = if is_panic || claim != head { message } else { detail };
-    let caller = finding
-        .backtrace
-        .as_deref()
-        .filter(|_| finding.kind == FindingKind::Refused)
-        .and_then(crate::run::caller::caller);
-    let witness =
-        caller.map_or_else(|| witness.to_owned(), |caller| format!("{witness} (called by {caller})"));
-    let mut violation = Violation::new(oracle, claim, witness);
-    violation.node = finding.node.clone();
-    violation.place = place.map(str::to_owned);
-    (verdict, violation)
-}
-
-/// Splits the message of a panic, `text (src/main.rs:3:5)`, into text and place.
-fn split_place(message: &str) -> (&str, Option<&str>) {
-    let split = message.strip_suffix(')').and_then(|message| message.rsplit_once(" ("));
-    let is_place = |(_, place): &(&str, &str)| {
-        let mut numbers = place.rsplitn(3, ':').take(2);
-        place.matches(':').count() >= 2 && numbers.all(|number| number.parse::<u32>().is_ok())
-    };
-    split.filter(is_place).map_or((message, None), |(text, place)| (text, Some(place)))
-}
-
-fn first_line(text: &str) -> String {
-    text.lines().next().unwrap_or_default().to_owned()
+fn run_final_check(check: FinalCheck) -> Option<Objection> {
+    let found = catch_unwind(AssertUnwindSafe(check)).unwrap_or_else(|panic| {
+        let message = panic_message(&*panic);
+        Some((Verdict::Broken, Violation::new("harness", "the check of the history ends", message)))
+    });
+    found.map(Objection::from)
 }
 
 /// Returns the message of a panic.

@@ -1,6 +1,6 @@
-//! The start that consecutive seeds of a story have in common.
+//! The start that several seeds of a story have in common.
 //!
-//! Such a world begins with the first seed of its block, under a schedule without a strategy. The run's own seed and schedule
+//! Such a world begins with the lowest of these seeds, under a schedule without a strategy. The run's own seed and schedule
 //! take over when the story says so. That holds whether or not the run is a [branch](super::branch).
 
 use stormglass_sim::process::branch::reseed;
@@ -14,6 +14,9 @@ use crate::story::stage::Stage;
 /// A run in which this stream is calm has a start of its own. Nothing is drawn from it.
 pub(crate) const SHARED_START: &str = "shared start";
 
+/// If this stream is calm, consecutive seeds share a start, as in findings of format 3.
+pub(crate) const INTERLEAVED_STARTS: &str = "interleaved starts";
+
 impl Course {
     pub(super) fn of(story: &Story, unit: &Unit) -> Course {
         Course { seed: unit.seed, schedule: story.schedule(unit.schedule) }
@@ -21,14 +24,17 @@ impl Course {
 
     /// Returns the course of a run's start; `None` if it shares none.
     pub(super) fn shared(story: &Story, unit: &Unit) -> Option<Course> {
-        let seeds = story.seeds_per_start.filter(|seeds| *seeds > 1)?;
+        let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
+        if unit.overrides.calm_streams.contains(INTERLEAVED_STARTS) {
+            starts.interleaved = 1;
+        }
         let schedule = match unit.schedule {
             _ if unit.overrides.calm_streams.contains(SHARED_START) => return None,
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),
         };
-        Some(Course { seed: unit.seed - unit.seed % seeds, schedule })
+        Some(Course { seed: starts.start_of(unit.seed), schedule })
     }
 }
 

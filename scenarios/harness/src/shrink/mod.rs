@@ -212,9 +212,9 @@ impl<'a> Search<'a> {
             return Ok(true);
         }
         let mut overrides = Overrides::default();
-        overrides
-            .calm_streams
-            .extend(self.overrides.calm_streams.get(crate::run::start::SHARED_START).cloned());
+        for stream in [crate::run::start::SHARED_START, crate::run::start::INTERLEAVED_STARTS] {
+            overrides.calm_streams.extend(self.overrides.calm_streams.get(stream).cloned());
+        }
         for decision in &self.decisions {
             overrides.calm(decision.stream.clone());
             if decision.value != decision.calm {

@@ -5,8 +5,10 @@ mod faults;
 pub(crate) mod history;
 pub(crate) mod kv_history;
 pub mod lies;
+pub(crate) mod processes;
 pub(crate) mod servers;
 pub(crate) mod stage;
+pub(crate) mod starts;
 
 use std::fmt;
 use std::future::Future;
@@ -18,6 +20,7 @@ use stormglass_sim::{Config, Schedule, guard};
 
 use crate::outcome::Profile;
 use crate::story::stage::Stage;
+use crate::story::starts::SharedStarts;
 
 type Run = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
 
@@ -41,8 +44,8 @@ pub struct Story {
     threads: Threads,
     /// The processor time of a run, unless `--timeout` gives another.
     pub(crate) timeout: Option<Duration>,
-    /// The number of consecutive seeds with one start; `None` if the world cannot be branched.
-    pub(crate) seeds_per_start: Option<u64>,
+    /// The seeds that share a start; `None` if the world cannot be branched.
+    pub(crate) starts: Option<SharedStarts>,
     profile: Profile,
     run: Run,
 }
@@ -92,7 +95,7 @@ impl Story {
             epoch: Config::default().epoch,
             threads: Threads::AsNeeded,
             timeout: None,
-            seeds_per_start: None,
+            starts: None,
             profile: Profile::Linked,
             run,
         }
@@ -143,11 +146,11 @@ impl Story {
         Story { timeout: Some(timeout), ..self }
     }
 
-    /// Declares that all nodes are executables, so that runs may branch. This many consecutive seeds have the same run until
-    /// [`Stage::end_shared_start`].
+    /// Declares that all nodes are executables, so that runs may branch. Seeds that share a start have
+    /// the same run until [`Stage::end_shared_start`].
     #[doc(hidden)]
-    pub fn branches(self, seeds_per_start: u64) -> Story {
-        Story { seeds_per_start: Some(seeds_per_start), ..self }
+    pub fn branches(self, starts: SharedStarts) -> Story {
+        Story { starts: Some(starts), ..self }
     }
 
     pub(crate) fn with_threads(self, threads: Threads) -> Story {

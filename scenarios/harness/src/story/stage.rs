@@ -15,6 +15,7 @@ use crate::outcome::{EventCounts, Verdict, Violation};
 use crate::story::history::History;
 use crate::support::streams::RandomStream;
 use crate::support::units::span;
+use crate::verdict::Evidence;
 use crate::weather::Shared;
 
 /// A check that runs when the run is over.
@@ -48,8 +49,7 @@ pub(crate) struct Record {
     pub(crate) seen: EventCounts,
     pub(crate) weather: Vec<String>,
     pub(crate) storm: Rc<RefCell<Shared>>,
-    /// Why the run, if it holds, has tested nothing.
-    pub(crate) gap: Option<String>,
+    pub(crate) evidence: Evidence,
     /// The first lies, and the number of all.
     pub(crate) lies: (Vec<String>, usize),
     pub(crate) final_checks: Vec<FinalCheck>,
@@ -249,12 +249,6 @@ impl Stage {
     #[doc(hidden)]
     pub fn add_weather(&self, line: String) {
         self.record.borrow_mut().weather.push(line);
-    }
-
-    /// Notes why this run has tested nothing, and what to change. A campaign in which all runs say so is undecided.
-    #[doc(hidden)]
-    pub fn tested_nothing(&self, why: &str) {
-        self.record.borrow_mut().gap.get_or_insert_with(|| why.to_owned());
     }
 
     /// Adds a lie to the outcome of the run, which lists the first ones.

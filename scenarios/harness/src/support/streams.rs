@@ -115,6 +115,10 @@ impl From<CrashPoint> for WeatherFault {
 /// The stream that decides between rhythms and episodes. If it is calm, a seed has the faults that it has in findings of format 1.
 pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 
+/// The stream that brings the faults of a long storm forward. If it is calm, they are spread as in
+/// findings up to format 3.
+pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("early faults");
+
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
 

@@ -12,7 +12,7 @@ use super::partition::Shape;
 use super::storm::stream;
 use super::strike::{Drawn, Roles};
 use super::{Kind, Strike, Target, Weather};
-use crate::support::streams::EPISODES;
+use crate::support::streams::{EARLY_FAULTS, EPISODES};
 
 const BLINK: Duration = Duration::from_millis(2);
 
@@ -24,6 +24,31 @@ const SHAPES: [Shape; 8] = {
     use Shape::*;
     [IsolateOne, IsolateOne, IsolateOne, Halves, Halves, Bridge, OneWay, Ring]
 };
+
+/// Faults begin as early as in a storm of this length, if the clients may not last any longer.
+const SHORT_STORM: Duration = Duration::from_secs(10);
+
+/// The length of a storm beyond which it no longer says how slow the system is.
+const LONG_STORM: Duration = Duration::from_secs(60);
+
+/// The durations of which the times of a seed are shares.
+struct Scale {
+    /// For the time of the first fault.
+    onset: Duration,
+    /// For the lengths of faults and of the pauses between them.
+    pace: Duration,
+}
+
+impl Scale {
+    fn draw(weather: &Weather, world: World, storm: Duration) -> Scale {
+        let early = (weather.may_outlast_clients && storm > SHORT_STORM).then(|| stream(world, EARLY_FAULTS));
+        match early.filter(|stream| stream.rarely_below(Ratio::ONE, 1).is_some()) {
+            None => Scale { onset: storm, pace: storm },
+            Some(_) if storm <= LONG_STORM => Scale { onset: SHORT_STORM, pace: storm },
+            Some(stream) => Scale { onset: SHORT_STORM, pace: draw_duration(stream, SHORT_STORM, storm) },
+        }
+    }
+}
 
 struct Planner {
     stream: Stream,
@@ -40,6 +65,7 @@ struct Planner {
 
 /// Returns the strikes of a storm, in the order of their times.
 pub(super) fn draw(weather: &Weather, world: World, storm: Duration, servers: usize) -> Vec<Strike> {
+    let scale = Scale::draw(weather, world, storm);
     let stream = stream(world, EPISODES);
     let mut kinds = [&Kind::RHYTHMIC[..], &Kind::OF_DISKS, &Kind::EPISODIC].concat();
     let has_target = |kind: Kind| servers > 0 && weather.max_down > 0 || !kind.is_outage();
@@ -54,16 +80,17 @@ pub(super) fn draw(weather: &Weather, world: World, storm: Duration, servers: us
     // A single server has no peer that could take over, so frequent short faults show more than a long one.
     let is_rapid = stream.chance(Ratio::percent(if servers > 1 { 25 } else { 80 })) || weather.every_kind;
     let pace = if is_rapid {
-        draw_duration(stream, storm / 40 + BLINK, storm / 8)
+        draw_duration(stream, scale.pace / 40 + BLINK, scale.pace / 8)
     } else {
-        draw_duration(stream, storm / 5 + BLINK, storm * 2 / 3)
+        draw_duration(stream, scale.pace / 5 + BLINK, scale.pace * 2 / 3)
     };
     let max_down = weather.max_down.min(servers);
     let mut planner =
         Planner { stream, storm, servers, max_down, unused: kinds.clone(), kinds, pace, strikes: Vec::new() };
     // Data must exist before it can be destroyed.
     let has_damage = planner.kinds.iter().any(|kind| kind.destroys_data());
-    let mut at = if has_damage { planner.share(storm, 20, 50) } else { planner.share(storm, 1, 20) };
+    let mut at =
+        if has_damage { planner.share(scale.onset, 20, 50) } else { planner.share(scale.onset, 1, 20) };
     while at < storm && !planner.kinds.is_empty() && planner.strikes.len() < MAX_STRIKES {
         let is_patterned = planner.strikes.is_empty() && servers > 1 && !is_rapid && planner.percent(50);
         if !(is_patterned && planner.pattern(at)) {

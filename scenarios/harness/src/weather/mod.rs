@@ -44,12 +44,26 @@ pub struct Weather {
     pub(crate) freezes: bool,
     pub(crate) every_kind: bool,
     pub(crate) max_down: usize,
+    pub(crate) may_outlast_clients: bool,
 }
 
 impl Weather {
     /// Creates a storm without faults, whose duration is between these two, log-uniformly.
     pub fn lasting(min: Duration, max: Duration) -> Weather {
-        Weather { lasts: (min, max), kinds: 0, freezes: false, every_kind: false, max_down: 1 }
+        Weather {
+            lasts: (min, max),
+            kinds: 0,
+            freezes: false,
+            every_kind: false,
+            max_down: 1,
+            may_outlast_clients: false,
+        }
+    }
+
+    /// Says that the clients may finish long before the storm ends, so that faults should begin early.
+    #[doc(hidden)]
+    pub fn may_outlast_clients(self, may_outlast_clients: bool) -> Weather {
+        Weather { may_outlast_clients, ..self }
     }
 
     /// Adds a kind of fault. The common kinds also have methods of their own.

@@ -89,7 +89,8 @@ impl FaultPlan {
         // A storm without faults still lasts as long.
         faults.push(Box::pin(pending()));
         // A server that shuts down slowly prolongs it.
-        let storm = join(sleep(self.lasts), inject::run(&targets, shared, &self.strikes));
+        let storm =
+            join(inject::sleep_in_storm(shared, self.lasts), inject::run(&targets, shared, &self.strikes));
         select(Box::pin(storm), join_all(faults)).await;
         end_faults(&targets);
     }

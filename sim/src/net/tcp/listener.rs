@@ -135,6 +135,7 @@ impl Drop for TcpListener {
 impl WorldState {
     /// Begins to listen on a port that is bound.
     pub(crate) fn open_listener(&mut self, listening: Listening) -> Key {
+        self.nodes[listening.node.index()].observed.has_listened = true;
         let binding = listening.binding;
         let key = self.net.streams.listeners.insert(listening);
         if let Some(binding) = self.net.bindings.get(binding) {

@@ -20,6 +20,9 @@ pub(in crate::story_file) enum Announces {
     No,
     /// It has the SDK's function or names a script with the message, but may not use it.
     Perhaps,
+    /// Its script or its arguments have the message.
+    Probably,
+    /// The story says so.
     Yes,
 }
 
@@ -27,8 +30,14 @@ fn of_content(content: &[u8]) -> Announces {
     match mentions_setup(content) {
         false => Announces::No,
         true if content.contains(&0) => Announces::Perhaps,
-        true => Announces::Yes,
+        true if mentions_setup(&without_comments(content)) => Announces::Probably,
+        true => Announces::No,
     }
+}
+
+fn without_comments(script: &[u8]) -> Vec<u8> {
+    let is_code = |line: &&[u8]| !matches!(line.trim_ascii_start(), [b'#', ..] | [b'/', b'/', ..]);
+    script.split_inclusive(|byte| *byte == b'\n').filter(is_code).flatten().copied().collect()
 }
 
 impl Member {

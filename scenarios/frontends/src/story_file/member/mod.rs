@@ -36,6 +36,8 @@ pub(super) struct Member {
     /// Set if it runs in an image. That has its files too.
     pub(super) base: Option<Base>,
     pub(super) is_service: bool,
+    /// Whether the story says that this node finishes with exit code 0.
+    pub(super) is_job: bool,
     pub(super) announces: Announces,
     environment: BTreeMap<String, String>,
     /// By their paths on the node.
@@ -198,6 +200,7 @@ impl Member {
             on,
             base: None,
             is_service: group.is_service,
+            is_job: value(&group.job).unwrap_or(false),
             announces: Announces::No,
             memory: group.memory.as_ref().or(file.memory.as_ref()).map(size).transpose()?,
             user: group.user.as_ref().map(user).transpose()?,

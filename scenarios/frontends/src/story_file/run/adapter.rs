@@ -25,6 +25,21 @@ const RETRY: Duration = Duration::from_secs(1);
 /// The least pause after an adapter has ended. Each start costs processor time.
 const RESTART: Duration = Duration::from_millis(300);
 
+/// How long a final read is repeated when its server may have refused to work with damaged data.
+const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The share of a table's nodes whose data faults have destroyed.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Damage {
+    /// Every adapter must complete its final reads.
+    #[default]
+    None,
+    /// One adapter is enough, because the server of another may never work again.
+    Minority,
+    /// There may be no quorum left, so all adapters may give up.
+    HalfOrMore,
+}
+
 /// What the adapters of a run share.
 pub(super) struct Workload {
     generator: RefCell<Generator>,
@@ -33,9 +48,11 @@ pub(super) struct Workload {
     busy: Cell<usize>,
     /// Closed when the final reads begin.
     gate: Semaphore,
-    /// Whether the final reads of one adapter are enough, since the server of another may never start again.
-    one_suffices: Cell<bool>,
-    has_final_reads: Cell<bool>,
+    damage: Cell<Damage>,
+    /// Whether some adapter has completed its final reads.
+    pub(super) has_final_reads: Cell<bool>,
+    /// The number of final reads that were answered so far.
+    pub(super) final_reads: Cell<u64>,
 }
 
 impl Workload {
@@ -48,7 +65,8 @@ impl Workload {
             is_paused: Cell::default(),
             busy: Cell::default(),
             gate: Semaphore::new(0),
-            one_suffices: Cell::default(),
+            damage: Cell::default(),
+            final_reads: Cell::default(),
             has_final_reads: Cell::default(),
         }))
     }
@@ -59,8 +77,8 @@ impl Workload {
     }
 
     /// Begins the final reads.
-    pub(super) fn finish(&self, one_suffices: bool) {
-        self.one_suffices.set(one_suffices);
+    pub(super) fn finish(&self, damage: Damage) {
+        self.damage.set(damage);
         self.gate.close();
     }
 }
@@ -123,12 +141,21 @@ impl Adapter {
         let reads = workload.generator.borrow().final_reads();
         for mut read in reads {
             read["final"] = true.into();
+            let give_up_at = self.run.world.now() + DAMAGED_TIMEOUT.min(self.run.setup.deadline / 4);
             while self.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await != Role::Answer {
                 sleep(RETRY).await;
-                if workload.one_suffices.get() && workload.has_final_reads.get() {
+                let may_give_up = match workload.damage.get() {
+                    Damage::None => false,
+                    Damage::Minority => workload.has_final_reads.get(),
+                    Damage::HalfOrMore => {
+                        workload.has_final_reads.get() || self.run.world.now() >= give_up_at
+                    }
+                };
+                if may_give_up {
                     return;
                 }
             }
+            workload.final_reads.update(|count| count + 1);
         }
         workload.has_final_reads.set(true);
     }

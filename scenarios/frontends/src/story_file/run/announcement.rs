@@ -28,10 +28,20 @@ impl Run {
         let is_to_come = |it: &Member| {
             it.announces != Announces::No && !self.listeners.borrow().contains_key(it.host.name.as_str())
         };
+        let is_last_chance = !self.setup.clients.iter().any(is_to_come);
         match member.announces {
             Announces::No => {}
-            Announces::Yes if !self.setup.clients.iter().any(is_to_come) => {
+            Announces::Yes if is_last_chance => {
                 self.within_deadline("the setup becomes complete", heard, describe).await
+            }
+            Announces::Probably if is_last_chance => {
+                if timeout(self.setup.deadline, heard).await.is_err() {
+                    let note = format!(
+                        "{} mentions `antithesis_setup` but did not send it before the deadline",
+                        member.host.group
+                    );
+                    self.stage.evidence(|evidence| evidence.note(note));
+                }
             }
             _ => _ = timeout(UNCERTAIN, heard).await,
         }

@@ -5,13 +5,14 @@ use std::rc::Rc;
 
 use futures::FutureExt;
 use futures::future::{LocalBoxFuture, Shared, join_all};
+use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
 use stormglass_sim::process::Exit;
 use stormglass_sim::{NodeId, task};
 
 use super::Run;
 use super::adapter::{Adapter, Workload};
 use super::nodes::Node;
-use crate::output::{self, has_failed};
+use crate::output;
 use crate::story_file::member::Member;
 use crate::story_file::schema::Phase;
 
@@ -51,20 +52,20 @@ impl Client {
         if let Some(log) = &run.log {
             program = log.clone().listen(&member.host.name, member.phase == Phase::Final, program);
         }
+        // Only during the storm may a client go down with the node on which it runs.
+        let may_be_stopped = server.is_some() && member.phase == Phase::Storm;
+        let expectation = if may_be_stopped { Expectation::Workload } else { Expectation::Job };
+        let log = run.stage.add_process(Process::new(
+            &member.host.name,
+            &member.host.group,
+            Subject::Client,
+            expectation,
+        ));
+        server.inspect(|server| log.runs_on(*server));
         let (run, stopped) = (run.clone(), was_stopped.clone());
         let program = output::on_end(program, move |exit, lines| {
             stopped.set(exit == Exit::Stopped);
-            // Outside of the storm, no fault explains that the node of a client is down.
-            let is_missed = stopped.get()
-                && member.phase != Phase::Storm
-                && !server.is_some_and(|node| run.stage.is_damaged(node));
-            if has_failed(exit) || is_missed {
-                let how = if is_missed { "its node".to_owned() } else { exit.to_string() };
-                run.stage.fail(
-                    &format!("the client {} exits with 0", member.host.group),
-                    format!("{} ended with {how}{lines}{}", member.host.name, run.advice()),
-                );
-            }
+            log.ended(End::new(exit, lines + run.advice()));
         });
         match server {
             Some(server) => client(server, world.run_on(server, program).wait().map(drop).boxed_local()),

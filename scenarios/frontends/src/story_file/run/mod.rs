@@ -7,11 +7,12 @@
 mod adapter;
 mod announcement;
 mod clients;
+mod evidence;
 mod nodes;
 mod progress;
+mod recovery;
 mod service;
 mod start;
-mod tested;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -20,26 +21,24 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::{join_all, select};
+use futures::FutureExt;
+use futures::future::{Either, join_all, select};
 use stormglass_harness::internal::{Profile, Unit, span};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::process::Program;
 use stormglass_sim::time::{sleep, timeout};
-use stormglass_sim::{NodeId, World};
+use stormglass_sim::{NodeId, World, activity};
 
 use self::adapter::Workload;
 use self::clients::Client;
 use self::nodes::Node;
-use super::faults::{RECOVERY, STORM};
+use super::faults::STORM;
 use super::member::{Command, Member};
 use super::operations::Log;
 use super::schema::Phase;
 use super::setup::Setup;
 use crate::assertions::Listener;
 use crate::output::{self, Recent};
-
-/// The time for which nodes run after the storm, in a story without clients.
-const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);
 
 /// The most programs whose last lines a witness has.
 const MAX_QUOTED: usize = 7;
@@ -85,7 +84,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     };
     let storm = setup.storm.as_ref().map_or(STORM, |storm| storm.after + storm.lasts + storm.recovery);
     // The deadlines of the phases end a run earlier, with a better message.
-    let limit = 2 * storm + 8 * setup.deadline + Duration::from_secs(3600);
+    let limit = 2 * storm + 12 * setup.deadline + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
         .with_profile(Profile::Cluster)
@@ -119,32 +118,55 @@ impl Run {
         let clients =
             self.start_clients(self.clients_of(Phase::Storm).into_iter().filter(takes_part), start).await;
         let last = self.clients_of(Phase::Final);
-        let has_final_phase = workload.is_some() || !last.is_empty();
 
-        let storm = self.storm(&nodes, &clients, workload.is_some());
-        if has_final_phase || clients.is_empty() {
-            storm.await;
+        if workload.is_some() || !last.is_empty() {
+            self.storm(&nodes, &clients, workload.is_some()).await;
+            if let Some(workload) = &workload {
+                self.wait_for_write(&nodes).await;
+                workload.pause();
+            }
+            let others = Vec::from_iter(clients.iter().filter(|it| it.member.adapter.is_none()).cloned());
+            self.clients_finish(&others).await;
+            self.recover_for_final_phase(&nodes).await;
+            if self.stage.has_failed_node() {
+                return self.record_end(&nodes, &clients);
+            }
+            let has_read = match &workload {
+                Some(workload) => self.read_finally(&nodes, &clients, workload).await,
+                None => true,
+            };
+            self.stage.evidence(|evidence| evidence.clients_finished_at = Some(self.world.now()));
+            self.clients_finish(&Vec::from_iter(last.into_iter().map(start))).await;
+            self.is_complete.set(has_read);
+        } else if clients.is_empty() {
+            self.storm(&nodes, &clients, false).await;
+            self.recover_without_clients(&nodes).await;
+            self.is_complete.set(true);
         } else {
-            select(pin!(storm), pin!(clients::all_end(&clients))).await;
+            self.storm_until_clients_finish(&nodes, &clients).await;
+            self.is_complete.set(true);
+            self.recover_after_clients(&nodes).await;
         }
-        workload.as_ref().inspect(|workload| workload.pause());
-        self.clients_finish(&Vec::from_iter(
-            clients.iter().filter(|client| client.member.adapter.is_none()).cloned(),
-        ))
-        .await;
+        self.settle(&nodes).await;
+        self.record_end(&nodes, &clients);
+    }
 
-        if has_final_phase || clients.is_empty() {
-            self.wait_until_ready(&nodes, "the nodes are ready again after the storm").await;
-            let recovery = self.setup.storm.as_ref().map_or(RECOVERY, |storm| storm.recovery);
-            sleep(if has_final_phase { recovery } else { CALM_WITHOUT_CLIENTS }).await;
+    /// Runs the storm of a story without a final phase. It ends early if the clients finish first.
+    async fn storm_until_clients_finish(&self, nodes: &[Rc<Node>], clients: &[Client]) {
+        let awaited = clients.to_vec();
+        let finished = async move { clients::all_end(&awaited).await }.boxed_local().shared();
+        self.stage.end_storm_at(finished.clone().boxed_local());
+        let storm = pin!(self.storm(nodes, clients, false));
+        let Either::Left((_, rest)) = select(finished, storm).await else {
+            self.clients_finish(clients).await;
+            return self.record_end_of_clients();
+        };
+        self.record_end_of_clients();
+        if self.world.activity(|activity| activity.phase) == activity::Phase::Storm {
+            // The end of a storm starts all nodes that are down, but these have done their work.
+            nodes.iter().filter(|node| node.has_finished()).for_each(|node| self.world.retire(node.id));
+            rest.await;
         }
-        workload
-            .as_ref()
-            .inspect(|workload| workload.finish(nodes.iter().any(|node| self.stage.is_damaged(node.id))));
-        self.clients_finish(&clients).await;
-        self.clients_finish(&Vec::from_iter(last.into_iter().map(start))).await;
-        self.is_complete.set(true);
-        self.report_what_was_not_tested(&nodes, &clients);
     }
 
     fn clients_of(&self, phase: Phase) -> Vec<&'static Member> {
@@ -163,7 +185,10 @@ impl Run {
             let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
             let servers = Vec::from_iter(running.map(|node| node.id));
             match &storm.sequence[..] {
-                [] => self.stage.storm(storm.weather(), &servers, &hosts).await,
+                [] => {
+                    let weather = storm.weather().may_outlast_clients(!has_adapters && !clients.is_empty());
+                    self.stage.storm(weather, &servers, &hosts).await
+                }
                 sequence => {
                     self.stage
                         .inject(

@@ -8,6 +8,9 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures::future::{join_all, select};
+use stormglass_harness::internal::verdict::{
+    COMPANION_STAYS, End, Expectation, Process, ProcessLog, Subject,
+};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::net::TcpStream;
 use stormglass_sim::process::{Exit, Program};
@@ -16,8 +19,8 @@ use stormglass_sim::{NodeId, task};
 
 use super::Run;
 use super::service::Service;
-use super::tested::Lives;
-use crate::output::{self, has_failed};
+
+use crate::output;
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
 
@@ -28,9 +31,6 @@ const RETRY: Duration = Duration::from_millis(500);
 /// The time that the test of `ready` has, and that of `leader`, for which a fault waits.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
 const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// The time after which a `started` command that still runs counts as a second server.
-const STAYS: Duration = Duration::from_secs(2);
 
 const SIGTERM: i32 = 15;
 
@@ -49,11 +49,44 @@ pub(super) struct Node {
     /// Whether it is down because it has ended by itself.
     has_quit: Cell<bool>,
     pub(super) service: Service,
-    pub(super) lives: RefCell<Lives>,
+    /// Whether its latest start has ended by itself, and no supervisor follows it with another.
+    has_finished: Cell<bool>,
+    logs: Logs,
     /// Why it is not ready, while the story waits for that.
     pub(super) obstacle: Cell<Option<String>>,
     /// For each of its `commands` that has run, whether it has ever exited with 0.
     pub(super) commands: RefCell<std::collections::BTreeMap<&'static str, bool>>,
+}
+
+/// The records of the processes of a node.
+struct Logs {
+    main: ProcessLog,
+    setup: Option<ProcessLog>,
+    started: Option<ProcessLog>,
+    is_started_running: Cell<bool>,
+}
+
+impl Logs {
+    fn new(run: &Run, member: &Member) -> Logs {
+        let add = |subject, expectation| {
+            run.stage.add_process(Process::new(&member.host.name, &member.host.group, subject, expectation))
+        };
+        let expectation = match member {
+            _ if member.is_job || run.awaits_completion_of(member) => Expectation::Job,
+            // A job may inherit the healthcheck of its server's image.
+            Member { ready: Some(_), base, .. } if base.as_ref().is_none_or(|it| !it.inherits_health) => {
+                Expectation::Starting
+            }
+            Member { is_service: true, .. } => Expectation::Service,
+            _ => Expectation::Unknown,
+        };
+        Logs {
+            main: add(Subject::Node, expectation),
+            setup: member.setup.as_ref().map(|_| add(Subject::Setup, Expectation::Job)),
+            started: member.started.as_ref().map(|_| add(Subject::Started, Expectation::Companion)),
+            is_started_running: Cell::default(),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Default)]
@@ -117,7 +150,8 @@ impl Node {
             is_upgraded: Cell::default(),
             start: Cell::default(),
             has_quit: Cell::default(),
-            lives: RefCell::default(),
+            has_finished: Cell::default(),
+            logs: Logs::new(run, member),
             service: Service::default(),
             obstacle: Cell::default(),
             commands: RefCell::default(),
@@ -130,6 +164,28 @@ impl Node {
 
     pub(super) fn name(&self) -> &'static str {
         &self.member.host.name
+    }
+
+    /// Returns the record of its first process: the setup, until that has succeeded.
+    fn log(&self) -> &ProcessLog {
+        self.logs.setup.as_ref().filter(|_| !self.is_set_up.get()).unwrap_or(&self.logs.main)
+    }
+
+    /// Brings the records of its running processes up to date.
+    pub(super) fn observe(&self) {
+        if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
+            self.log().runs_on(self.id);
+            self.logs
+                .started
+                .iter()
+                .filter(|_| self.logs.is_started_running.get())
+                .for_each(|log| log.runs_on(self.id));
+        }
+    }
+
+    /// Returns whether it has ended by itself and stays down.
+    pub(super) fn has_finished(&self) -> bool {
+        self.has_finished.get() && !self.run.world.is_up(self.id)
     }
 
     /// Sets the program of its next start.
@@ -152,9 +208,7 @@ impl Node {
         let (world, id) = (self.run.world, self.id);
         while !self.service.is_done.get() {
             let (starts, since) = (world.starts(id), world.now());
-            if world.is_up(id) && self.is_set_up.get() {
-                self.lives.borrow_mut().begin(world.now());
-            }
+            self.observe();
             select(pin!(world.wait(id)), pin!(self.run_started())).await;
             if self.has_quit.take() && world.starts(id) == starts {
                 if !self.is_set_up.get() && world.exit_of(id).is_some_and(Exit::is_success) {
@@ -181,11 +235,19 @@ impl Node {
     /// Repeats `started` until it exits with 0. Never returns.
     async fn run_started(self: &Rc<Node>) {
         while let Some(command) = self.member.started.as_ref().filter(|_| self.is_set_up.get()) {
-            let job = self
-                .run
-                .world
-                .run_on(self.id, heard_by(Rc::downgrade(self), self.run.program(self.member, command)));
-            if timeout(STAYS, job.wait()).await.ok().is_none_or(Exit::is_success) {
+            let me = Rc::downgrade(self);
+            let program = output::on_end(
+                heard_by(me.clone(), self.run.program(self.member, command)),
+                move |exit, lines| {
+                    if let Some(node) = me.upgrade().filter(|node| node.logs.is_started_running.take()) {
+                        node.logs.started.iter().for_each(|log| log.ended(node.end(exit, &lines)));
+                    }
+                },
+            );
+            self.logs.is_started_running.set(true);
+            let job = self.run.world.run_on(self.id, program);
+            self.observe();
+            if timeout(COMPANION_STAYS, job.wait()).await.ok().is_none_or(Exit::is_success) {
                 self.start.update(|start| Start { has_run_started: true, ..start });
             }
             if job.wait().await.is_success() {
@@ -218,33 +280,33 @@ impl Node {
         self.start.set(start);
     }
 
+    /// Describes the end of one of its processes.
+    fn end(&self, exit: Exit, lines: &str) -> End {
+        let was_asked = matches!(self.run.stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
+        let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);
+        End {
+            exit,
+            stop_signal: was_asked.then_some(signal),
+            is_supervised: self.restarts_after(exit) && self.is_set_up.get(),
+            output: format!("{lines}{}", self.run.advice()),
+        }
+    }
+
     fn ended(&self, exit: Exit, lines: &str) {
-        let Run { stage, world, .. } = &*self.run;
-        let was_asked = matches!(stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
-        let stop = Exit::Signal(self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal));
-        let has_quit =
-            exit != Exit::Stopped && !(was_asked && (matches!(exit, Exit::Code(_)) || exit == stop));
-        self.start.take();
+        let end = self.end(exit, lines);
+        // After a graceful stop the storm starts it again, however it has ended.
+        let has_quit = exit != Exit::Stopped && end.stop_signal.is_none();
         self.has_quit.set(has_quit);
-        if self.is_set_up.get() {
-            self.lives.borrow_mut().end(world.now(), has_quit.then_some(exit));
-            if self.member.is_service && has_quit && exit.is_success() && !self.restarts_after(exit) {
-                self.service.is_done.set(true);
-                world.retire(self.id);
-            }
+        self.has_finished.set(has_quit && self.is_set_up.get() && !end.is_supervised);
+        if (self.member.is_service || self.member.is_job) && self.has_finished.get() && exit.is_success() {
+            self.service.is_done.set(true);
+            self.run.world.retire(self.id);
         }
-        let may_fail = stage.is_damaged(self.id) || self.restarts_after(exit) && self.is_set_up.get();
-        if has_quit && has_failed(exit) && !may_fail {
-            let what = if self.is_set_up.get() {
-                format!("{} ended by itself", self.name())
-            } else {
-                format!("the setup of {} ended", self.name())
-            };
-            stage.fail(
-                &format!("the node {} does not fail", self.member.host.group),
-                format!("{what} with {exit}{lines}{}", self.run.advice()),
-            );
+        self.log().runs_on(self.id);
+        if self.start.take().has_printed_ready {
+            self.log().became_ready();
         }
+        self.log().ended(end);
     }
 
     /// Waits until it is set up, has run `started`, and meets `ready`.
@@ -252,11 +314,15 @@ impl Node {
         self.overcome_obstacles().await;
         self.obstacle.set(None);
         self.service.was_ready.set(!self.service.is_done.get());
+        if self.member.ready.is_some() && self.run.world.is_up(self.id) {
+            self.observe();
+            self.logs.main.became_ready();
+        }
     }
 
     async fn overcome_obstacles(&self) {
         let limit = self.member.base.as_ref().map_or(READY_TIMEOUT, |base| base.health_timeout);
-        while !self.service.is_done.get() {
+        while !(self.service.is_done.get() || self.service.was_ready.get() && self.has_finished()) {
             if let Some(obstacle) = self.obstacle_as_service() {
                 self.obstacle.set(Some(obstacle));
                 sleep(POLL).await;

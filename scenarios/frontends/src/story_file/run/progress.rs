@@ -21,11 +21,15 @@ pub(super) async fn watch(nodes: Vec<Rc<Node>>, clients: Vec<Client>, limit: Dur
     loop {
         sleep(INTERVAL).await;
         let running = Vec::from_iter(clients.iter().filter(|client| !client.has_ended()));
+        // A job that has finished belongs to no majority.
+        let nodes = Vec::from_iter(
+            nodes.iter().filter(|node| !node.has_finished() || run.stage.is_damaged(node.id)).cloned(),
+        );
         let works = |node: &&Rc<Node>| {
-            let mut own_hosts = running.iter().filter(|client| client.member.on.is_none());
-            let is_reached =
-                own_hosts.all(|client| are_connected(client.host, node.id) && !world.is_paused(client.host));
-            is_reached
+            // A client whose node is down makes no requests, so it need not reach anything.
+            let mut active =
+                running.iter().filter(|client| client.member.on.is_none() || world.is_up(client.host));
+            active.all(|client| are_connected(client.host, node.id) && !world.is_paused(client.host))
                 && world.is_up(node.id)
                 && run.stage.fault_of(node.id).is_none()
                 && !run.stage.is_damaged(node.id)

@@ -7,8 +7,10 @@ use std::time::Duration;
 use stormglass_sim::process::Exit;
 use stormglass_sim::time::sleep;
 
+use super::Run;
 use super::nodes::{Node, POLL};
 use crate::base::{Milestone, Policy};
+use crate::story_file::member::Member;
 
 /// Docker doubles the pause before each restart, and begins again after a start that has lasted.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
@@ -24,6 +26,14 @@ pub(super) struct Service {
     awaited: Cell<Option<&'static str>>,
     restarts: Cell<u32>,
     pause: Cell<Duration>,
+}
+
+impl Run {
+    /// Returns whether another service depends on the successful completion of this one.
+    pub(super) fn awaits_completion_of(&self, member: &Member) -> bool {
+        let mut others = self.setup.nodes.iter().chain(&self.setup.clients);
+        others.any(|other| other.need_of(member) == Some(Milestone::Completed))
+    }
 }
 
 impl Node {
@@ -50,15 +60,13 @@ impl Node {
         if self.run.world.starts(self.id) == 0 {
             return Some(format!("waits for {}", self.service.awaited.get().unwrap_or("its start")));
         }
-        let mut others = self.run.setup.nodes.iter().chain(&self.run.setup.clients);
-        others
-            .any(|it| it.need_of(self.member) == Some(Milestone::Completed))
-            .then(|| "has not completed".to_owned())
+        self.run.awaits_completion_of(self.member).then(|| "has not completed".to_owned())
     }
 
     /// Returns whether it is started again after it has ended by itself.
     pub(super) fn restarts_after(&self, exit: Exit) -> bool {
         match self.member.base.as_ref().and_then(|base| base.restart) {
+            _ if self.member.is_job && exit.is_success() => false,
             _ if self.member.restart.is_some() => true,
             Some(Policy::OnFailure(most)) => {
                 !exit.is_success() && most.is_none_or(|it| self.service.restarts.get() < it)

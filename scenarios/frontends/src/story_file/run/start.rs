@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use stormglass_harness::internal::SharedStarts;
 use stormglass_sim::time::sleep;
 
 use super::Run;
@@ -10,7 +11,8 @@ use crate::story_file::member::{Announces, Member};
 use crate::story_file::schema::Phase;
 use crate::story_file::setup::Setup;
 
-const SEEDS_PER_START: u64 = 32;
+/// Servers seed their own random generators when they start, so a campaign needs several starts.
+const STARTS: SharedStarts = SharedStarts { seeds: 32, interleaved: 8 };
 
 /// The time in which adapters load their runtime, before the storm and their operations begin.
 const WARM_UP: Duration = Duration::from_millis(100);
@@ -18,8 +20,8 @@ const WARM_UP: Duration = Duration::from_millis(100);
 /// By how much the shortest sleeps end late in most seeds: as long as Go's monitor sleeps by itself when it finds no work.
 const NAP_DELAY: Duration = Duration::from_millis(10);
 
-/// Returns the number of seeds that share a start. A story that waits for nothing has none to share.
-pub(super) fn seeds(setup: &Setup) -> u64 {
+/// Returns which seeds share a start. A story that waits for nothing has none to share.
+pub(super) fn seeds(setup: &Setup) -> SharedStarts {
     let is_awaited = |node: &Member| {
         node.ready.is_some()
             || node.setup.is_some()
@@ -27,7 +29,10 @@ pub(super) fn seeds(setup: &Setup) -> u64 {
             || node.announces != Announces::No
     };
     let waits = setup.nodes.iter().any(is_awaited) || setup.clients.iter().any(|it| it.phase == Phase::Setup);
-    setup.seeds_per_start.unwrap_or(if waits { SEEDS_PER_START } else { 1 })
+    match setup.seeds_per_start {
+        None if waits => STARTS,
+        seeds => SharedStarts { seeds: seeds.unwrap_or(1), interleaved: 1 },
+    }
 }
 
 impl Run {

@@ -9,6 +9,7 @@ use super::schedules::read_counts;
 use crate::outcome::{EventCounts, Outcome, Profile, Tested, Verdict, ViolationKind};
 use crate::story::Story;
 use crate::support::terminal::printable;
+use crate::verdict::is_mostly_untested;
 
 /// The number of seeds that are listed for one failure.
 const SEEDS_PER_FAILURE: usize = 20;
@@ -205,13 +206,14 @@ impl StoryTally {
         self.simulated_ns = self.simulated_ns.saturating_add(outcome.at_ns);
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
         let mut seen = outcome.seen.clone();
-        self.tested.add(&Tested::take(&mut seen));
+        let tested = Tested::take(&mut seen);
+        self.tested.add(&tested);
         self.profile = Profile::take(&mut seen).or(self.profile);
         add(&mut self.seen, &seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
-        if outcome.violation_kind() == Some(ViolationKind::Untested) {
-            // It only matters if no run has tested anything.
+        if outcome.violation_kind() == Some(ViolationKind::Untested) && tested.untested_runs() > 0 {
+            // It only matters if most runs have tested nothing.
             return Counted::default();
         }
         *match outcome.verdict {
@@ -254,10 +256,15 @@ impl StoryTally {
                 self.uncounted_failures
             ));
         }
-        if self.tested.nothing.values().sum::<u64>() == self.runs {
-            self.warnings.extend(
-                self.tested.nothing.keys().map(|why| format!("nothing was tested: {}", printable(why))),
-            );
+        if is_mostly_untested(self.runs, &self.tested) {
+            for (why, count) in &self.tested.nothing {
+                let share = if *count < self.runs {
+                    format!(" in {count} of {} runs", self.runs)
+                } else {
+                    String::new()
+                };
+                self.warnings.push(format!("nothing was tested{share}: {}", printable(why)));
+            }
         }
         if has_bug {
             return;

@@ -45,7 +45,7 @@ struct Trunk {
 /// Returns what must be equal for units to have one trunk; `None` if this one runs from time 0.
 fn key(story: &Story, unit: &Unit) -> Option<String> {
     let has_output = [&unit.trace, &unit.decisions, &unit.cores].iter().any(|path| path.is_some());
-    story.seeds_per_start.filter(|_| unit.may_branch && !has_output && !unit.shows_logs)?;
+    story.starts.filter(|_| unit.may_branch && !has_output && !unit.shows_logs)?;
     let shared = Course::shared(story, unit);
     let is_plain = unit.overrides.is_empty();
     let Course { seed, schedule } = if is_plain { shared? } else { Course::of(story, unit) };

@@ -138,13 +138,13 @@ impl Injector<'_> {
         } else {
             world.crash(node)
         }
-        if kind.destroys_data() && !self.shared.borrow().damaged.contains(&node) {
-            self.shared.borrow_mut().damaged.push(node);
-        }
         let hook = match kind {
             Kind::BitRot => return self.damage(due, node, Damage::BitRot),
             Kind::Truncations => return self.damage(due, node, Damage::Truncation),
             Kind::Wipes => {
+                if !world.is_executable(node) || world.has_data(node, &self.is_data(node)) {
+                    self.mark_damaged(node);
+                }
                 world.wipe(node);
                 if world.is_executable(node) {
                     world.disk(node, stormglass_sim::fs::Disk::clear_faults);
@@ -167,15 +167,28 @@ impl Injector<'_> {
         hook.inspect(|hook| hook(node));
     }
 
-    fn damage(&self, due: &Due<'_>, node: NodeId, damage: Damage) {
+    fn mark_damaged(&self, node: NodeId) {
+        let damaged = &mut self.shared.borrow_mut().damaged;
+        if !damaged.contains(&node) {
+            damaged.push(node);
+        }
+    }
+
+    /// Returns a test for the files that a node has written itself.
+    fn is_data(&self, node: NodeId) -> impl Fn(&Path) -> bool {
         let installed =
             if self.world.is_executable(node) { self.world.installed_files(node) } else { Vec::new() };
         // Programs and their caches are no data of the system under test.
         let is_cache =
             |path: &Path| path.starts_with("/dev") || path.iter().any(|part| part == "__pycache__");
-        let path = self.world.damage_file(node, damage, due.random, &|path| {
-            !is_cache(path) && installed.iter().all(|file| file != path)
-        });
+        move |path| !is_cache(path) && installed.iter().all(|file| file != path)
+    }
+
+    fn damage(&self, due: &Due<'_>, node: NodeId, damage: Damage) {
+        let path = self.world.damage_file(node, damage, due.random, &self.is_data(node));
+        if path.is_some() {
+            self.mark_damaged(node);
+        }
         if let Some(line) = self.shared.borrow_mut().struck.last_mut() {
             line.push_str(
                 &path.map_or(", which has no data".to_owned(), |path| format!(", {}", path.display())),
@@ -238,6 +251,7 @@ impl Injector<'_> {
         if self.world.is_up(node) {
             self.report(due.strike, &format!("{name} on {}", self.world.name(node)));
             self.record(due, node, &format!("it runs the command {name}"));
+            self.shared.borrow_mut().has_run_command = true;
             command(node);
         }
     }

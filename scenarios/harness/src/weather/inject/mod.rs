@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::{LocalBoxFuture, join_all, select};
+use futures::future::{self, LocalBoxFuture, join_all, select};
 use futures::stream::{self, StreamExt};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
@@ -44,6 +44,18 @@ pub(crate) struct Shared {
     pub(crate) damaged: Vec<NodeId>,
     /// A line for each strike that has taken place.
     pub(crate) struck: Vec<String>,
+    pub(crate) has_run_command: bool,
+    /// Resolves when the story wants the storm to end before its time.
+    pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
+}
+
+/// Sleeps, unless the storm ends early.
+pub(super) async fn sleep_in_storm(shared: &RefCell<Shared>, duration: Duration) {
+    let early_end = shared.borrow().early_end.clone();
+    match early_end {
+        Some(end) => drop(select(end, pin!(sleep(duration))).await),
+        None => sleep(duration).await,
+    }
 }
 
 /// A strike whose time has come.
@@ -108,12 +120,15 @@ impl Injector<'_> {
     async fn until(&self, time: Duration) {
         let left = (self.began + time).saturating_sub(self.world.now());
         if !left.is_zero() {
-            sleep(left).await;
+            sleep_in_storm(self.shared, left).await;
         }
     }
 
     async fn wait_for<'s>(&self, strike: &'s Strike, all: &[Strike]) -> Option<Due<'s>> {
         self.until(strike.at).await;
+        if self.shared.borrow().early_end.as_ref().is_some_and(|end| end.peek().is_some()) {
+            return None;
+        }
         let fault = strike.kind.fault()?;
         let is_named =
             strike.targets.iter().chain(&strike.others).all(|target| matches!(target, Target::Node(_)));

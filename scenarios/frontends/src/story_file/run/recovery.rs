@@ -1,0 +1,131 @@
+//! The phase after the storm, which gives the nodes time to show that they have recovered.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_harness::internal::verdict::Gap;
+use stormglass_sim::time::{sleep, timeout};
+
+use super::Run;
+use super::adapter::{Damage, Workload};
+use super::clients::Client;
+use super::nodes::Node;
+use crate::story_file::faults::RECOVERY;
+
+/// The time for which nodes run after the storm, in a story without clients.
+const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);
+
+/// The time for which restarted nodes run after the last client has finished.
+const CALM_AFTER_CLIENTS: Duration = Duration::from_secs(3);
+
+/// The least time that a node gets to leave a crash loop, however short the story's deadline is.
+const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// The time after the storm within which a write should succeed again, in addition to `recovery`.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// With fewer failed writes than this, the clients may just have been unlucky.
+const MIN_FAILED_WRITES: usize = 20;
+
+const POLL: Duration = Duration::from_millis(100);
+const READY_AGAIN: &str = "the nodes are ready again after the storm";
+
+impl Run {
+    fn recovery_time(&self) -> Duration {
+        self.setup.storm.as_ref().map_or(RECOVERY, |storm| storm.recovery)
+    }
+
+    /// Lets the nodes recover before the final reads and the final clients.
+    pub(super) async fn recover_for_final_phase(&self, nodes: &[Rc<Node>]) {
+        self.wait_until_ready(nodes, READY_AGAIN).await;
+        sleep(self.recovery_time()).await;
+        self.settle(nodes).await;
+    }
+
+    /// Lets the nodes of a story without clients run, and tests their readiness before and after.
+    pub(super) async fn recover_without_clients(&self, nodes: &[Rc<Node>]) {
+        self.wait_until_ready(nodes, READY_AGAIN).await;
+        sleep(CALM_WITHOUT_CLIENTS).await;
+        self.wait_until_ready(nodes, "the nodes are still ready at the end").await;
+    }
+
+    /// Lets the nodes recover from the faults that struck while the clients ran.
+    pub(super) async fn recover_after_clients(&self, nodes: &[Rc<Node>]) {
+        if self.world.activity(|activity| activity.restarts > 0) {
+            sleep(CALM_AFTER_CLIENTS).await;
+        }
+        if self.world.activity(|activity| !activity.faults.is_empty() || activity.restarts > 0) {
+            self.wait_until_ready(nodes, READY_AGAIN).await;
+        }
+    }
+
+    /// Waits until no node is between a failure and a stable start, or until the deadline.
+    pub(super) async fn settle(&self, nodes: &[Rc<Node>]) {
+        let deadline = self.world.now() + self.setup.deadline.max(MIN_SETTLE_TIMEOUT);
+        loop {
+            nodes.iter().for_each(|node| node.observe());
+            if !self.stage.is_recovering() || self.world.now() >= deadline {
+                return;
+            }
+            self.stage.use_fair_schedule();
+            sleep(POLL).await;
+        }
+    }
+
+    /// Keeps the adapters working until a write succeeds, if their latest writes have failed. Final
+    /// reads alone would not notice a system that stays read-only.
+    pub(super) async fn wait_for_write(&self, nodes: &[Rc<Node>]) {
+        let Some(log) = &self.log else { return };
+        let failed_writes = || log.answers.borrow().writes_in_vain.len();
+        // Many databases refuse writes on purpose after an error of their disk.
+        let may_refuse =
+            |node: &Rc<Node>| self.stage.is_damaged(node.id) || self.world.had_disk_fault(node.id);
+        if failed_writes() == 0 || log.answers.borrow().first_write.is_none() || nodes.iter().any(may_refuse)
+        {
+            return;
+        }
+        self.wait_until_ready(nodes, READY_AGAIN).await;
+        let acknowledged = async {
+            let mut before = failed_writes();
+            // An acknowledgement resets the count.
+            while before > 0 && failed_writes() >= before {
+                before = failed_writes();
+                sleep(POLL).await;
+            }
+        };
+        let has_timed_out = timeout(WRITE_TIMEOUT + self.recovery_time(), acknowledged).await.is_err();
+        if has_timed_out && failed_writes() >= MIN_FAILED_WRITES {
+            self.stage.evidence(|evidence| evidence.add_gap(Gap::NoWriteAfterRecovery));
+        }
+    }
+
+    /// Has the adapters make their final reads. Returns whether one of them has completed them.
+    pub(super) async fn read_finally(
+        &self,
+        nodes: &[Rc<Node>],
+        clients: &[Client],
+        workload: &Workload,
+    ) -> bool {
+        let damaged = |nodes: &[Rc<Node>]| nodes.iter().filter(|node| self.stage.is_damaged(node.id)).count();
+        let mut tables = nodes.chunk_by(|one, next| one.member.host.group == next.member.host.group);
+        let lost = tables.find(|table| 2 * damaged(table) >= table.len());
+        workload.finish(match lost {
+            Some(_) => Damage::HalfOrMore,
+            None if damaged(nodes) > 0 => Damage::Minority,
+            None => Damage::None,
+        });
+        // The deadline holds for each read, because there may be many keys.
+        while !clients.iter().all(Client::has_ended) {
+            let before = workload.final_reads.get();
+            let has_progress =
+                || workload.final_reads.get() > before || clients.iter().all(Client::has_ended);
+            let describe = || self.describe_unfinished(clients);
+            self.stage.converges(self.setup.deadline, "every client finishes", has_progress, describe).await;
+        }
+        if let Some(table) = lost.filter(|_| !workload.has_final_reads.get()) {
+            let role = table[0].member.host.group.clone();
+            self.stage.evidence(|evidence| evidence.add_gap(Gap::LostToDamage { role }));
+        }
+        workload.has_final_reads.get()
+    }
+}

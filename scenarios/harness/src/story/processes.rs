@@ -1,0 +1,107 @@
+//! How a front end records its processes and other evidence.
+
+use futures::FutureExt;
+use futures::future::LocalBoxFuture;
+use stormglass_sim::NodeId;
+
+use super::stage::Stage;
+use crate::outcome::Verdict;
+use crate::verdict::{self, End, Evidence, Expectation, Process, Subject, Touch};
+
+/// A handle to the record of one process. Clones share it.
+#[derive(Clone)]
+pub struct ProcessLog {
+    stage: Stage,
+    index: usize,
+}
+
+impl Stage {
+    /// Gives access to the facts from which the verdict follows. Final checks may use it, too.
+    #[doc(hidden)]
+    pub fn evidence<R>(&self, record: impl FnOnce(&mut Evidence) -> R) -> R {
+        record(&mut self.record.borrow_mut().evidence)
+    }
+
+    /// Makes the storm end, and its faults heal, as soon as `event` resolves.
+    #[doc(hidden)]
+    pub fn end_storm_at(&self, event: LocalBoxFuture<'static, ()>) {
+        self.record.borrow().storm.borrow_mut().early_end = Some(event.shared());
+    }
+
+    /// Adds a process to the evidence.
+    #[doc(hidden)]
+    pub fn add_process(&self, process: Process) -> ProcessLog {
+        let index = self.evidence(|evidence| {
+            evidence.processes.push(process);
+            evidence.processes.len() - 1
+        });
+        ProcessLog { stage: self.clone(), index }
+    }
+
+    /// Returns whether a node has not shown yet that it has recovered, but still may.
+    #[doc(hidden)]
+    pub fn is_recovering(&self) -> bool {
+        self.evidence(|evidence| verdict::is_recovering(evidence))
+    }
+
+    /// Returns whether a node would fail the run if it ended now, so that later phases are pointless.
+    #[doc(hidden)]
+    pub fn has_failed_node(&self) -> bool {
+        self.evidence(|evidence| verdict::has_failed_node(evidence))
+    }
+}
+
+impl ProcessLog {
+    /// Records that the process runs on this node now. Call it at each start, and again before the
+    /// story returns, to bring its uptime up to date.
+    pub fn runs_on(&self, node: NodeId) {
+        self.change(|process| process.node = Some(node));
+        self.observe();
+    }
+
+    /// Records that the current start has passed its readiness test, which shows that it is a server.
+    pub fn became_ready(&self) {
+        self.change(|process| {
+            process.starts.last_mut().into_iter().for_each(|start| start.was_ready = true);
+            if process.may_be_server() {
+                process.expectation = Expectation::Server;
+            }
+        });
+    }
+
+    /// Records the end of the current start. If that is a failure, it ends the run.
+    pub fn ended(&self, end: End) {
+        self.observe();
+        let now = self.stage.world().now();
+        self.change(|process| process.current_start(now).end = Some(end));
+        let failure = self.stage.evidence(|it| verdict::failure_of_last_exit(it, &it.processes[self.index]));
+        if let Some(violation) = failure {
+            self.stage.end(Verdict::Safety, violation);
+        }
+    }
+
+    /// Updates the current start with what the world knows.
+    fn observe(&self) {
+        let (world, node) = (self.stage.world(), self.change(|process| process.node));
+        let now = world.now();
+        let touch = if node.is_some_and(|node| self.stage.is_damaged(node)) {
+            Some(Touch::Damage)
+        } else if node.is_some_and(|node| world.had_disk_fault(node)) {
+            Some(Touch::DiskError)
+        } else {
+            self.stage.record.borrow().storm.borrow().has_run_command.then_some(Touch::Command)
+        };
+        self.stage.evidence(|evidence| evidence.observed_at = now);
+        self.change(|process| {
+            let is_main = process.subject == Subject::Node;
+            let start = process.current_start(now);
+            start.lasted = now - start.at;
+            start.has_listened = is_main && node.is_some_and(|node| world.has_listened(node));
+            start.touch = touch;
+        });
+    }
+
+    fn change<R>(&self, change: impl FnOnce(&mut Process) -> R) -> R {
+        self.stage.evidence(|evidence| change(&mut evidence.processes[self.index]))
+    }
+}

@@ -1,0 +1,119 @@
+//! What a front end records about a run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use stormglass_sim::activity::{Activity, Phase};
+
+use super::{Gap, Process, exits};
+use crate::outcome::Tested;
+
+/// How far a story has run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Extent {
+    /// The story has returned.
+    Complete,
+    /// The caller has asked for a part of the run, as `shrink` does. Only that part is checked.
+    CutOff,
+    /// Something has ended the run early.
+    Aborted,
+}
+
+/// The facts from which the verdict on a run follows.
+#[derive(Debug, Default)]
+pub struct Evidence {
+    pub(crate) processes: Vec<Process>,
+    /// The virtual time up to which the records of the running processes are current.
+    pub(crate) observed_at: Duration,
+    /// For each check that the story has requested, whether it ran.
+    checks: BTreeMap<String, bool>,
+    gaps: Vec<Gap>,
+    notes: BTreeSet<String>,
+    /// What the clients' operations can show, if the story records them.
+    pub answers: Option<Answers>,
+    /// Whether the story asks for faults.
+    pub expects_faults: bool,
+    /// When the clients had finished their work, after which servers may shut down.
+    pub clients_finished_at: Option<Duration>,
+    /// The last lines of the programs, each after a line break. They explain an undecided run.
+    pub last_output: String,
+}
+
+/// What the answers to the clients' operations can show.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Answers {
+    /// The number of operations that were answered.
+    pub answered: u64,
+    /// The phase of the latest answer that observed the state.
+    pub last_read: Option<Phase>,
+    /// Whether a client has tried to change the state.
+    pub has_called_write: bool,
+    /// The phase of the first acknowledged write.
+    pub first_write: Option<Phase>,
+    /// The number of acknowledged writes.
+    pub writes: u64,
+    /// The number of acknowledged writes whose key was not read afterwards.
+    pub unread_writes: u64,
+}
+
+impl Evidence {
+    /// Records that the run cannot pass unless this check runs.
+    pub fn request_check(&mut self, check: &str) {
+        self.checks.entry(check.to_owned()).or_default();
+    }
+
+    /// Records that a check has examined the run.
+    pub fn check_ran(&mut self, check: &str) {
+        self.checks.insert(check.to_owned(), true);
+    }
+
+    /// Records a lack of evidence that only the front end can see.
+    pub fn add_gap(&mut self, gap: Gap) {
+        self.gaps.push(gap);
+    }
+
+    /// Adds a remark to the result. Campaigns count equal remarks, so leave out values and times.
+    pub fn note(&mut self, text: impl Into<String>) {
+        self.notes.insert(text.into());
+    }
+
+    /// Adds the checks, tolerated exits and remarks to the counts of the run.
+    pub(super) fn summarize(&self, tested: &mut Tested) {
+        for exit in self.processes.iter().flat_map(exits::tolerated) {
+            *tested.exits.entry(exit).or_default() += 1;
+        }
+        tested
+            .checks
+            .extend(self.checks.iter().filter(|(_, ran)| **ran).map(|(check, _)| (check.clone(), 1)));
+        tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
+        tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
+    }
+
+    /// Returns what a complete run lacks in operations, checks and faults, causes before effects.
+    pub(super) fn gaps(&self, activity: &Activity) -> Vec<Gap> {
+        let has_faults = !activity.faults.is_empty();
+        let mut gaps =
+            Vec::from_iter(self.answers.and_then(|it| it.gap(activity, self.expects_faults && has_faults)));
+        gaps.extend(self.gaps.iter().cloned());
+        let skipped = self.checks.iter().filter(|(_, ran)| !**ran);
+        gaps.extend(skipped.map(|(check, _)| Gap::CheckSkipped { check: check.clone() }));
+        gaps.extend((self.expects_faults && !has_faults).then_some(Gap::NoFault));
+        gaps
+    }
+}
+
+impl Answers {
+    fn gap(self, activity: &Activity, has_faults: bool) -> Option<Gap> {
+        let early = activity.operations(Phase::Before).ok + activity.operations(Phase::Storm).ok;
+        Some(match self {
+            Answers { answered: 0, .. } => Gap::NoAnswer,
+            Answers { last_read: None, .. } => Gap::NoRead,
+            Answers { first_write: None, has_called_write: true, .. } => Gap::NoWrite,
+            _ if self.writes > 0 && self.unread_writes == self.writes => Gap::NoWriteReadBack,
+            _ if !has_faults => return None,
+            Answers { last_read: Some(Phase::Before), .. } => Gap::NoReadAfterFaults,
+            _ if early == 0 || self.first_write == Some(Phase::Calm) => Gap::LateOperations,
+            _ => return None,
+        })
+    }
+}

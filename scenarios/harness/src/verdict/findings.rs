@@ -1,0 +1,52 @@
+//! Converts the findings of a world, such as panics and false assertions, to violations.
+
+use stormglass_sim::{Finding, FindingKind};
+
+use super::Objection;
+use crate::outcome::{Verdict, Violation};
+
+/// Converts a finding of the world.
+pub(crate) fn violation_of(finding: &Finding) -> Objection {
+    let (verdict, oracle, claim) = match finding.kind {
+        FindingKind::Panic => (Verdict::Safety, "panic", None),
+        FindingKind::Always => (Verdict::Safety, "always", None),
+        FindingKind::Invariant => (Verdict::Safety, "invariant", None),
+        FindingKind::Claim => (Verdict::Safety, "claim", None),
+        FindingKind::Deadlock => (Verdict::Liveness, "deadlock", Some("something can still happen")),
+        FindingKind::Livelock => (Verdict::Liveness, "livelock", Some("every task yields")),
+        FindingKind::Limit => (Verdict::Liveness, "limit", Some("the story ends")),
+        FindingKind::Refused => (Verdict::Broken, "refused", Some("the code under test is deterministic")),
+    };
+    let message = finding.message.trim();
+    // The message of a property begins with its name: `name: detail`.
+    let (head, detail) = message.split_once(": ").unwrap_or((message, message));
+    let is_panic = finding.kind == FindingKind::Panic;
+    let (text, place) = if is_panic { split_place(message) } else { (head, None) };
+    let claim = claim.map_or_else(|| first_line(text), str::to_owned);
+    let witness = if is_panic || claim != head { message } else { detail };
+    let caller = finding
+        .backtrace
+        .as_deref()
+        .filter(|_| finding.kind == FindingKind::Refused)
+        .and_then(super::caller::caller);
+    let witness =
+        caller.map_or_else(|| witness.to_owned(), |caller| format!("{witness} (called by {caller})"));
+    let mut violation = Violation::new(oracle, claim, witness);
+    violation.node = finding.node.clone();
+    violation.place = place.map(str::to_owned);
+    Objection { verdict, violation }
+}
+
+/// Splits the message of a panic, `text (src/main.rs:3:5)`, into text and place.
+fn split_place(message: &str) -> (&str, Option<&str>) {
+    let split = message.strip_suffix(')').and_then(|message| message.rsplit_once(" ("));
+    let is_place = |(_, place): &(&str, &str)| {
+        let mut numbers = place.rsplitn(3, ':').take(2);
+        place.matches(':').count() >= 2 && numbers.all(|number| number.parse::<u32>().is_ok())
+    };
+    split.filter(is_place).map_or((message, None), |(text, place)| (text, Some(place)))
+}
+
+fn first_line(text: &str) -> String {
+    text.lines().next().unwrap_or_default().to_owned()
+}

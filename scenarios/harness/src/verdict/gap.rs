@@ -1,0 +1,198 @@
+//! The kinds of missing evidence, and their texts.
+
+use stormglass_sim::process::Exit;
+
+/// Something that a run lacks for a full pass.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the comment of each variant covers its fields")]
+pub enum Gap {
+    /// The story asks for faults, and none took effect.
+    NoFault,
+    /// The clients had finished before the storm began.
+    ClientsEndedBeforeStorm,
+    /// The clients had finished before the first fault.
+    ClientsEndedBeforeFault,
+    /// A command that the story uses as a fault failed every time.
+    CommandFailed { name: String },
+    /// The faults struck a system that had not done anything yet.
+    LateOperations,
+    /// No operation was answered.
+    NoAnswer,
+    /// No answer depended on the state.
+    NoRead,
+    /// Every write failed, was refused or timed out.
+    NoWrite,
+    /// No read could have shown the loss of any write.
+    NoWriteReadBack,
+    /// All reads came before the faults.
+    NoReadAfterFaults,
+    /// Faults stopped all clients before they could finish their checks.
+    ClientsStopped,
+    /// A check that the story has requested did not run.
+    CheckSkipped { check: String },
+    /// Too many nodes of a role stopped working after faults had destroyed their data.
+    LostToDamage { role: String },
+    /// The run ended early without a failure.
+    StoryUnfinished,
+    /// Every start of a node ended soon.
+    NeverStayedUp { name: String, exit: Exit },
+    /// A node was never started, or not started again after a fault.
+    NotRunning { name: String },
+    /// A node that looked like a server has exited with 0.
+    SeemsToHaveQuit { name: String },
+    /// A node listened on a port before a fault, and has not since.
+    StoppedListening { name: String },
+    /// Writes succeeded at first, and no longer do although all faults have ended.
+    NoWriteAfterRecovery,
+}
+
+/// What a gap means for a run and for its campaign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Weight {
+    /// All checks ran, but no fault challenged the system. The run passes, and its campaign counts
+    /// it as untested.
+    Unchallenged,
+    /// The run is undecided, and its campaign counts it as untested.
+    Untested,
+    /// The system is probably broken. The run and its whole campaign are undecided.
+    Suspicious,
+}
+
+/// The description of a gap.
+pub(super) struct Text {
+    /// What a pass needs.
+    pub(super) claim: &'static str,
+    /// What happened instead.
+    pub(super) what: String,
+    pub(super) advice: String,
+}
+
+impl Gap {
+    pub(super) fn weight(&self) -> Weight {
+        match self {
+            Gap::NoFault
+            | Gap::ClientsEndedBeforeStorm
+            | Gap::ClientsEndedBeforeFault
+            | Gap::CommandFailed { .. }
+            | Gap::LateOperations => Weight::Unchallenged,
+            Gap::NoAnswer
+            | Gap::NoRead
+            | Gap::NoWrite
+            | Gap::NoWriteReadBack
+            | Gap::NoReadAfterFaults
+            | Gap::ClientsStopped
+            | Gap::CheckSkipped { .. }
+            | Gap::LostToDamage { .. }
+            | Gap::StoryUnfinished => Weight::Untested,
+            Gap::NeverStayedUp { .. }
+            | Gap::NotRunning { .. }
+            | Gap::SeemsToHaveQuit { .. }
+            | Gap::StoppedListening { .. }
+            | Gap::NoWriteAfterRecovery => Weight::Suspicious,
+        }
+    }
+
+    #[allow(clippy::too_many_lines, reason = "it is a table")]
+    pub(super) fn text(&self) -> Text {
+        let text = |claim, what: &str, advice: &str| Text { claim, what: what.into(), advice: advice.into() };
+        match self {
+            Gap::NoFault => text(
+                "a fault strikes",
+                "no fault struck",
+                "name `kinds` that these programs can meet, or make the `storm` longer",
+            ),
+            Gap::ClientsEndedBeforeStorm => text(
+                "a fault strikes",
+                "the clients ended before the storm began",
+                "let them run longer, or lower `after`",
+            ),
+            Gap::ClientsEndedBeforeFault => text(
+                "a fault strikes",
+                "the clients ended before a fault struck",
+                "let them run for as long as the storm",
+            ),
+            Gap::CommandFailed { name } => text(
+                "each command succeeds once",
+                &format!("the command `{name}` never exited with 0"),
+                "read its output with --logs",
+            ),
+            Gap::LateOperations => text(
+                "an operation succeeds in the storm",
+                "operations only began to succeed after the storm",
+                "give the nodes `ready`, or raise `after`",
+            ),
+            Gap::NoAnswer => text(
+                "an operation is answered",
+                "no operation returned",
+                "check that the clients reach the servers and report each call and its answer",
+            ),
+            Gap::NoRead => text(
+                "a read is answered",
+                "no read was answered",
+                "only reads can show a wrong state, so let a client read, and print the result as \"output\"",
+            ),
+            Gap::NoWrite => text(
+                "a write is acknowledged",
+                "no write was acknowledged",
+                "read the clients' errors with --logs",
+            ),
+            Gap::NoWriteReadBack => text(
+                "a write is read back",
+                "no acknowledged write was read back",
+                "let a client read the keys that were written",
+            ),
+            Gap::NoReadAfterFaults => text(
+                "a read follows the faults",
+                "no read was answered after the storm began",
+                "let a client read at the end",
+            ),
+            Gap::ClientsStopped => text(
+                "a client finishes",
+                "all clients went down with their nodes",
+                "add one with phase = \"final\"",
+            ),
+            Gap::CheckSkipped { check } => text(
+                "every check runs",
+                &format!("{check} did not run to its end"),
+                "read the programs' output with --logs",
+            ),
+            Gap::LostToDamage { role } => text(
+                "enough nodes keep their data",
+                &format!("{role} stopped working after faults had destroyed its data"),
+                "that is allowed, but it leaves nothing to check: add replicas, or leave out these kinds of faults",
+            ),
+            Gap::StoryUnfinished => text(
+                "the story reaches its end",
+                "the story did not reach its end",
+                "its last checks did not run",
+            ),
+            Gap::NeverStayedUp { name, exit } => text(
+                "a server stays up",
+                &format!("{name} never stayed up"),
+                &format!(
+                    "it ended with {exit}; keep a server in the foreground, and read its output with --logs"
+                ),
+            ),
+            Gap::NotRunning { name } => text(
+                "a server is up at the end",
+                &format!("{name} is not running at the end"),
+                "start it again after the last fault",
+            ),
+            Gap::SeemsToHaveQuit { name } => text(
+                "a server stays up",
+                &format!("{name} looks like a server, but has exited with 0"),
+                "if it is meant to finish, give its [[node]] `job = true`",
+            ),
+            Gap::StoppedListening { name } => text(
+                "a server listens again",
+                &format!("{name} has not listened on any port since its restart"),
+                "if it has recovered nevertheless, give it a `ready` or a `healthcheck` that shows this",
+            ),
+            Gap::NoWriteAfterRecovery => text(
+                "a write is acknowledged after the storm",
+                "writes keep failing although all faults have ended",
+                "read the clients' errors with --logs; `recovery` gives the system more time",
+            ),
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! The record of one process: what is expected of it, and how each of its starts ended.
+
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::process::Exit;
+
+/// What a story expects of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expectation {
+    /// It is up after the recovery, and does not exit by itself.
+    Server,
+    /// It never exits, not even with code 0 at the end of the run.
+    Resident,
+    /// It has a readiness test that it has not passed yet. Passing makes it a server.
+    Starting,
+    /// It is a service without a readiness test: probably a server, but perhaps a job.
+    Service,
+    /// The story does not say whether it is a server or a job.
+    Unknown,
+    /// It is repeated until it exits with 0. If it keeps running instead, it is a server.
+    Companion,
+    /// It finishes with exit code 0.
+    Job,
+    /// It may run until its node goes down or the run ends.
+    Workload,
+}
+
+/// The part that a process has in its story, for messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// The main program of a node.
+    Node,
+    /// The command that prepares a node.
+    Setup,
+    /// The command that runs next to the main program of a node.
+    Started,
+    /// A client.
+    Client,
+}
+
+/// A fault that took effect on a node before its process ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Touch {
+    /// A fault has destroyed data that the node had synced.
+    Damage,
+    /// A disk operation of this start failed because of an injected fault.
+    DiskError,
+    /// One of the story's commands ran, which may have removed the node from its cluster.
+    Command,
+}
+
+/// How one start of a process ended.
+#[derive(Clone, Debug)]
+pub struct End {
+    /// The exit status.
+    pub exit: Exit,
+    /// The signal with which a graceful restart had asked it to stop.
+    pub stop_signal: Option<i32>,
+    /// Whether the story has a supervisor that starts it again after this exit.
+    pub is_supervised: bool,
+    /// Its last lines, each after a line break.
+    pub output: String,
+}
+
+impl End {
+    /// Creates an end that was not requested and that no supervisor handles.
+    pub fn new(exit: Exit, output: String) -> End {
+        End { exit, stop_signal: None, is_supervised: false, output }
+    }
+
+    /// Returns whether a fault stopped the process, or it stopped properly when it was asked to.
+    pub fn is_injected(&self) -> bool {
+        // Shells and the JVM report a signal as 128 plus its number.
+        let is_proper =
+            |signal| [Exit::Code(0), Exit::Code(128 + signal), Exit::Signal(signal)].contains(&self.exit);
+        self.exit == Exit::Stopped || self.stop_signal.is_some_and(is_proper)
+    }
+}
+
+/// One incarnation of a process.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Start {
+    pub(crate) at: Duration,
+    /// Its uptime until it ended, or until it was last observed.
+    pub(crate) lasted: Duration,
+    /// Whether it has listened on a TCP port.
+    pub(crate) has_listened: bool,
+    /// Whether it has passed its readiness test.
+    pub(crate) was_ready: bool,
+    pub(crate) touch: Option<Touch>,
+    pub(crate) end: Option<End>,
+}
+
+impl Start {
+    /// Returns its end, if it ended by itself.
+    pub(super) fn own_end(&self) -> Option<&End> {
+        self.end.as_ref().filter(|end| !end.is_injected())
+    }
+}
+
+/// The record of one process over all its starts.
+#[derive(Clone, Debug)]
+pub struct Process {
+    pub(crate) name: String,
+    /// The name that it shares with its replicas: `db` for `db2`.
+    pub(crate) role: String,
+    pub(crate) subject: Subject,
+    pub(crate) expectation: Expectation,
+    pub(crate) node: Option<NodeId>,
+    pub(crate) starts: Vec<Start>,
+}
+
+impl Process {
+    /// Creates the record of a process that has not started yet.
+    pub fn new(name: &str, role: &str, subject: Subject, expectation: Expectation) -> Process {
+        Process { name: name.into(), role: role.into(), subject, expectation, node: None, starts: Vec::new() }
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.starts.last().is_some_and(|start| start.end.is_none())
+    }
+
+    /// Returns the current start, which begins now unless the process is running.
+    pub(crate) fn current_start(&mut self, now: Duration) -> &mut Start {
+        if !self.is_running() {
+            self.starts.push(Start { at: now, ..Start::default() });
+        }
+        self.starts.last_mut().expect("a running process has a start")
+    }
+
+    /// Returns the end of its latest start, unless that is still running.
+    pub(super) fn last_end(&self) -> Option<&End> {
+        self.starts.last()?.end.as_ref()
+    }
+
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.starts.iter().filter_map(Start::own_end).any(|end| end.exit.is_success())
+    }
+
+    /// Returns whether it is the main program of a node and is not known to be a job.
+    pub(crate) fn may_be_server(&self) -> bool {
+        self.subject == Subject::Node && !matches!(self.expectation, Expectation::Job | Expectation::Workload)
+    }
+
+    /// Describes it for a message, under its own name or under that of its role.
+    pub(super) fn title(&self, name: &str) -> String {
+        match self.subject {
+            Subject::Node | Subject::Client => name.to_owned(),
+            Subject::Setup => format!("the setup of {name}"),
+            Subject::Started => format!("the `started` command of {name}"),
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! Decides whether the servers are up and the jobs have finished at the end of a run.
+//!
+//! A process fails the run only if it breaks what the story has declared. If it merely looks like a
+//! server that has died, the run is undecided.
+
+use std::time::Duration;
+
+use super::process::Start;
+use super::{Evidence, Expectation, Gap, Objection, Process, Subject, Touch, exits};
+use crate::outcome::{Verdict, Violation};
+use crate::support::units::span;
+
+/// A process that has run this long has stayed up, however it ends.
+const STAYED_UP: Duration = Duration::from_secs(5);
+
+/// A process that a fault stops this early may not have begun its work.
+const BARELY_STARTED: Duration = Duration::from_millis(100);
+
+/// The bounds of the uptime that shows that a process has left a crash loop.
+const MIN_STABLE_UPTIME: Duration = Duration::from_secs(1);
+const MAX_STABLE_UPTIME: Duration = Duration::from_secs(30);
+
+/// A server that exits with 0 at most this long before its clients finish was shut down by them.
+const SHUTDOWN_WINDOW: Duration = Duration::from_secs(2);
+
+/// The uptime after which a [companion](Expectation::Companion) counts as a server.
+pub const COMPANION_STAYS: Duration = Duration::from_secs(2);
+
+/// What is wrong with a process.
+enum Trouble {
+    Failure(Objection),
+    Gap(Gap),
+}
+
+/// Adds what is wrong with the processes of a run that has reached its end.
+pub(super) fn check(evidence: &Evidence, objections: &mut Vec<Objection>, gaps: &mut Vec<Gap>) {
+    for trouble in evidence.processes.iter().filter_map(|process| trouble(evidence, process)) {
+        match trouble {
+            Trouble::Failure(objection) => objections.push(objection),
+            Trouble::Gap(gap) => gaps.push(gap),
+        }
+    }
+    gaps.extend(no_server(evidence));
+}
+
+/// Returns whether a node is in a trouble that more time may end.
+pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
+    evidence.processes.iter().filter(|process| process.subject != Subject::Client).any(|process| {
+        let is_alive = process.expectation == Expectation::Companion
+            || process.last_end().is_none_or(|end| end.is_supervised);
+        is_alive && quiet_exit(evidence, process).is_none() && trouble(evidence, process).is_some()
+    })
+}
+
+/// Returns whether a node would fail the run if it ended now.
+pub(crate) fn has_failed_node(evidence: &Evidence) -> bool {
+    let mut nodes = evidence.processes.iter().filter(|process| process.subject != Subject::Client);
+    nodes.any(|process| matches!(trouble(evidence, process), Some(Trouble::Failure(_))))
+}
+
+/// Returns a role of which at least half the nodes refuse to run because faults destroyed their data.
+pub(super) fn role_lost_to_damage(evidence: &Evidence) -> Option<&str> {
+    let is_lost = |node: &Process| is_down_by_damage(evidence, node);
+    let mut lost = evidence.processes.iter().filter(|process| process.may_be_server() && is_lost(process));
+    let process = lost.find(|process| {
+        2 * replicas(evidence, process).filter(|node| is_lost(node)).count()
+            >= replicas(evidence, process).count()
+    })?;
+    Some(&process.role)
+}
+
+fn replicas<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<Item = &'a Process> {
+    evidence.processes.iter().filter(|other| other.role == process.role && other.subject == process.subject)
+}
+
+/// Returns whether the node of a process, or its setup, has refused to run with damaged data.
+fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
+    let is_relevant =
+        |other: &&Process| other.subject != Subject::Started || process.subject == Subject::Started;
+    evidence.processes.iter().filter(|other| other.name == process.name).filter(is_relevant).any(|other| {
+        unsettled_start(other).is_some_and(|start| {
+            let has_failed = start.own_end().is_some_and(|end| !end.exit.is_success());
+            start.touch == Some(Touch::Damage) && (has_failed || other.expectation == Expectation::Server)
+        })
+    })
+}
+
+/// Returns the latest start that ended by itself, unless a later one has clearly outlived it.
+fn unsettled_start(process: &Process) -> Option<&Start> {
+    let index = process.starts.iter().rposition(|start| start.own_end().is_some())?;
+    let start = &process.starts[index];
+    // If a fault ended it, its uptime says nothing about when the next start would fail.
+    let is_explained = start.touch == Some(Touch::DiskError) || start.own_end()?.stop_signal.is_some();
+    let needed = if is_explained { MIN_STABLE_UPTIME } else { stable_uptime(start) };
+    process.starts[index + 1..].iter().all(|later| later.lasted < needed).then_some(start)
+}
+
+fn stable_uptime(failed: &Start) -> Duration {
+    (2 * failed.lasted + MIN_STABLE_UPTIME).min(MAX_STABLE_UPTIME)
+}
+
+fn trouble(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+    match process.expectation {
+        Expectation::Workload => None,
+        _ if process.subject != Subject::Client && is_down_by_damage(evidence, process) => None,
+        Expectation::Job => unfinished_job(evidence, process),
+        Expectation::Companion => failed_companion(process),
+        _ => quiet_exit(evidence, process)
+            .or_else(|| crash_loop(process))
+            .or_else(|| seems_down(evidence, process).map(Trouble::Gap)),
+    }
+}
+
+fn stalled(claim: String, witness: String) -> Trouble {
+    Trouble::Failure(Objection {
+        verdict: Verdict::Liveness,
+        violation: Violation::new("claim", claim, witness),
+    })
+}
+
+fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+    if process.has_succeeded() {
+        return None;
+    }
+    let name = process.title(&process.name);
+    if process.starts.last().is_some_and(|start| start.touch == Some(Touch::Damage)) {
+        let is_covered = replicas(evidence, process).any(Process::has_succeeded);
+        return (!is_covered).then_some(Trouble::Gap(Gap::CheckSkipped { check: name }));
+    }
+    let how = process.last_end().map(|end| format!(": it ended with {}", end.exit)).unwrap_or_default();
+    let claim = format!("{} finishes", process.title(&process.role));
+    Some(stalled(claim, format!("{name} has not finished{how}{}", evidence.last_output)))
+}
+
+/// A companion that has never exited with 0 is a server. Quick failures are attempts to start it.
+fn failed_companion(process: &Process) -> Option<Trouble> {
+    let was_server = |start: &&Start| {
+        start.lasted >= COMPANION_STAYS && start.touch != Some(Touch::Damage) && !process.has_succeeded()
+    };
+    let mut ends = process.starts.iter().filter(was_server).filter_map(Start::own_end);
+    let Some(end) = ends.find(|end| !end.is_supervised) else { return crash_loop(process) };
+    Some(Trouble::Failure(Objection { verdict: Verdict::Safety, violation: exits::violation(process, end) }))
+}
+
+/// Returns whether a start served its clients, and exited with 0 when they had finished.
+fn was_shut_down(evidence: &Evidence, start: &Start) -> bool {
+    (start.was_ready || start.has_listened)
+        && start.own_end().is_some_and(|end| end.exit.is_success())
+        && evidence.clients_finished_at.is_some_and(|at| start.at + start.lasted + SHUTDOWN_WINDOW >= at)
+}
+
+/// Finds a server that has exited with 0 without a reason. On a real host it would stay down.
+fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+    let is_unexplained = |start: &&Start| start.touch.is_none() && !was_shut_down(evidence, start);
+    let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Start::own_end);
+    let end = ends.find(|end| !end.is_supervised).filter(|_| process.expectation == Expectation::Server)?;
+    let advice = "a node that has been ready is a server; if it is meant to finish, give it `job = true`";
+    let witness = format!("{} ended by itself with {}\n{advice}{}", process.name, end.exit, end.output);
+    Some(stalled(format!("the node {} stays up", process.role), witness))
+}
+
+fn crash_loop(process: &Process) -> Option<Trouble> {
+    let start = unsettled_start(process)?;
+    let end = start.own_end().filter(|end| !end.exit.is_success())?;
+    let name = process.title(&process.name);
+    let has_worked = |other: &Start| other.was_ready || other.lasted >= STAYED_UP.min(stable_uptime(start));
+    if !process.starts.iter().any(has_worked) {
+        return Some(Trouble::Gap(Gap::NeverStayedUp { name, exit: end.exit }));
+    }
+    let witness = format!(
+        "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{}",
+        process.starts.iter().filter_map(Start::own_end).count(),
+        process.starts.len(),
+        span(start.lasted),
+        end.exit,
+        end.output
+    );
+    Some(stalled(format!("the node {} recovers", process.role), witness))
+}
+
+/// Finds a process that behaved like a server and no longer does.
+fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
+    let name = process.name.clone();
+    let Some(last) = process.starts.last().filter(|it| it.end.is_none() || it.own_end().is_some()) else {
+        return Some(Gap::NotRunning { name });
+    };
+    let has_listened = process.starts.iter().any(|start| start.has_listened);
+    if let Some(start) = unsettled_start(process).filter(|start| start.touch != Some(Touch::Command)) {
+        let end = start.own_end()?;
+        let own = process.starts.iter().filter(|start| start.own_end().is_some());
+        let longest = own.max_by_key(|start| start.lasted)?;
+        // Before a fault stopped it, it ran much longer than it has ever run since.
+        let mut earlier = process.starts.iter().take_while(|other| other.own_end().is_none());
+        let ran_longer = earlier.any(|other| other.lasted >= stable_uptime(longest));
+        let is_suspicious = match process.expectation {
+            _ if end.is_supervised => ran_longer,
+            Expectation::Server => !was_shut_down(evidence, start),
+            Expectation::Starting => true,
+            _ if has_listened => !was_shut_down(evidence, start),
+            expectation => expectation == Expectation::Service && ran_longer,
+        };
+        return is_suspicious.then_some(Gap::SeemsToHaveQuit { name });
+    }
+    // In some systems only the leader listens, so one replica is enough.
+    let is_served = replicas(evidence, process).any(|it| it.starts.last().is_some_and(|it| it.has_listened));
+    let is_excepted = last.end.is_some() || last.touch == Some(Touch::Damage) || last.was_ready;
+    (has_listened && !is_served && !is_excepted).then_some(Gap::StoppedListening { name })
+}
+
+/// Finds a story whose nodes have all exited at once, as a daemon or a wrong command line does.
+fn no_server(evidence: &Evidence) -> Option<Gap> {
+    let has_stayed = |process: &Process| {
+        let ends_by_itself = process.starts.iter().any(|start| start.own_end().is_some());
+        let is_evidence = |start: &Start| {
+            let was_interrupted = start.end.as_ref().is_some_and(|end| end.is_injected());
+            start.lasted
+                >= if was_interrupted { BARELY_STARTED } else { STAYED_UP.min(evidence.observed_at / 2) }
+                || was_shut_down(evidence, start)
+        };
+        !ends_by_itself || unsettled_start(process).is_none() || process.starts.iter().any(is_evidence)
+    };
+    let mut servers = evidence.processes.iter().filter(|process| process.may_be_server());
+    let first = servers.clone().next().filter(|_| !servers.any(has_stayed))?;
+    Some(Gap::NeverStayedUp { name: first.name.clone(), exit: unsettled_start(first)?.own_end()?.exit })
+}
