@@ -7,7 +7,9 @@ use crate::direct::{self, Ruling};
 use crate::fault::Fault;
 use crate::history::Operation;
 use crate::model::Model;
+use crate::models::lock;
 use crate::object::{Modelled, Object, View};
+use crate::role::Role;
 use crate::verdict::Counterexample;
 use crate::wing_gong::needed;
 
@@ -165,17 +167,24 @@ impl<'a, M: Model> Explainer<'a, M> {
             1 => "1 operation can be explained; after it".to_owned(),
             count => format!("{count} operations can be explained; after them"),
         };
-        format!("{explained} {}, and next must come {}{more}", self.state(&found.state), next.join(" or "))
+        format!("{explained} {}, and next must come {}{more}", self.state(found), next.join(" or "))
     }
 
-    /// Returns a state in words. A lock names its holder by number.
-    fn state(&self, state: &str) -> String {
-        let holder = state.rsplit_once("is held by c").filter(|_| !self.clients.is_empty());
-        let named = holder.and_then(|(before, number)| {
-            let number = number.parse().ok()?;
-            Some(format!("{before}is held by {}", self.clients.show(number)))
-        });
-        escaped(&named.unwrap_or_else(|| state.to_owned()))
+    /// Returns the state after the explained operations in words. A model knows only the numbers of
+    /// clients, so the holder of a lock gets its name here.
+    fn state(&self, found: &Counterexample) -> String {
+        let holder =
+            found.explained.iter().map(|index| &self.history[*index]).fold(None, |holder, operation| {
+                match self.model.role(&operation.input, operation.output()) {
+                    Role::Acquire(owner) => Some(owner),
+                    Role::Release(_) => None,
+                    _ => holder,
+                }
+            });
+        match holder.filter(|holder| self.clients.get(*holder).is_some()) {
+            Some(holder) => escaped(&lock::show(found.key.as_deref(), Some(self.clients.show(holder)))),
+            None => escaped(&found.state),
+        }
     }
 }
 

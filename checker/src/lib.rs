@@ -49,6 +49,7 @@ pub mod format;
 mod grouped;
 mod history;
 mod interner;
+mod lost;
 mod model;
 pub mod models;
 mod object;
@@ -75,6 +76,8 @@ pub use explain::{Clock, Explainer, draw, explain};
 #[doc(hidden)]
 pub use fault::Fault;
 pub use history::{Called, History, Operation, Returned};
+#[doc(hidden)]
+pub use lost::lost_writes;
 pub use model::{Model, Next, Phrase, Seen};
 pub use path::Path;
 #[doc(hidden)]

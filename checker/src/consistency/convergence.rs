@@ -1,6 +1,7 @@
 //! Convergence: after all writes have ended and the network has healed, all clients read the same, and no
 //! write is lost.
 
+use crate::client_names::ClientNames;
 use std::collections::BTreeMap;
 use std::fmt::{Display, Formatter};
 
@@ -109,32 +110,40 @@ fn times(count: usize) -> String {
 
 impl<V: Display> Display for Convergence<V> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.describe(&ClientNames::default()))
+    }
+}
+
+impl<V: Display> Convergence<V> {
+    /// Describes the result, and calls the clients by their names.
+    pub fn describe(&self, names: &ClientNames) -> String {
         match self {
             Convergence::Converged => {
-                write!(f, "all final reads are equal and have every acknowledged write")
+                "all final reads are equal and have every acknowledged write".to_owned()
             }
             Convergence::Diverged { clients: [one, other], place, elements } => {
                 let [first, second] = elements.each_ref().map(|element| match element {
                     Some(element) => element.to_string(),
                     None => "nothing".to_owned(),
                 });
-                write!(f, "c{one} and c{other} differ at place {place}: {first} and {second}")
+                let [one, other] = [one, other].map(|client| names.show(*client));
+                format!("{one} and {other} differ at place {place}: {first} and {second}")
             }
             Convergence::Lost { value, counts: [_, 0] } => {
-                write!(f, "{value} was acknowledged, but no final read holds it")
+                format!("{value} was acknowledged, but no final read holds it")
             }
             Convergence::Lost { value, counts: [least, seen] } => {
                 let (least, seen) = (times(*least), times(*seen));
-                write!(f, "{value} was acknowledged {least}, but final reads have it {seen}")
+                format!("{value} was acknowledged {least}, but final reads have it {seen}")
             }
             Convergence::Unfounded { value, counts: [0, _] } => {
-                write!(f, "final reads have {value}, which was not added, or not since it was removed")
+                format!("final reads have {value}, which was not added, or not since it was removed")
             }
             Convergence::Unfounded { value, counts: [most, seen] } => {
                 let (most, seen) = (times(*most), times(*seen));
-                write!(f, "{value} was written {most} at most, but final reads have it {seen}")
+                format!("{value} was written {most} at most, but final reads have it {seen}")
             }
-            Convergence::Unread => write!(f, "there is no final read"),
+            Convergence::Unread => "there is no final read".to_owned(),
         }
     }
 }

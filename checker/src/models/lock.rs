@@ -123,10 +123,15 @@ impl Model for Lock {
     }
 
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
-        let key = shown(key.or(Some("lock")));
-        match state {
-            Some(owner) => format!("{key} is held by c{owner}"),
-            None => format!("{key} is free"),
-        }
+        show(key, state.map(|owner| format!("c{owner}")))
+    }
+}
+
+/// Describes a lock, given the name of its holder.
+pub(crate) fn show(key: Option<&str>, holder: Option<String>) -> String {
+    let key = shown(key.or(Some("lock")));
+    match holder {
+        Some(holder) => format!("{key} is held by {holder}"),
+        None => format!("{key} is free"),
     }
 }

@@ -42,6 +42,30 @@ pub enum Phenomenon {
     G2Item,
 }
 
+impl Phenomenon {
+    /// Returns the usual name, such as `G-single`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Phenomenon::GarbageRead => "garbage-read",
+            Phenomenon::DuplicateElements => "duplicate-elements",
+            Phenomenon::IncompatibleOrder => "incompatible-order",
+            Phenomenon::Internal => "internal",
+            Phenomenon::DirtyUpdate => "dirty-update",
+            Phenomenon::G1a => "G1a",
+            Phenomenon::G1b => "G1b",
+            Phenomenon::G0 => "G0",
+            Phenomenon::G1c => "G1c",
+            Phenomenon::NonRepeatableRead => "non-repeatable-read",
+            Phenomenon::LostUpdate => "lost-update",
+            Phenomenon::GSingle => "G-single",
+            Phenomenon::LongFork => "long-fork",
+            Phenomenon::GNonadjacent => "G-nonadjacent",
+            Phenomenon::WriteSkew => "write-skew",
+            Phenomenon::G2Item => "G2-item",
+        }
+    }
+}
+
 /// The order that a cycle needs besides that of the data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Beyond {
@@ -102,24 +126,7 @@ pub struct Anomaly {
 impl Anomaly {
     /// Returns the usual name, such as `G-single-realtime`.
     pub fn name(&self) -> String {
-        let name = match self.phenomenon {
-            Phenomenon::GarbageRead => "garbage-read",
-            Phenomenon::DuplicateElements => "duplicate-elements",
-            Phenomenon::IncompatibleOrder => "incompatible-order",
-            Phenomenon::Internal => "internal",
-            Phenomenon::DirtyUpdate => "dirty-update",
-            Phenomenon::G1a => "G1a",
-            Phenomenon::G1b => "G1b",
-            Phenomenon::G0 => "G0",
-            Phenomenon::G1c => "G1c",
-            Phenomenon::NonRepeatableRead => "non-repeatable-read",
-            Phenomenon::LostUpdate => "lost-update",
-            Phenomenon::GSingle => "G-single",
-            Phenomenon::LongFork => "long-fork",
-            Phenomenon::GNonadjacent => "G-nonadjacent",
-            Phenomenon::WriteSkew => "write-skew",
-            Phenomenon::G2Item => "G2-item",
-        };
+        let name = self.phenomenon.name();
         let suffix = match self.beyond {
             Beyond::Nothing => "",
             Beyond::Process => "-process",

@@ -2,6 +2,7 @@
 
 use crate::explain::escaped;
 use crate::format::edn::Value;
+use crate::format::events::Refusal;
 use std::fmt::{Display, Formatter};
 
 /// One operation of one client.
@@ -87,6 +88,11 @@ impl Operation {
             Outcome::Ok { at, .. } | Outcome::Failed { at } => Some(at),
             Outcome::Unknown => None,
         }
+    }
+
+    /// Whether it has a key, and failed with Maelstrom's error that this key does not exist.
+    pub fn found_no_key(&self) -> bool {
+        self.key.is_some() && self.error.as_ref().and_then(Refusal::of) == Some(Refusal::KeyDoesNotExist)
     }
 
     /// Whether it did not take place.

@@ -34,15 +34,19 @@ pub(super) fn check(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), Malf
         entries.iter().filter(move |entry| entry.f == f && entry.outcome == Outcome::Unknown)
     };
     let crashed = unknown("drain").next();
-    if let Some(&drain) = crashed {
-        run.undecided(&format!("the outcome of {} is unknown, and so is what it took", run.name(drain)));
-    }
     for (element, trips) in &elements {
         surplus(run, element, trips);
         let acknowledged: Vec<Entry<'_>> =
             trips.enqueues.iter().copied().filter(|enqueue| enqueue.is_ok()).collect();
         run.count("acknowledged", acknowledged.len());
-        for &enqueue in acknowledged.iter().skip(trips.dequeues.len()).filter(|_| crashed.is_none()) {
+        for &enqueue in acknowledged.iter().skip(trips.dequeues.len()) {
+            if let Some(&drain) = crashed {
+                run.undecided(&format!(
+                    "the outcome of {} is unknown, and so is what it took",
+                    run.name(drain)
+                ));
+                break;
+            }
             run.found(Kind::Lost, element.text(), |run| {
                 Case::new(
                     &[enqueue],

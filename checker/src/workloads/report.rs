@@ -1,6 +1,7 @@
 //! The result of checking a workload.
 
 use super::kind::Kind;
+use crate::transactions::Phenomenon;
 use std::collections::BTreeMap;
 
 /// Whether a history satisfies a workload.
@@ -22,6 +23,8 @@ pub struct Report {
     pub verdict: Verdict,
     /// One anomaly for each kind that occurred: first the violations, then those that are allowed.
     pub anomalies: Vec<Anomaly>,
+    /// For transactions, the kinds of anomalies that their level forbids, the most serious first.
+    pub phenomena: Vec<Phenomenon>,
     /// How much was checked, such as `acknowledged` and `reads`.
     pub counts: BTreeMap<&'static str, usize>,
     /// What might explain a violation.

@@ -7,6 +7,7 @@ use super::report::{Anomaly, Malformed, Report, Verdict};
 use super::workload::Workload;
 use crate::explain::{duration, escaped};
 use crate::format::edn::Value;
+use crate::transactions::Phenomenon;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An operation, and its index in the history.
@@ -108,6 +109,7 @@ pub(super) struct Run<'a> {
     pub(super) settings: &'a Settings,
     /// The key whose operations are being checked.
     pub(super) key: Option<Element>,
+    pub(super) phenomena: Vec<Phenomenon>,
     anomalies: BTreeMap<Kind, Anomaly>,
     counts: BTreeMap<&'static str, usize>,
     remarks: Vec<String>,
@@ -117,7 +119,15 @@ pub(super) struct Run<'a> {
 impl<'a> Run<'a> {
     pub(super) fn new(settings: &'a Settings) -> Self {
         let (anomalies, counts) = (BTreeMap::new(), BTreeMap::new());
-        Self { settings, key: None, anomalies, counts, remarks: Vec::new(), undecided: None }
+        Self {
+            settings,
+            key: None,
+            phenomena: Vec::new(),
+            anomalies,
+            counts,
+            remarks: Vec::new(),
+            undecided: None,
+        }
     }
 
     /// Records a case of an anomaly. Only the first of its kind is put in words.
@@ -204,7 +214,7 @@ impl<'a> Run<'a> {
             Some(why) => Verdict::Undecided(why),
             None => Verdict::Holds,
         };
-        Report { verdict, anomalies, counts: self.counts, remarks: self.remarks }
+        Report { verdict, anomalies, phenomena: self.phenomena, counts: self.counts, remarks: self.remarks }
     }
 }
 

@@ -1,4 +1,8 @@
 //! Draws the operations of a workload, for Maelstrom and for the adapters of story files.
+//!
+//! Most operations compete for a few live keys, which finds errors of concurrency. A register that is
+//! overwritten cannot show that an earlier value was lost, so some writes go to a key of their own,
+//! which is not used again until the final reads.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +30,11 @@ pub(crate) enum Op {
         from: u64,
         to: u64,
     },
+    Transfer {
+        from: u64,
+        to: u64,
+        amount: u64,
+    },
     Txn(Value),
     Send {
         key: String,
@@ -40,16 +49,37 @@ pub(crate) enum Op {
 /// Which operations are drawn.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mix {
+    Bank,
     Broadcast,
+    /// Reads, writes and compare-and-sets of a few values.
+    CasRegisters,
     Echo,
     GCounter,
     Kafka,
     ListAppend,
+    /// Adds of distinct elements, which only the final reads observe.
+    OnlyAdds,
     PnCounter,
+    /// Reads, and writes of distinct values.
     Registers,
     RwRegister,
     Set,
     UniqueIds,
+}
+
+impl Mix {
+    pub(crate) fn has_keys(self) -> bool {
+        self.has_registers() || matches!(self, Mix::ListAppend | Mix::RwRegister | Mix::Kafka)
+    }
+
+    /// Returns whether it writes data that the final reads must return.
+    pub(crate) fn has_state(self) -> bool {
+        !matches!(self, Mix::Echo | Mix::UniqueIds)
+    }
+
+    fn has_registers(self) -> bool {
+        matches!(self, Mix::Registers | Mix::CasRegisters)
+    }
 }
 
 /// The settings of a generator, with Maelstrom's names.
@@ -68,8 +98,17 @@ const VALUES: u64 = 5;
 /// The weight of the operations on a register before its clients take a new one, which bounds the checker's search.
 const REGISTER_WEIGHT: u64 = 400;
 
-/// The weight of an operation of unknown outcome. Others weigh 1.
-const UNKNOWN_WEIGHT: u64 = 40;
+/// The weight that an unknown outcome adds to each register of its group. An operation weighs 1.
+const UNKNOWN_WEIGHT: u64 = 20;
+
+/// The number of registers that a group of clients uses at a time.
+const LIVE_REGISTERS: usize = 3;
+
+/// The accounts of a bank are numbered below this.
+const ACCOUNTS: u64 = 5;
+
+/// The number of reads with which a bank begins. They show the balances before any transfer.
+const OPENING_READS: u64 = 3;
 
 /// The random numbers of one operation (SplitMix64). They come from a single draw, so that `shrink` can leave out an
 /// operation without changing the others.
@@ -82,6 +121,12 @@ impl Dice {
         let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
         ((u128::from(mixed ^ mixed >> 31) * u128::from(limit)) >> 64) as u64
     }
+
+    /// Draws an index below `count`. Each is twice as likely as the one before it.
+    fn skewed(&mut self, count: usize) -> usize {
+        let halvings = self.below(u64::MAX).leading_zeros() as usize;
+        count - 1 - halvings % count
+    }
 }
 
 /// A key in use, and how much it has been used.
@@ -89,37 +134,60 @@ impl Dice {
 struct Slot {
     key: u64,
     used: u64,
+    /// The value of a register if all operations so far have succeeded in their order.
+    expected: Option<u64>,
+}
+
+impl Slot {
+    fn new(key: u64) -> Slot {
+        Slot { key, used: 0, expected: None }
+    }
 }
 
 pub(crate) struct Generator {
     settings: Shape,
-    /// For `lin-kv` one for each group of clients.
+    /// The live keys. Each group of clients has registers of its own.
     slots: Vec<Slot>,
     next_key: u64,
     next_element: u64,
+    /// The number of operations so far, which is also a value that no other operation has.
+    operations: u64,
+    /// The keys that the final reads cover.
+    written: BTreeSet<u64>,
+    /// The number of writes to registers so far, and the next one that gets a key of its own.
+    register_writes: u64,
+    next_single_write: u64,
 }
 
 impl Generator {
     pub(crate) fn new(settings: Shape) -> Generator {
-        let groups = settings.clients.div_ceil(2 * settings.nodes) as u64;
-        let keys = if settings.mix == Mix::Registers { groups } else { settings.key_count };
+        let groups = settings.clients.div_ceil(2 * settings.nodes);
+        let keys =
+            if settings.mix.has_registers() { (groups * LIVE_REGISTERS) as u64 } else { settings.key_count };
         Generator {
             settings,
-            slots: (0..keys).map(|key| Slot { key, used: 0 }).collect(),
+            slots: (0..keys).map(Slot::new).collect(),
             next_key: keys,
             next_element: 0,
+            operations: 0,
+            written: BTreeSet::new(),
+            register_writes: 0,
+            next_single_write: 1,
         }
     }
 
     pub(crate) fn next(&mut self, worker: usize, random: u64) -> Op {
         let dice = &mut Dice(random);
+        self.operations += 1;
         match self.settings.mix {
             Mix::Echo => Op::Echo(format!("Please echo {}", dice.below(128))),
             Mix::UniqueIds => Op::Generate,
-            Mix::Registers => self.register(worker, dice),
+            Mix::Registers | Mix::CasRegisters => self.register(worker, dice),
             Mix::ListAppend => self.transaction("append", dice),
             Mix::RwRegister => self.transaction("w", dice),
             Mix::Kafka => self.kafka(dice),
+            Mix::OnlyAdds => Op::AddElement(self.operations),
+            Mix::Bank if self.operations <= OPENING_READS => Op::Read,
             // Maelstrom draws the deltas of pn-counter, and drops the negative ones.
             Mix::GCounter if dice.below(3) == 0 => Op::AddDelta(dice.below(5) as i64),
             Mix::GCounter => Op::Read,
@@ -127,19 +195,57 @@ impl Generator {
             Mix::PnCounter => Op::AddDelta(dice.below(10) as i64 - 5),
             Mix::Broadcast => Op::Broadcast(self.element()),
             Mix::Set => Op::AddElement(self.element()),
+            Mix::Bank => {
+                let from = dice.below(ACCOUNTS);
+                let to = (from + 1 + dice.below(ACCOUNTS - 1)) % ACCOUNTS;
+                Op::Transfer { from, to, amount: 1 + dice.below(5) }
+            }
         }
     }
 
     /// Notes that an operation of this worker has an unknown outcome.
     pub(crate) fn unknown(&mut self, worker: usize) {
-        if self.settings.mix == Mix::Registers {
-            self.slots[worker / (2 * self.settings.nodes)].used += UNKNOWN_WEIGHT;
+        if self.settings.mix.has_registers() {
+            let first = worker / (2 * self.settings.nodes) * LIVE_REGISTERS;
+            for slot in &mut self.slots[first..first + LIVE_REGISTERS] {
+                slot.used += UNKNOWN_WEIGHT;
+            }
         }
     }
 
-    /// Returns the number of keys so far.
-    pub(crate) fn keys(&self) -> u64 {
-        self.next_key
+    /// Returns the operations that read everything that was written. A transaction reads at most
+    /// `txn_length` keys. A client of `kafka` polls instead, since it needs the returned offsets.
+    pub(crate) fn final_reads(&self, txn_length: usize) -> Vec<Op> {
+        let mut keys = Vec::from_iter(self.written.iter().copied());
+        if keys.is_empty() {
+            keys.push(0);
+        }
+        match self.settings.mix {
+            Mix::Registers | Mix::CasRegisters => keys.into_iter().map(|key| Op::Get { key }).collect(),
+            Mix::ListAppend | Mix::RwRegister => {
+                let read = |keys: &[u64]| Op::Txn(keys.iter().map(|key| json!(["r", key, null])).collect());
+                keys.chunks(txn_length).map(read).collect()
+            }
+            Mix::Bank | Mix::Broadcast | Mix::GCounter | Mix::OnlyAdds | Mix::PnCounter | Mix::Set => {
+                vec![Op::Read]
+            }
+            Mix::Echo => vec![Op::Echo("the last one".to_owned())],
+            Mix::UniqueIds => vec![Op::Generate],
+            Mix::Kafka => Vec::new(),
+        }
+    }
+
+    /// Counts a write to a register, and returns a new key if the write is to have its own. That is
+    /// every third write at first and fewer later, so that a long run still has few final reads.
+    fn single_write_key(&mut self) -> Option<u64> {
+        self.register_writes += 1;
+        if self.register_writes < self.next_single_write {
+            return None;
+        }
+        self.next_single_write += (self.register_writes / 10).max(3);
+        self.written.insert(self.next_key);
+        self.next_key += 1;
+        Some(self.next_key - 1)
     }
 
     fn element(&mut self) -> u64 {
@@ -150,31 +256,46 @@ impl Generator {
     /// Uses the key of a slot, after replacing it if it has been used `limit` times.
     fn take(&mut self, slot: usize, limit: u64) -> Slot {
         if self.slots[slot].used >= limit {
-            self.slots[slot] = Slot { key: self.next_key, used: 0 };
+            self.slots[slot] = Slot::new(self.next_key);
             self.next_key += 1;
         }
         self.slots[slot].used += 1;
         self.slots[slot]
     }
 
-    /// Two clients of each node share a register. One only reads, so that reads continue while writes hang.
+    /// Draws an operation on a register. A group has two clients of each node. One of them only reads,
+    /// so that reads continue while writes hang.
     fn register(&mut self, worker: usize, dice: &mut Dice) -> Op {
         let nodes = self.settings.nodes;
         let group = worker / (2 * nodes);
-        let key = self.take(group, REGISTER_WEIGHT).key;
+        let slot = group * LIVE_REGISTERS + dice.skewed(LIVE_REGISTERS);
+        let Slot { key, expected, .. } = self.take(slot, REGISTER_WEIGHT);
         let is_whole = (group + 1) * 2 * nodes <= self.settings.clients;
         let reads = if is_whole { worker % (2 * nodes) < nodes } else { dice.below(2) == 0 };
-        match dice.below(3) {
-            _ if reads => Op::Get { key },
-            0 => Op::Write { key, value: dice.below(VALUES) },
-            _ => Op::Cas { key, from: dice.below(VALUES), to: dice.below(VALUES) },
+        if reads {
+            return Op::Get { key };
         }
+        let has_cas = self.settings.mix == Mix::CasRegisters;
+        let value = if has_cas { dice.below(VALUES) } else { self.operations };
+        if let Some(key) = self.single_write_key() {
+            return Op::Write { key, value };
+        }
+        self.written.insert(key);
+        // Most compare-and-sets name the expected value, so that some succeed even in a short run.
+        let from = match dice.below(4) {
+            _ if !has_cas => None,
+            0 => None,
+            1 => Some(dice.below(VALUES)),
+            _ => expected,
+        };
+        if from.is_none() || from == expected {
+            self.slots[slot].expected = Some(value);
+        }
+        from.map_or(Op::Write { key, value }, |from| Op::Cas { key, from, to: value })
     }
 
-    /// Draws a slot. Each is twice as likely as the one before it.
     fn slot(&self, dice: &mut Dice) -> usize {
-        let halvings = dice.below(u64::MAX).leading_zeros() as usize;
-        self.slots.len() - 1 - halvings % self.slots.len()
+        dice.skewed(self.slots.len())
     }
 
     fn transaction(&mut self, write: &str, dice: &mut Dice) -> Op {
@@ -184,7 +305,13 @@ impl Generator {
             if dice.below(2) == 0 {
                 return json!(["r", self.slots[slot].key, Value::Null]);
             }
-            let Slot { key, used } = self.take(slot, self.settings.max_writes_per_key);
+            if self.settings.mix == Mix::RwRegister
+                && let Some(key) = self.single_write_key()
+            {
+                return json!([write, key, 1]);
+            }
+            let Slot { key, used, .. } = self.take(slot, self.settings.max_writes_per_key);
+            self.written.insert(key);
             json!([write, key, used])
         };
         Op::Txn((0..length).map(step).collect())
@@ -199,7 +326,7 @@ impl Generator {
             }
             32..144 => Op::Poll,
             _ => {
-                let Slot { key, used } = self.take(self.slot(dice), self.settings.max_writes_per_key);
+                let Slot { key, used, .. } = self.take(self.slot(dice), self.settings.max_writes_per_key);
                 Op::Send { key: key.to_string(), message: used }
             }
         }

@@ -15,5 +15,8 @@ mod inspect;
 mod maelstrom;
 mod output;
 mod story_file;
+mod workloads;
 
 pub use command::{cli, command_line, execute, test_command};
+#[doc(hidden)]
+pub use workloads::{GeneratedWorkload, generated_workloads};

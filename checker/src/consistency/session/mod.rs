@@ -91,6 +91,13 @@ pub struct SessionViolation {
     pub sentence: String,
 }
 
+impl SessionViolation {
+    /// Returns the description with other words for the operations, such as [`Explainer::name`](crate::Explainer::name).
+    pub fn describe(&self, operation: impl Fn(usize) -> String) -> String {
+        sentence(&operation, &self.guarantees, &self.steps)
+    }
+}
+
 /// The order of two writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionStep {
@@ -244,7 +251,7 @@ pub(super) fn check(object: &dyn Object, guarantees: &[Guarantee], fault: Sessio
         None => steps.iter().flat_map(|(_, guarantees)| guarantees.iter().copied()).collect(),
     };
     let steps: Vec<SessionStep> = steps.into_iter().map(|(step, _)| step).collect();
-    let sentence = sentence(object, &guarantees, &steps);
+    let sentence = sentence(&|at| object.describe(at), &guarantees, &steps);
     Sessions::Violated(SessionViolation { guarantees, steps, operations, sentence })
 }
 
@@ -259,8 +266,11 @@ fn is_sequential(object: &dyn Object, open: &SessionsOpen, fault: SessionFault) 
     programs(object).is_ok_and(|programs| in_real_time(object, &programs, budget, reordered).is_some())
 }
 
-fn sentence(object: &dyn Object, guarantees: &BTreeSet<Guarantee>, steps: &[SessionStep]) -> String {
-    let words = |at: usize| object.describe(at);
+fn sentence(
+    words: &dyn Fn(usize) -> String,
+    guarantees: &BTreeSet<Guarantee>,
+    steps: &[SessionStep],
+) -> String {
     let all = |shown: &[usize]| shown.iter().map(|at| words(*at)).collect::<Vec<_>>().join(", ");
     let step = |step: &SessionStep| match (step.earlier, step.later) {
         (None, _) => format!("the value of {} was not written", all(&step.shown_by)),

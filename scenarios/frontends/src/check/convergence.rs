@@ -15,7 +15,6 @@ use super::initial::show;
 use super::level::Level;
 use super::objects::File;
 use super::result::FileResult;
-use super::sessions::with_names;
 
 /// The writes to one key, and its reads.
 #[derive(Default)]
@@ -85,7 +84,7 @@ pub(super) fn check<M: Lines>(file: &str, imported: &File<M>) -> FileResult {
         key.unknown += usize::from(ret.is_none());
     }
     let violated = |key: &str, wrong: &Convergence<String>| {
-        let sentence = with_names(&format!("{key}: {wrong}"), &imported.clients);
+        let sentence = format!("{key}: {}", wrong.describe(&imported.clients));
         FileResult::violated(file, Level::Convergence, sentence)
     };
     let mut undecided = None;
@@ -100,6 +99,7 @@ pub(super) fn check<M: Lines>(file: &str, imported: &File<M>) -> FileResult {
                 if let Some(wrong) = writes.wrong_alone() {
                     return violated(&key, &wrong);
                 }
+                let diverged = diverged.describe(&imported.clients);
                 let unknown = "writes of unknown outcome may have taken effect between the reads";
                 _ = undecided.get_or_insert(format!("{key}: {diverged}, but {unknown}"));
             }

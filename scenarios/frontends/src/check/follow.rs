@@ -6,14 +6,13 @@
 use std::ops::ControlFlow;
 
 use stormglass_checker::format::fields::Lines;
-use stormglass_checker::format::{Followed, Format, Imported, Recorded, Step};
+use stormglass_checker::format::{Followed, Imported, Recorded, Step};
 use stormglass_checker::online::{Online, Standing, Ticket};
 use stormglass_checker::{Budget, Operation, check};
 
-use super::level::Level;
 use super::objects::File;
 use super::result::FileResult;
-use super::{AnyModel, Check, CommandError, open, print_note};
+use super::{AnyModel, CheckError, CheckSpec, Source, print_note};
 
 type OperationOf<M> =
     Operation<<M as stormglass_checker::Model>::Input, <M as stormglass_checker::Model>::Output>;
@@ -44,24 +43,18 @@ enum Watch<M: Lines> {
     AtTheEnd,
 }
 
-impl Check {
+impl CheckSpec {
     /// Checks a stream, and returns at its end or at the first violation.
-    pub(super) fn followed(&self, file: &str, model: AnyModel) -> Result<FileResult, CommandError> {
+    pub(super) fn followed(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
         let budget = self.budget();
         let watch = Watch::Online(Online::new(model.clone(), budget));
         let mut stream = Stream { model: model.clone(), budget, entries: Vec::new(), watch };
-        let (name, input) = open(file);
-        let followed = input.and_then(|input| {
-            let step = |line, step| match stream.accept(line, step) {
-                true => ControlFlow::Break(()),
-                false => ControlFlow::Continue(()),
-            };
-            self.options().follow_by(&model.decoder(), name, input, step).map_err(|error| error.to_string())
-        });
-        match followed {
-            Ok(followed) => self.imported(Level::Linearizable, name, stream.into_file(followed), model),
-            Err(error) => Ok(FileResult::unreadable(name, Level::Linearizable, error)),
-        }
+        let step = |line, step| match stream.accept(line, step) {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        };
+        let followed = self.options().follow_with(&model.decoder(), source.name(), source.open()?, step)?;
+        self.imported(source, stream.into_file(followed), model)
     }
 }
 
@@ -132,12 +125,11 @@ impl<M: Lines<Input: Clone, Output: Clone>> Stream<M> {
     }
 
     fn into_file(self, followed: Followed) -> File<M> {
-        let has_events = followed.format != Format::Jsonl && !self.entries.is_empty();
         let entries = self.entries.into_iter().filter_map(|entry| Some((entry.line, entry.operation?)));
         let (lines, operations) = entries.unzip();
         let recorded = Recorded { operations, lines, format: followed.format, timed: followed.timed };
         let mut imported = Imported::new(recorded);
-        (imported.clients, imported.has_events) = (followed.clients, has_events);
+        imported.clients = followed.clients;
         imported.remarks = followed.remarks;
         imported
     }

@@ -4,6 +4,7 @@
 //! called.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use stormglass_checker::ClientNames;
 use stormglass_checker::format::fields::{Fields, Lines};
@@ -38,15 +39,21 @@ impl Initial {
             return Ok(Initial::FirstRead);
         }
         if let Some(file) = text.strip_prefix('@').or(text.ends_with(".json").then_some(text)) {
-            let json = stormglass_sim::inputs::read(file).map_err(|error| format!("{file}: {error}"))?;
-            let state = serde_json::from_slice(&json).map_err(|error| format!("{file}: {error}"))?;
-            return Ok(Initial::of(state));
+            return Initial::read(Path::new(file));
         }
         match serde_json::from_str(text) {
             Ok(state) => Ok(Initial::of(state)),
             Err(_) if text.contains('=') => pairs(text).map(Initial::Keys),
             Err(_) => Ok(Initial::Every(Value::Text(text.to_owned()))),
         }
+    }
+
+    /// Reads the state from a JSON file.
+    pub(super) fn read(file: &Path) -> Result<Self, String> {
+        let name = file.display();
+        let json = stormglass_sim::inputs::read(file).map_err(|error| format!("{name}: {error}"))?;
+        let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&json);
+        serde_json::from_slice(json).map(Initial::of).map_err(|error| format!("{name}: {error}"))
     }
 
     fn of(state: Value) -> Self {

@@ -9,6 +9,7 @@ use stormglass_checker::format::value::Value;
 use stormglass_checker::transactions::{self, Keys, Op, Recorded, Saw, Scalar, Status};
 
 use super::initial::{Initial, show};
+use super::source::with_line;
 
 /// The reason why the check ends here.
 pub(super) enum Problem {
@@ -42,8 +43,9 @@ pub(super) fn apply(
                 let elements = if let Saw::List(elements) = &*saw { &elements[..] } else { &[] };
                 let is_same = |(one, other): (&Scalar, &Value)| Some(text(one)) == other.text();
                 if elements.len() < first.len() || !elements.iter().zip(first).all(is_same) {
-                    let (line, began) = (recorded.lines[index], format!("{key} began as {}", show(value)));
-                    return Err(Problem::Violated(format!("T{index} {op} (line {line}), although {began}")));
+                    let began = format!("{key} began as {}", show(value));
+                    let read = with_line(format!("T{index} {op}"), recorded.lines[index]);
+                    return Err(Problem::Violated(format!("{read}, although {began}")));
                 }
                 *saw = Saw::List(elements[first.len()..].to_vec());
             }

@@ -7,7 +7,7 @@ use stormglass_checker::transactions::{self, Isolation};
 use super::Against;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Level {
+pub(crate) enum Level {
     /// One order explains all operations and keeps real time
     Linearizable,
     /// One order explains all operations and keeps the order of each client
@@ -49,7 +49,7 @@ pub(super) enum Level {
 
 impl Level {
     /// Returns the name on the command line.
-    pub(super) fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |name| name.get_name().into())
     }
 
@@ -85,7 +85,7 @@ impl Level {
     }
 
     /// Returns the guarantees of the level, for levels of sessions.
-    pub(super) fn guarantees(self) -> &'static [Guarantee] {
+    pub(crate) fn guarantees(self) -> &'static [Guarantee] {
         match self {
             Level::ReadYourWrites => &[Guarantee::ReadYourWrites],
             Level::MonotonicReads => &[Guarantee::MonotonicReads],
@@ -120,27 +120,16 @@ impl Level {
         }
     }
 
-    /// Returns the names of the levels of transactions.
-    pub(super) fn of_transactions() -> String {
-        names(|level| level.isolation().is_some())
+    /// Returns whether the level goes with a model.
+    pub(super) fn suits(self, model: Against) -> bool {
+        match self {
+            Level::Convergence => matches!(model, Against::AppendList | Against::Set),
+            _ => self.isolation().is_some() == model.keys().is_some(),
+        }
     }
 
-    /// Checks that the level goes with a model. An error names those that do.
-    pub(super) fn suits(self, model: Against) -> Result<(), String> {
-        let (name, level) = (model.name(), self.name());
-        let known = match (self, model.keys(), self.isolation()) {
-            (Level::Convergence, None, _) if !matches!(model, Against::AppendList | Against::Set) => {
-                return Err("--level convergence goes with --model append-list and set only".to_owned());
-            }
-            (_, Some(_), Some(_)) | (_, None, None) => return Ok(()),
-            (_, Some(_), None) => Level::of_transactions(),
-            (_, None, Some(_)) => names(|level| level.isolation().is_none()),
-        };
-        Err(format!("--level {level} does not go with --model {name}, whose levels are: {known}"))
+    /// Returns the levels that go with a model.
+    pub(super) fn all_of(model: Against) -> Vec<Level> {
+        Level::value_variants().iter().copied().filter(|level| level.suits(model)).collect()
     }
-}
-
-fn names(which: impl Fn(Level) -> bool) -> String {
-    let all = Level::value_variants().iter().copied().filter(|level| which(*level));
-    all.map(Level::name).collect::<Vec<_>>().join(", ")
 }

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use stormglass_checker::models::{
-    append_list::AppendList, cas_register::CasRegister, counter::Counter, kv::Kv, lock::Lock,
+    append_list::AppendList, bank::Bank, cas_register::CasRegister, counter::Counter, kv::Kv, lock::Lock,
     priority_queue::PriorityQueue, queue::Queue, register::Register, set::Set, stack::Stack,
     versioned_kv::VersionedKv,
 };
@@ -10,8 +10,8 @@ use stormglass_checker::transactions::Keys;
 
 use super::AnyModel;
 
-#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum Against {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Against {
     Register,
     CasRegister,
     Kv,
@@ -31,7 +31,7 @@ pub(super) enum Against {
 }
 
 impl Against {
-    /// Returns the model; `None` for transactions, and for the bank, whose model depends on its history.
+    /// Returns the model, or `None` for transactions. A bank has no money yet.
     pub(super) fn object(self, missing_is_empty: bool) -> Option<AnyModel> {
         Some(match self {
             Against::Kv => AnyModel::Kv(if missing_is_empty { Kv::lab() } else { Kv::default() }),
@@ -45,7 +45,8 @@ impl Against {
             Against::Stack => AnyModel::Stack(Stack),
             Against::PriorityQueue => AnyModel::PriorityQueue(PriorityQueue),
             Against::Lock => AnyModel::Lock(Lock),
-            Against::Bank | Against::ListAppend | Against::RwRegister => return None,
+            Against::Bank => AnyModel::Bank(Bank::default()),
+            Against::ListAppend | Against::RwRegister => return None,
         })
     }
 

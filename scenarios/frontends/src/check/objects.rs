@@ -1,7 +1,6 @@
 //! Histories of operations on objects: linearizability, and weaker levels.
 
 use std::collections::BTreeMap;
-use std::num::NonZero;
 
 use stormglass_checker::consistency;
 use stormglass_checker::format::fields::Lines;
@@ -11,9 +10,10 @@ use stormglass_checker::{self as checker, Budget, CheckResult, Clock, Explainer,
 
 use super::level::Level;
 use super::result::{FileResult, Outcome, count, none_of};
+use super::source::with_line;
 use super::{
-    Against, AnyModel, Check, CommandError, FailedCas, Verdict, convergence, earlier_state, hints, initial,
-    open, page, sessions,
+    Against, AnyModel, CheckError, CheckSpec, FailedCas, Source, Verdict, convergence, earlier_state, hints,
+    initial, page, sessions,
 };
 
 /// Columns of a drawn counterexample.
@@ -28,33 +28,22 @@ const MEMORY: u64 = 1 << 30;
 /// A file of operations that was read.
 pub(super) type File<M> = Imported<Recorded<M>>;
 
-impl Check {
-    /// Checks a file at a level.
-    pub(super) fn object(
-        &self,
-        level: Level,
-        file: &str,
-        model: AnyModel,
-    ) -> Result<FileResult, CommandError> {
+impl CheckSpec {
+    /// Checks a history against a model of objects.
+    pub(super) fn object(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
         if self.follow {
-            return match self.opened(model, &[]) {
-                Ok(model) => self.followed(file, model),
-                Err(error) => Ok(FileResult::unreadable(file, level, error)),
-            };
+            return self.followed(source, self.opened(model, &[])?);
         }
-        let (name, input) = open(file);
-        let read =
-            |input| self.options().read_by(&model.decoder(), name, input).map_err(|error| error.to_string());
-        match input.and_then(read) {
-            Ok(imported) => self.imported(level, name, imported, model),
-            Err(error) => Ok(FileResult::unreadable(name, level, error)),
-        }
+        let imported = self.options().read_with(&model.decoder(), source.name(), source.open()?)?;
+        self.imported(source, imported, model)
     }
 
     /// Gives a bank its initial balances.
-    fn opened(&self, model: AnyModel, history: &[OperationOf<AnyModel>]) -> Result<AnyModel, String> {
+    fn opened(&self, model: AnyModel, history: &[OperationOf<AnyModel>]) -> Result<AnyModel, CheckError> {
         match model {
-            AnyModel::Bank(_) => initial::bank(self.initial.as_ref(), history).map(AnyModel::Bank),
+            AnyModel::Bank(_) => {
+                initial::bank(self.initial.as_ref(), history).map(AnyModel::Bank).map_err(CheckError::Initial)
+            }
             model => Ok(model),
         }
     }
@@ -62,38 +51,27 @@ impl Check {
     /// Checks a history that was read.
     pub(super) fn imported(
         &self,
-        level: Level,
-        file: &str,
+        source: Source<'_>,
         mut imported: File<AnyModel>,
         model: AnyModel,
-    ) -> Result<FileResult, CommandError> {
+    ) -> Result<FileResult, CheckError> {
+        let file = source.name();
+        let level = self.level();
         let recorded = &mut imported.history;
+        source.hide_lines(&mut recorded.lines);
         let number = recorded.operations.len();
         let unknown = recorded.operations.iter().filter(|operation| operation.returned.is_none()).count();
-        if number == 0 && imported.has_events {
-            let remark = "no operation took place".to_owned();
-            let format = Some(recorded.format.to_string());
-            return Ok(FileResult { remark, format, ..FileResult::holds(file, level, Vec::new()) });
-        }
         if unknown == number {
-            return Ok(FileResult::unreadable(file, level, nothing(file, recorded.format, number)));
+            return Err(CheckError::Empty(nothing(recorded.format, number)));
         }
-        let unreadable =
-            |expected: String| FileResult::unreadable(file, level, format!("{file}: {expected}"));
-        let model = match self.opened(model, &recorded.operations) {
-            Ok(model) => model,
-            Err(expected) => return Ok(unreadable(expected)),
-        };
+        let model = self.opened(model, &recorded.operations)?;
         if let Some(state) = self.initial.as_ref().filter(|_| !self.model.has_own_state()) {
-            let operations = &mut recorded.operations;
-            if let Err(expected) = initial::add(state, &model, self.model, operations, &mut imported.clients)
-            {
-                return Ok(unreadable(expected));
-            }
+            initial::add(state, &model, self.model, &mut recorded.operations, &mut imported.clients)
+                .map_err(CheckError::Initial)?;
             recorded.lines.resize(recorded.operations.len(), 0);
         }
         // Checks change the times.
-        let mut drawn = self.html.is_some().then(|| page::operations(&model, &imported));
+        let mut drawn = self.wants_page.then(|| page::operations(&model, &imported));
         let refined = checker::refine(&mut imported.history.operations);
         let coarse = refined.coarse;
         let mut result = match level {
@@ -101,7 +79,7 @@ impl Check {
             Level::Convergence => convergence::check(file, &imported),
             Level::ForkLinearizable => sessions::forks(&model, file, &imported, self.budget()),
             _ if !level.guarantees().is_empty() => sessions::check(&model, file, level, &imported),
-            _ => self.linearizable(&model, file, &mut imported, refined),
+            _ => self.linearizable(&model, source, &mut imported, refined),
         };
         if let Some(operations) = &mut drawn {
             page::add_states(operations, &model, &imported, &result.order);
@@ -131,12 +109,13 @@ impl Check {
     fn linearizable(
         &self,
         model: &AnyModel,
-        file: &str,
+        source: Source<'_>,
         imported: &mut File<AnyModel>,
         refined: Refined,
     ) -> FileResult {
-        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let found = checker::check_parallel(cores, model, &imported.history.operations, self.budget());
+        let file = source.name();
+        let found =
+            checker::check_parallel(source.threads(), model, &imported.history.operations, self.budget());
         let in_client_order = match &found.verdict {
             checker::Verdict::Linearizable { witness } if refined.coarse > 0 => {
                 Some(checker::check_client_order(
@@ -176,6 +155,8 @@ impl Check {
                 FileResult {
                     drawing: Some(explainer.draw(&counterexample, WIDTH)),
                     remarks: self.hints(model, imported, &counterexample),
+                    lost_writes: checker::lost_writes(model, history, counterexample.culprit),
+                    counterexample: Some(counterexample.clone()),
                     key: counterexample.key,
                     minimal: Some(counterexample.minimal),
                     lines: counterexample.operations.iter().map(|index| recorded.lines[*index]).collect(),
@@ -224,8 +205,7 @@ fn against_client_order<M: Lines>(
     let explainer = Explainer::new(model, &recorded.operations).clients(imported.clients.clone());
     let lines: Vec<u64> = found.operations.iter().map(|index| recorded.lines[*index]).collect();
     let names = found.operations.iter().zip(&lines).take(NAMED);
-    let names: Vec<String> =
-        names.map(|(index, line)| format!("{} (line {line})", explainer.name(*index))).collect();
+    let names: Vec<String> = names.map(|(index, line)| with_line(explainer.name(*index), *line)).collect();
     let more = if lines.len() > NAMED { " and more" } else { "" };
     let sentence =
         format!("no order that keeps the order of each client explains together: {}{more}", names.join(", "));
@@ -242,16 +222,16 @@ fn against_client_order<M: Lines>(
 }
 
 /// Explains why there is nothing to check: a verdict would hide that nothing was recorded.
-fn nothing(file: &str, format: Format, operations: usize) -> String {
+fn nothing(format: Format, operations: usize) -> String {
     if operations > 0 {
         let none = none_of("operation", operations);
-        return format!("{file}: expected operations that returned; {none}, so there is nothing to check");
+        return format!("expected operations that returned; {none}");
     }
     let what = match format {
         Format::Jsonl => "one operation per line",
         _ => "the events of operations; those that did not take place do not count",
     };
-    format!("{file}: expected {what}; there is no operation in it, so there is nothing to check")
+    format!("expected {what}; there is no operation in it")
 }
 
 fn decided_by(found: &CheckResult) -> BTreeMap<String, usize> {
@@ -278,8 +258,7 @@ fn sequential<M: Lines>(
         consistency::Verdict::Violated { explained, waiting } => {
             let explainer = Explainer::new(model, history).clients(imported.clients.clone());
             let next = waiting.iter().take(3);
-            let next =
-                next.map(|index| format!("{} (line {})", explainer.name(*index), recorded.lines[*index]));
+            let next = next.map(|index| with_line(explainer.name(*index), recorded.lines[*index]));
             let next = next.collect::<Vec<_>>().join(" or ");
             let more = match waiting.len().saturating_sub(3) {
                 0 => String::new(),

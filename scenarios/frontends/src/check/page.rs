@@ -11,7 +11,7 @@ use super::level::Level;
 use super::objects::File;
 use super::result::{FileResult, Outcome};
 use super::transactions::in_words;
-use super::{Check, Verdict};
+use super::{CheckSpec, Verdict};
 
 /// Returns the operations of a file, for its page.
 pub(super) fn operations<M: Lines>(model: &M, file: &File<M>) -> Vec<Operation> {
@@ -63,7 +63,7 @@ pub(super) fn add_states<M: Lines>(operations: &mut [Operation], model: &M, file
     }
 }
 
-impl Check {
+impl CheckSpec {
     /// Returns the page of a result.
     pub(super) fn page(
         &self,

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use owo_colors::OwoColorize;
 use serde::Serialize;
+use stormglass_checker::{Counterexample, workloads};
 
 use super::level::Level;
-use super::{USAGE, Verdict, printable};
+use super::{AnomalyClass, USAGE, Verdict, printable};
 
 /// The verdict on one file.
 #[derive(Serialize)]
@@ -67,6 +68,17 @@ pub(super) struct FileResult {
     /// The operations that the page shows first, where none contradict each other.
     #[serde(skip)]
     pub(super) focus: Vec<usize>,
+    /// The kind of a violation, if the check tells several apart.
+    #[serde(skip)]
+    pub(super) class: Option<AnomalyClass>,
+    /// The anomalies that the workload allows.
+    #[serde(skip)]
+    pub(super) allowed: Vec<workloads::Anomaly>,
+    /// The evidence against linearizability, and the number of acknowledged writes that it shows as lost.
+    #[serde(skip)]
+    pub(super) counterexample: Option<Box<Counterexample>>,
+    #[serde(skip)]
+    pub(super) lost_writes: usize,
     /// The page, if one is wanted.
     #[serde(skip)]
     pub(super) page: Option<String>,
@@ -166,6 +178,10 @@ impl FileResult {
             summary: None,
             order: Vec::new(),
             focus: Vec::new(),
+            class: None,
+            allowed: Vec::new(),
+            counterexample: None,
+            lost_writes: 0,
             page: None,
             drawing: None,
             outcome,

@@ -4,44 +4,31 @@ use std::collections::BTreeMap;
 
 use stormglass_checker::consistency::{self, Forks, Sessions, SessionsOpen};
 use stormglass_checker::format::fields::Lines;
-use stormglass_checker::{Budget, ClientNames, Explainer, Operation, Why};
+use stormglass_checker::{Budget, Explainer, Operation, Why};
 
 use super::level::Level;
 use super::objects::File;
 use super::result::FileResult;
+use super::source::{NO_LINE, with_line};
 
 /// Checks the guarantees of a session.
 pub(super) fn check<M: Lines>(model: &M, file: &str, level: Level, imported: &File<M>) -> FileResult {
+    let explainer = Explainer::new(model, &imported.history.operations).clients(imported.clients.clone());
     match consistency::sessions(model, &imported.history.operations, level.guarantees()) {
         Sessions::Hold => FileResult::holds(file, level, Vec::new()),
         Sessions::Violated(found) => {
-            let sentence = with_names(&found.sentence, &imported.clients);
+            let sentence = found.describe(|index| explainer.name(index));
             contradicts(FileResult::violated(file, level, sentence), imported, found.operations)
         }
         Sessions::Undecided(why) => FileResult::undecided(file, level, undecided(&why, imported)),
     }
 }
 
-/// Replaces clients by number, as in `c1's` or `c1`, by their names.
-pub(super) fn with_names(sentence: &str, clients: &ClientNames) -> String {
-    if clients.is_empty() {
-        return sentence.to_owned();
-    }
-    let name = |word: &str| {
-        let end = word.trim_end_matches("'s").trim_end_matches([',', ':']);
-        let number = end.strip_prefix('c').and_then(|number| number.parse().ok());
-        number.map_or_else(
-            || word.to_owned(),
-            |number| format!("{}{}", clients.show(number), &word[end.len()..]),
-        )
-    };
-    sentence.split(' ').map(name).collect::<Vec<_>>().join(" ")
-}
-
 /// Returns the reason of an undecided check, with the lines of the file.
 fn undecided<M: Lines>(why: &SessionsOpen, imported: &File<M>) -> String {
     let line = |index: usize| imported.history.lines[index];
     match *why {
+        _ if line(0) == NO_LINE => why.to_string(),
         SessionsOpen::Malformed { operation } => malformed(line(operation)),
         SessionsOpen::Overlapping { operations } => overlapping(operations.map(line)),
         SessionsOpen::NotAReadOrWrite { operation } => {
@@ -94,8 +81,7 @@ pub(super) fn forks<M: Lines>(model: &M, file: &str, imported: &File<M>, budget:
         Forks::Violated { operations, minimal } => {
             let explainer = Explainer::new(model, history).clients(imported.clients.clone());
             let line = |index: usize| imported.history.lines[index];
-            let names =
-                operations.iter().map(|index| format!("{} (line {})", explainer.name(*index), line(*index)));
+            let names = operations.iter().map(|index| with_line(explainer.name(*index), line(*index)));
             let names: Vec<String> = names.collect();
             let smallest = if minimal { "" } else { "\nfewer of them may already be wrong" };
             let sentence = format!(

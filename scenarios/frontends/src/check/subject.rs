@@ -9,14 +9,52 @@ use stormglass_checker::workloads::Workload;
 
 use super::level::Level;
 use super::store::Test;
-use super::{Against, Check, CommandError};
+use super::{Against, CheckSpec, SpecError};
 
-#[derive(Args, Clone)]
+/// A built-in checker.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BuiltIn {
+    Model(Against),
+    Workload(Workload),
+}
+
+impl BuiltIn {
+    /// Finds a checker by its name. A workload takes precedence over a model of the same name.
+    pub(super) fn named(name: &str) -> Option<BuiltIn> {
+        let model = Against::from_str(name, false).ok().map(BuiltIn::Model);
+        name.parse().ok().map(BuiltIn::Workload).or(model)
+    }
+
+    /// Returns the name of the option that selects it.
+    pub(crate) fn option(self) -> &'static str {
+        match self {
+            BuiltIn::Model(_) => "model",
+            BuiltIn::Workload(_) => "workload",
+        }
+    }
+
+    pub(crate) fn name(self) -> String {
+        match self {
+            BuiltIn::Model(model) => model.name(),
+            BuiltIn::Workload(workload) => workload.to_string(),
+        }
+    }
+
+    /// Returns the levels at which it can check.
+    pub(crate) fn levels(self) -> Vec<Level> {
+        match self {
+            BuiltIn::Model(model) => Level::all_of(model),
+            BuiltIn::Workload(workload) => model_of(workload).map(Level::all_of).unwrap_or_default(),
+        }
+    }
+}
+
+#[derive(Args, Clone, Default)]
 #[group(multiple = false)]
 pub(super) struct Subject {
     /// The object, or the kind of transactions, that the history is about
     #[arg(long = "model", id = "model", value_name = "MODEL", value_parser = Named(EnumValueParser::<Against>::new()))]
-    model: Option<Against>,
+    pub(super) model: Option<Against>,
     /// The workload of Maelstrom or Jepsen whose check applies. Default in a store folder: that of the run
     #[arg(long, value_name = "NAME", value_parser = Named(workloads()))]
     pub(super) workload: Option<Workload>,
@@ -45,11 +83,7 @@ impl<P: TypedValueParser> TypedValueParser for Named<P> {
     ) -> Result<P::Value, clap::Error> {
         self.0.parse_ref(command, arg, value).map_err(|error| {
             let name = value.to_string_lossy();
-            let flag = match (name.parse::<Workload>(), Against::from_str(&name, false)) {
-                (Ok(_), _) => "workload",
-                (_, Ok(_)) => "model",
-                _ => return error,
-            };
+            let Some(flag) = BuiltIn::named(&name).map(BuiltIn::option) else { return error };
             let text = format!("{name} is a {flag}: write --{flag} {name}\n");
             clap::Error::raw(ErrorKind::InvalidValue, text).with_cmd(command)
         })
@@ -76,26 +110,32 @@ pub(super) fn model_of(workload: Workload) -> Option<Against> {
     }
 }
 
-impl Check {
-    /// Returns the arguments for one history, completed by what is known of its run.
-    pub(super) fn completed(&self, test: &Test) -> Result<Check, CommandError> {
-        let mut check = self.clone();
+impl CheckSpec {
+    /// Adds what the run of a history says about its test, and checks that all options go together.
+    pub(super) fn completed(mut self, test: &Test) -> Result<CheckSpec, SpecError> {
         if !self.subject.is_given() {
-            let needs = "give --model, --workload or --model-program";
-            check.subject.workload = Some(test.workload.ok_or_else(|| CommandError::usage(needs))?);
+            self.subject.workload = Some(test.workload.ok_or(SpecError::NoSubject)?);
         }
-        let workload = check.subject.workload;
-        check.model = self.subject.model.or(workload.and_then(model_of)).unwrap_or(self.model);
-        if workload.is_some() && check.model.keys().is_some() && self.level.is_none() {
-            check.level = Some(match &test.levels[..] {
-                [] => Level::StrictSerializable,
-                levels => Level::from_str(&levels.join(", "), false).map_err(|_| {
-                    let (levels, known) = (levels.join(", "), Level::of_transactions());
-                    CommandError::usage(format!("the run asks for {levels:.80}; give one --level of {known}"))
-                })?,
+        let workload = self.subject.workload;
+        self.model = self.subject.model.or(workload.and_then(model_of)).unwrap_or(self.model);
+        if workload.is_some() && self.model.keys().is_some() && self.level.is_none() {
+            let asked = test.levels.join(", ");
+            self.level = Some(match asked.is_empty() {
+                true => Level::StrictSerializable,
+                false => Level::from_str(&asked, false).map_err(|_| SpecError::LevelsOfRun(asked))?,
             });
         }
-        Ok(check)
+        self.validate()?;
+        Ok(self)
+    }
+
+    /// Returns the checker, unless it is a model program.
+    pub(crate) fn built_in(&self) -> Option<BuiltIn> {
+        self.subject.workload.map(BuiltIn::Workload).or(self.subject.model.map(BuiltIn::Model))
+    }
+
+    pub(crate) fn has_program(&self) -> bool {
+        self.subject.model_program.is_some()
     }
 
     /// Returns the name of what the history is checked against.

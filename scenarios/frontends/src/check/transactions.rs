@@ -8,19 +8,19 @@ use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status,
 use super::initial_reads::Problem;
 use super::level::Level;
 use super::result::{Anomaly, Edge, FileResult, count, none_of};
-use super::{Check, earlier_values, initial_reads, open, page};
+use super::source::NO_LINE;
+use super::{AnomalyClass, CheckError, CheckSpec, Source, earlier_values, initial_reads, page};
 
 /// The most micro-operations of a transaction that are shown.
 const MOST: usize = 12;
 
-impl Check {
-    pub(super) fn transactions(&self, keys: Keys, level: Level, file: &str) -> FileResult {
-        let (file, input) = open(file);
-        let read = |input| self.options().read_transactions(file, keys, input);
-        let mut imported = match input.and_then(|input| read(input).map_err(|error| error.to_string())) {
-            Ok(imported) => imported,
-            Err(error) => return FileResult::unreadable(file, level, error),
-        };
+impl CheckSpec {
+    pub(super) fn transactions(&self, keys: Keys, source: Source<'_>) -> Result<FileResult, CheckError> {
+        let file = source.name();
+        let level = self.level();
+        let isolation = level.isolation().expect("the level was validated");
+        let mut imported = self.options().read_transactions(file, keys, source.open()?)?;
+        source.hide_lines(&mut imported.history.lines);
         let history = &mut imported.history.transactions;
         let number = history.len();
         if !history.iter().any(|transaction| transaction.status == Status::Ok) {
@@ -28,22 +28,15 @@ impl Check {
                 0 => "there is none in it".to_owned(),
                 _ => none_of("transaction", number),
             };
-            let error =
-                format!("{file}: expected transactions that committed; {what}, so there is nothing to check");
-            return FileResult::unreadable(file, level, error);
+            return Err(CheckError::Empty(format!("expected transactions that committed; {what}")));
         }
-        let Some(isolation) = level.isolation() else {
-            return FileResult::unreadable(file, level, format!("{} is no isolation level", level.name()));
-        };
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
         // The page shows what the file says; the initial state is then taken out of the reads.
-        let drawn = self.html.is_some().then(|| page::transactions(&imported));
+        let drawn = self.wants_page.then(|| page::transactions(&imported));
         let apply = |initial| initial_reads::apply(initial, keys, &mut imported.history);
         let mut result = match self.initial.as_ref().map(apply).transpose().map(Option::unwrap_or_default) {
             Err(Problem::Violated(sentence)) => FileResult::violated(file, level, sentence),
-            Err(Problem::Unusable(expected)) => {
-                return FileResult::unreadable(file, level, format!("{file}: {expected}"));
-            }
+            Err(Problem::Unusable(expected)) => return Err(CheckError::Initial(expected)),
             Ok(initial) => {
                 match check_from(&initial, &imported.history.transactions, isolation, self.budget()) {
                     Verdict::Holds { order } => FileResult::holds(file, level, order),
@@ -65,7 +58,7 @@ impl Check {
         result.remarks.extend(imported.remarks);
         result.format = Some(imported.history.format.to_string());
         result.page = drawn.map(|operations| self.page(level, &result, imported.history.timed, &operations));
-        result
+        Ok(result)
     }
 }
 
@@ -79,12 +72,13 @@ fn violated(
     anomalies: &[transactions::Anomaly],
     imported: &Imported<Recorded>,
 ) -> FileResult {
+    let class = anomalies.first().map(|anomaly| AnomalyClass::Isolation(anomaly.phenomenon));
     let names: Vec<String> = anomalies.iter().map(transactions::Anomaly::name).collect();
     let anomalies: Vec<Anomaly> =
         anomalies.iter().map(|anomaly| described(anomaly, &imported.history)).collect();
     let sentence = sentence(&anomalies, imported);
     let remark = format!(", {}", names.join(", "));
-    FileResult { anomalies, remark, ..FileResult::violated(file, level, sentence) }
+    FileResult { anomalies, remark, class, ..FileResult::violated(file, level, sentence) }
 }
 
 fn described(anomaly: &transactions::Anomaly, recorded: &Recorded) -> Anomaly {
@@ -137,9 +131,12 @@ fn sentence(anomalies: &[Anomaly], imported: &Imported<Recorded>) -> String {
 /// Returns a transaction in words: "  T3 is line 7: c1 read x = [1 2], appended 3 to x"
 fn transaction(txn: usize, imported: &Imported<Recorded>) -> String {
     let transaction = &imported.history.transactions[txn];
-    let line = imported.history.lines[txn];
+    let place = match imported.history.lines[txn] {
+        NO_LINE => String::new(),
+        line => format!(" is line {line}"),
+    };
     let client = imported.clients.show(transaction.client);
-    format!("  T{txn} is line {line}: {client} {}", in_words(transaction))
+    format!("  T{txn}{place}: {client} {}", in_words(transaction))
 }
 
 /// Returns what a transaction did: "read x = [1 2], appended 3 to x".

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use serde::Serialize;
-use stormglass_checker::format::Imported;
 use stormglass_checker::format::value::Value;
 use stormglass_checker::workloads::{
-    self, Anomaly, Kind, Malformed, Outcome, Recorded, Report, Settings, Verdict, Workload,
+    self, Anomaly, Kind, Malformed, Outcome, Report, Settings, Verdict, Workload,
 };
 
 use super::initial::Initial;
@@ -15,26 +14,26 @@ use super::level::Level;
 use super::result::{FileResult, count};
 use super::store::Test;
 use super::subject::model_of;
-use super::{Check, CommandError, open, page};
+use super::{AnomalyClass, CheckError, CheckSpec, Source, SpecError, page};
 
-#[derive(Args, Clone)]
+#[derive(Args, Clone, Default)]
 pub(super) struct Rules {
     /// Anomalies of the workload that are no violation, such as negative-balance
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
-    allow: Vec<Kind>,
+    pub(super) allow: Vec<Kind>,
     /// Anomalies that are a violation although the workload allows them, such as stale
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
-    forbid: Vec<Kind>,
+    pub(super) forbid: Vec<Kind>,
     /// The sum of all balances (workload bank)
     #[arg(long, value_name = "N", conflicts_with = "initial", allow_negative_numbers = true)]
-    total: Option<i64>,
+    pub(super) total: Option<i64>,
 }
 
-fn kinds(workload: Workload) -> impl Iterator<Item = Kind> {
+pub(super) fn kinds(workload: Workload) -> impl Iterator<Item = Kind> {
     workload.forbids().iter().chain(workload.allows()).copied()
 }
 
-fn kind(name: &str) -> Result<Kind, String> {
+pub(super) fn kind(name: &str) -> Result<Kind, String> {
     let mut all: Vec<Kind> = Workload::ALL.iter().copied().flat_map(kinds).collect();
     all.sort();
     all.dedup();
@@ -42,7 +41,7 @@ fn kind(name: &str) -> Result<Kind, String> {
     all.iter().copied().find(|kind| kind.name() == name).ok_or_else(known)
 }
 
-fn list(kinds: impl Iterator<Item = Kind>) -> String {
+pub(super) fn list(kinds: impl Iterator<Item = Kind>) -> String {
     kinds.map(Kind::name).collect::<Vec<_>>().join(", ")
 }
 
@@ -75,65 +74,51 @@ struct Finding {
     lines: Vec<u64>,
 }
 
-impl Check {
+impl CheckSpec {
     /// Returns the workload, if it has a check of its own and not that of a model.
     pub(super) fn own_workload(&self) -> Option<Workload> {
         self.subject.workload.filter(|workload| model_of(*workload).is_none())
     }
 
     /// Checks that the arguments go with the workload, or with its absence.
-    pub(super) fn suits_workload(&self) -> Result<(), CommandError> {
+    pub(super) fn suits_workload(&self) -> Result<(), SpecError> {
         let Rules { allow, forbid, total } = &self.rules;
         let own = self.own_workload();
         let is_foreign = |kind: &&Kind| own.is_none_or(|workload| kinds(workload).all(|own| own != **kind));
-        let complaint = match (own, allow.iter().chain(forbid).find(is_foreign)) {
-            _ if total.is_some() && own != Some(Workload::Bank) => {
-                "--total goes with --workload bank only".to_owned()
-            }
-            (None, Some(_)) => format!("--allow and --forbid do not go with {}", self.subject_name()),
+        Err(match (own, allow.iter().chain(forbid).find(is_foreign)) {
+            _ if total.is_some() && own != Some(Workload::Bank) => SpecError::TotalWithoutBank,
+            _ if total.is_some() && self.initial.is_some() => SpecError::TotalWithInitial,
+            (None, Some(_)) => SpecError::RulesWithoutWorkload { subject: self.subject_name() },
             (None, None) => return Ok(()),
-            (Some(workload), Some(kind)) => {
-                format!("{workload} has no anomaly {kind}; its anomalies are {}", list(kinds(workload)))
-            }
-            _ if allow.iter().any(|kind| forbid.contains(kind)) => {
-                "an anomaly is allowed and forbidden".to_owned()
-            }
+            (Some(workload), Some(&kind)) => SpecError::AnomalyOfOtherWorkload { workload, kind },
+            _ if allow.iter().any(|kind| forbid.contains(kind)) => SpecError::AllowedAndForbidden,
             (Some(workload), None) if self.level.is_some() || self.follow => {
-                format!("--level and --follow do not go with the workload {workload}")
+                SpecError::LevelWithWorkload(workload)
             }
             (Some(workload), None) if self.initial.is_some() && workload != Workload::Bank => {
-                format!(
-                    "the workload {workload} begins empty; --initial goes with bank, lin-kv and transactions"
-                )
+                SpecError::InitialWithWorkload(workload)
             }
             _ => return Ok(()),
-        };
-        Err(CommandError::usage(complaint))
+        })
     }
 
-    /// Checks a file against a workload.
-    pub(super) fn workload(&self, workload: Workload, file: &str, test: &Test) -> FileResult {
-        let (file, input) = open(file);
-        let read = |input| self.options().read_operations(file, input).map_err(|error| error.to_string());
-        let checked = input.and_then(read).and_then(|imported| self.checked(workload, file, test, imported));
-        let result = checked.unwrap_or_else(|error| FileResult::unreadable(file, Level::Linearizable, error));
-        FileResult { level: workload.to_string(), ..result }
-    }
-
-    fn checked(
+    /// Checks a history against a workload.
+    pub(super) fn workload(
         &self,
         workload: Workload,
-        file: &str,
+        source: Source<'_>,
         test: &Test,
-        imported: Imported<Recorded>,
-    ) -> Result<FileResult, String> {
+    ) -> Result<FileResult, CheckError> {
+        let file = source.name();
+        let mut imported = self.options().read_operations(file, source.open()?)?;
+        let lines = Vec::from_iter(imported.history.operations.iter().map(|operation| operation.line));
+        source.hide_lines(imported.history.operations.iter_mut().map(|operation| &mut operation.line));
         let history = &imported.history.operations;
         if history.is_empty() {
-            return Err(format!(
-                "{file}: expected operations; there is none in it, so there is nothing to check"
-            ));
+            return Err(CheckError::Empty("expected operations; there is none in it".to_owned()));
         }
-        let malformed = |error: Malformed| format!("{file}:{}: {error}", history[error.operation].line);
+        let malformed =
+            |error: Malformed| CheckError::Invalid { line: lines[error.operation], why: error.to_string() };
         let mut settings = self.settings(test)?;
         (settings.clients, settings.timed) = (imported.clients.clone(), imported.history.timed);
         if self.initial == Some(Initial::FirstRead) {
@@ -153,17 +138,18 @@ impl Check {
         }
         result.remarks.extend(report.remarks.into_iter().chain(imported.remarks.iter().cloned()));
         result.format = Some(imported.history.format.to_string());
-        if self.html.is_some() {
+        if self.wants_page {
             result.page =
                 Some(self.page(Level::Linearizable, &result, settings.timed, &page::of_workload(&imported)));
         }
         Ok(result)
     }
 
-    fn settings(&self, test: &Test) -> Result<Settings, String> {
+    pub(super) fn settings(&self, test: &Test) -> Result<Settings, CheckError> {
         let mut settings = Settings::default();
         (settings.allowed, settings.forbidden) = (self.rules.allow.clone(), self.rules.forbid.clone());
         settings.total = self.rules.total.or(test.total).unwrap_or(0).into();
+        settings.level = self.level().isolation().unwrap_or(settings.level);
         settings.accounts.clone_from(&test.accounts);
         match &self.initial {
             Some(Initial::Keys(balances)) => {
@@ -171,14 +157,15 @@ impl Check {
                     if let Value::Number(balance) = balance { Some(i128::from(*balance)) } else { None }
                 };
                 let total: Option<i128> = balances.values().map(number).sum();
-                settings.total = total.ok_or("expected whole numbers as the balances of --initial")?;
+                settings.total = total.ok_or_else(|| {
+                    CheckError::Initial("expected whole numbers as the balances of --initial".to_owned())
+                })?;
                 settings.accounts.extend(balances.keys().cloned());
             }
             Some(Initial::Every(_)) => {
-                return Err(
-                    "expected account=balance,… or first-read after --initial; --total takes the sum"
-                        .to_owned(),
-                );
+                let expected =
+                    "expected account=balance,… or first-read after --initial; --total takes the sum";
+                return Err(CheckError::Initial(expected.to_owned()));
             }
             Some(Initial::FirstRead) | None => {}
         }
@@ -186,7 +173,12 @@ impl Check {
     }
 }
 
-fn result(workload: Workload, file: &str, report: &Report, history: &[workloads::Operation]) -> FileResult {
+pub(super) fn result(
+    workload: Workload,
+    file: &str,
+    report: &Report,
+    history: &[workloads::Operation],
+) -> FileResult {
     let (violations, allowed): (Vec<&Anomaly>, Vec<&Anomaly>) =
         report.anomalies.iter().partition(|anomaly| anomaly.is_violation);
     let lines =
@@ -211,12 +203,15 @@ fn result(workload: Workload, file: &str, report: &Report, history: &[workloads:
     let unknown = history.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
     let counts: String = report.counts.iter().map(|(name, count)| format!(", {name}: {count}")).collect();
     let contradiction = violations.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone());
+    let phenomenon = report.phenomena.first().copied().map(AnomalyClass::Isolation);
     FileResult {
         adjective: "valid",
         operations: history.len(),
         unknown_outcomes: unknown,
         remark: format!("{}{counts}", count("operation", history.len(), unknown)),
         remarks: allowed.iter().map(|anomaly| format!("allowed, {}", in_words(anomaly))).collect(),
+        allowed: allowed.into_iter().cloned().collect(),
+        class: phenomenon.or(violations.first().map(|anomaly| AnomalyClass::Workload(anomaly.kind))),
         lines: lines(&contradiction),
         contradiction,
         focus: report.anomalies.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),

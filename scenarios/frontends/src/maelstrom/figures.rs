@@ -48,8 +48,10 @@ impl Figures {
     pub(super) fn of(journal: &Journal, workload: Workload) -> Figures {
         let history = &journal.history.operations;
         let mut operations: BTreeMap<String, Outcomes> = BTreeMap::new();
-        // A client's own crash says nothing about the nodes.
-        for operation in history.iter().filter(|operation| operation.f != "crash") {
+        // A client's own crash says nothing about the nodes, and reads that Maelstrom does not make
+        // must not change the availability.
+        let is_extra = |operation: &&Operation| operation.is_final && workload.has_extra_final_reads();
+        for operation in history.iter().filter(|operation| operation.f != "crash" && !is_extra(operation)) {
             let outcomes = operations.entry(operation.f.clone()).or_default();
             match operation.outcome {
                 Outcome::Ok { .. } => outcomes.ok += 1,
@@ -60,7 +62,8 @@ impl Figures {
         let ok: u64 = operations.values().map(|outcomes| outcomes.ok).sum();
         let count: u64 =
             operations.values().map(|outcomes| outcomes.ok + outcomes.failed + outcomes.unknown).sum();
-        let per_operation = |number: u64| (count > 0).then(|| number as f64 / count as f64);
+        let performed = count + history.iter().filter(is_extra).count() as u64;
+        let per_operation = |number: u64| (performed > 0).then(|| number as f64 / performed as f64);
         let (clients, servers) = (journal.clients, journal.servers);
         let all = Counts { sent: clients.sent + servers.sent, received: clients.received + servers.received };
         let messages = [("all", all), ("clients", clients), ("servers", servers)]
@@ -69,7 +72,7 @@ impl Figures {
             history.iter().filter_map(|operation| Some(succeeded_at(operation)? - operation.call));
         Figures {
             operations,
-            availability: per_operation(ok).unwrap_or(1.0),
+            availability: if count == 0 { 1.0 } else { ok as f64 / count as f64 },
             latency_ms: Quantiles::of(latencies.collect()),
             stable_latency_ms: workload.is_set().then(|| stable_latencies(history)).and_then(Quantiles::of),
             messages: messages.into(),

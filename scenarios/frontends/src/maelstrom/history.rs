@@ -5,11 +5,15 @@ use stormglass_checker::ClientNames;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 
+use crate::check::edn;
+
 #[derive(Default)]
 pub(super) struct History {
     pub(super) operations: Vec<Operation>,
     /// The client that runs each process. After an unknown outcome a client continues as a new process.
     pub(super) names: ClientNames,
+    /// The number of final reads at which a client has given up.
+    pub(super) abandoned_reads: usize,
     events: Vec<Event>,
     /// The latest time, in nanoseconds. Each event has its own, because the checker takes equal times as concurrent.
     latest: u64,
@@ -43,6 +47,10 @@ impl History {
 
     pub(super) fn nemesis(&mut self, at: u64, f: String, what: String) {
         self.events.push(Event::Nemesis { at, f, what });
+    }
+
+    pub(super) fn latest_of(&self, process: u64) -> Option<&Operation> {
+        self.operations.iter().rfind(|operation| operation.client == process)
     }
 
     /// Returns the reason why the last operation with this name did not succeed.
@@ -81,23 +89,15 @@ impl History {
     }
 }
 
+/// Returns whether a read has shown the state of its node. The error that a key is missing does.
+pub(super) fn is_answered(read: &Operation) -> bool {
+    read.answer().is_some() || read.found_no_key()
+}
+
 fn fields(operation: &Operation, kind: &str, value: &Value) -> String {
     let value = operation.key.as_ref().map_or_else(|| value.to_string(), |key| format!("[{key} {value}]"));
     let last = if operation.is_final { ", :final? true" } else { "" };
     format!(":type :{kind}, :process {}, :f :{}, :value {value}{last}", operation.client, operation.f)
-}
-
-pub(super) fn edn(json: &Json) -> Value {
-    match json {
-        Json::Null => Value::Nil,
-        Json::Bool(value) => Value::Bool(*value),
-        Json::Number(number) => number.as_i64().map_or_else(|| Value::Number(number.to_string()), Value::Int),
-        Json::String(text) => Value::Text(text.clone()),
-        Json::Array(items) => Value::List(items.iter().map(edn).collect()),
-        Json::Object(fields) => {
-            Value::Map(fields.iter().map(|(key, value)| (Value::Text(key.clone()), edn(value))).collect())
-        }
-    }
 }
 
 /// Converts a list of micro-operations, each of which begins with its name.

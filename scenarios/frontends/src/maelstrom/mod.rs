@@ -23,3 +23,4 @@ mod topology;
 mod workload;
 
 pub(crate) use command::Maelstrom;
+pub(crate) use workload::has_workload;

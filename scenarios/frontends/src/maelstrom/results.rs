@@ -4,18 +4,22 @@ use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 
+use clap::ValueEnum;
 use serde_json::json;
-use stormglass_checker::workloads::{self, Kind, Operation, Outcome};
+use stormglass_checker::transactions::Phenomenon;
+use stormglass_checker::workloads::{Kind, Operation, Outcome};
 use stormglass_harness::internal::{print_note, printable};
 use stormglass_harness::{Verdict, Violation};
 
 use super::client::Client;
 use super::figures::{Figures, Outcomes};
+use super::history::is_answered;
 use super::journal::{ANSWERS, Journal, UNDECIDED};
 use super::message::quoted;
 use super::settings::Settings;
 use super::store::Store;
 use super::workload::Workload;
+use crate::check::{AnomalyClass, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, Report};
 
 const STRICT: &str = " (--strict fails on this)";
 
@@ -43,16 +47,13 @@ impl Ending {
             let verdict = if breach.oracle == UNDECIDED { Verdict::Undecided } else { Verdict::Safety };
             return Some((verdict, breach.clone()));
         }
-        if settings.rate == 0.0 && !settings.workload.has_final_reads() {
+        if settings.rate == 0.0 && !settings.has_final_reads() {
             // No operations were asked for: the test is that the nodes run and print only messages.
             return None;
         }
         if !journal.is_complete {
             // Without its end a history shows neither what is lost nor what is unanswered.
-            let is_checked = !settings.workload.has_final_reads();
-            return is_checked
-                .then(|| workload(journal, settings, tolerated))?
-                .filter(|(verdict, _)| *verdict == Verdict::Safety);
+            return workload(journal, settings, tolerated).filter(|(verdict, _)| *verdict == Verdict::Safety);
         }
         let figures = Figures::of(journal, settings.workload);
         let found = [
@@ -126,10 +127,10 @@ fn availability(figures: &Figures, settings: &Settings) -> Found {
 
 /// Maelstrom checks only the final reads that succeeded, so a node passes by not answering.
 fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
-    let reads =
-        journal.history.operations.iter().filter(|operation| operation.is_final && operation.f == "read");
-    let unanswered = reads.clone().filter(|read| read.answer().is_none()).count();
-    let witness = format!("{unanswered} of {} final reads did not succeed", reads.count());
+    let unanswered = journal.history.abandoned_reads;
+    let answered =
+        journal.history.operations.iter().filter(|read| read.is_final && is_answered(read)).count();
+    let witness = format!("{unanswered} of {} final reads did not succeed", answered + unanswered);
     if unanswered > 0 && settings.strict {
         return Some((Verdict::Liveness, Violation::new("claim", "every final read succeeds", witness)));
     }
@@ -142,22 +143,34 @@ fn workload(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>)
         journal.is_complete || settings.workload != Workload::Echo || operation.outcome != Outcome::Unknown
     };
     let history: Vec<Operation> = journal.history.operations.iter().filter(has_ended).cloned().collect();
-    let mut rules = workloads::Settings::default();
-    rules.clients = journal.history.names.clone();
-    if settings.strict {
-        rules
-            .forbidden
-            .extend(settings.workload.checked_as().allows().iter().filter(|kind| is_wrong(**kind)));
-    }
-    let name = settings.workload.name();
-    if !settings.workload.has_transactions() {
-        return check(&history, settings, &rules, &format!("the history satisfies {name}"), tolerated);
-    }
-    let at_level = |level: &String| {
-        rules.level = level.parse().ok()?;
-        check(&history, settings, &rules, &format!("the transactions are {level}"), tolerated)
+    let workload = settings.workload.checked_as();
+    let forbidden = workload.allows().iter().copied().filter(|kind| settings.strict && is_wrong(*kind));
+    let levels = match settings.workload.has_transactions() {
+        true => settings
+            .consistency_models
+            .iter()
+            .map(|name| Some(Level::from_str(name, false).expect("the flag was validated")))
+            .collect(),
+        false => vec![None],
     };
-    settings.consistency_models.iter().filter_map(at_level).max_by_key(|(verdict, _)| *verdict)
+    let at_level = |level| {
+        let check = CheckSpec::of_workload(workload, level, forbidden.clone().collect());
+        if check.needs_complete_history() && !journal.is_complete {
+            return None;
+        }
+        let mut report = match check.check_operations(&history, &journal.history.names) {
+            Ok(report) => report,
+            Err(error) => {
+                return Some((Verdict::Safety, Violation::new("claim", ANSWERS, error.to_string())));
+            }
+        };
+        if journal.is_complete {
+            let replicas = if settings.strict { Replicas::MustAgree } else { Replicas::MayLag };
+            check.read_back(&mut report, &history, &journal.history.names, replicas);
+        }
+        objection(report, settings.workload, level, tolerated)
+    };
+    levels.into_iter().filter_map(at_level).max_by_key(|(verdict, _)| *verdict)
 }
 
 /// Returns whether `--strict` forbids an anomaly. Any eventually consistent system has stale reads.
@@ -165,49 +178,38 @@ fn is_wrong(kind: Kind) -> bool {
     kind != Kind::Stale
 }
 
-fn check(
-    history: &[Operation],
-    settings: &Settings,
-    rules: &workloads::Settings,
-    claim: &str,
-    tolerated: &mut Vec<String>,
-) -> Found {
-    let report = match workloads::check(settings.workload.checked_as(), history, rules) {
-        Ok(report) => report,
-        Err(malformed) => {
-            let witness = format!("{}: {malformed}", history[malformed.operation]);
-            return Some((Verdict::Safety, Violation::new("claim", ANSWERS, witness)));
-        }
-    };
-    for anomaly in report.anomalies.iter().filter(|anomaly| !anomaly.is_violation && is_wrong(anomaly.kind)) {
-        tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.values.len(), anomaly.kind, anomaly.sentence));
+/// Returns what a report has against the history, and adds the rest to `tolerated`.
+fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated: &mut Vec<String>) -> Found {
+    for anomaly in report.allowed.iter().filter(|anomaly| is_wrong(anomaly.kind)) {
+        tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));
     }
-    let (verdict, mut lines) = match report.verdict {
-        workloads::Verdict::Holds => {
+    let name = level.map_or_else(|| workload.name().to_owned(), Level::name);
+    let claim = match level {
+        Some(_) => format!("the transactions are {name}"),
+        None => format!("the history satisfies {name}"),
+    };
+    let (verdict, mut violation) = match report.conclusion {
+        Conclusion::NoViolation => {
             tolerated.extend(report.remarks);
             return None;
         }
-        workloads::Verdict::Undecided(why) => (Verdict::Undecided, vec![why]),
-        workloads::Verdict::Violated => {
-            let violations = report.anomalies.iter().filter(|anomaly| anomaly.is_violation);
-            (
-                Verdict::Safety,
-                violations.map(|anomaly| format!("{}: {}", anomaly.kind, anomaly.sentence)).collect(),
-            )
+        Conclusion::Undecided { why } => (Verdict::Undecided, Violation::new(UNDECIDED, claim, why)),
+        Conclusion::Violated { class, explanation } => {
+            let (claim, headline) = match class {
+                AnomalyClass::ReadBack(_) => {
+                    (READ_BACK_CLAIM.to_owned(), "final reads lack acknowledged writes".to_owned())
+                }
+                _ => (claim, format!("the history violates {name}")),
+            };
+            let hint = match (workload, class) {
+                (Workload::TxnRwRegister, AnomalyClass::Isolation(Phenomenon::GarbageRead)) => {
+                    "\na missing key must read as null; if your nodes answer 0 on purpose, add --initial 0"
+                }
+                _ => "",
+            };
+            (Verdict::Safety, Violation::new("claim", claim, format!("{headline}\n{explanation}{hint}")))
         }
     };
-    if settings.workload == Workload::TxnRwRegister && lines.iter().any(|line| line.contains("garbage-read"))
-    {
-        lines.push(
-            "a missing key must read as null; if your nodes answer 0 on purpose, add --initial 0".into(),
-        );
-    }
-    if verdict == Verdict::Safety {
-        let broken =
-            if settings.workload.has_transactions() { rules.level.name() } else { settings.workload.name() };
-        lines.insert(0, format!("the history violates {broken}"));
-    }
-    lines.extend(report.remarks);
-    let oracle = if verdict == Verdict::Undecided { UNDECIDED } else { "claim" };
-    Some((verdict, Violation::new(oracle, claim, lines.join("\n"))))
+    violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
+    Some((verdict, violation))
 }

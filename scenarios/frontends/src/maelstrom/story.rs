@@ -22,6 +22,7 @@ use super::settings::Settings;
 use super::store::Store;
 use super::workload::{Worker, Workload, generator};
 use super::{nemesis, results, services};
+use crate::generator::Generator;
 
 /// The time in which a node must answer `init` and `topology`.
 const SETUP: Duration = Duration::from_secs(10);
@@ -83,13 +84,15 @@ impl Test {
         join_all(self.nodes.iter().map(|node| self.initialize(node))).await;
         join_all(self.nodes.iter().map(|node| self.offer_topology(node))).await;
         let end = world.now() + self.settings.time_limit;
-        join(self.operations(end), nemesis::run(self, end)).await;
-        if self.settings.workload.has_final_reads() {
+        let generator = Rc::new(RefCell::new(generator(&self.settings)));
+        join(self.operations(&generator, end), nemesis::run(self, end)).await;
+        if self.settings.has_final_reads() {
             world.note("the nodes recover");
             sleep(RECOVERY).await;
             let read = |worker: &Rc<Worker>| {
                 let reader = worker.clone();
-                world.spawn_on(worker.client.node, async move { reader.read_finally().await })
+                let reads = generator.borrow().final_reads(self.settings.max_txn_length as usize);
+                world.spawn_on(worker.client.node, async move { reader.read_finally(reads).await })
             };
             join_all(self.workers.iter().map(read)).await;
         }
@@ -131,10 +134,9 @@ impl Test {
     }
 
     /// Begins operations at random intervals until the world's time is `end`, each at a client that is free. Then waits for them.
-    async fn operations(&self, end: Duration) {
+    async fn operations(&self, generator: &Rc<RefCell<Generator>>, end: Duration) {
         let (world, rate) = (self.stage.world(), self.settings.rate);
         let (stream, left) = (world.stream("workload"), || end.saturating_sub(world.now()));
-        let generator = Rc::new(RefCell::new(generator(&self.settings)));
         let free = Rc::new(RefCell::new((0..self.workers.len()).collect::<Vec<usize>>()));
         let freed = Rc::new(Notify::new());
         // One draw for the whole run: what `shrink` can change are the operations that take place.

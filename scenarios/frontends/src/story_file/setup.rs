@@ -14,7 +14,7 @@ use super::member::{Member, value};
 use super::operations::Generator;
 use super::placeholders::Host;
 use super::schema::{self, File, Group, Mistake, forbid};
-use crate::check::StoryCheck;
+use crate::check::{CheckSpec, CheckTable, Spelling};
 
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;
@@ -37,7 +37,7 @@ pub(super) struct Setup {
     pub(super) seeds_per_start: Option<u64>,
     pub(super) date: Option<Duration>,
     pub(super) is_strict: bool,
-    pub(super) check: Option<StoryCheck>,
+    pub(super) check: Option<CheckSpec>,
     /// The time in which a connected majority must acknowledge a write.
     pub(super) progress: Option<Duration>,
 }
@@ -129,7 +129,7 @@ pub(super) fn text_of(value: &toml::Value) -> String {
 }
 
 /// Reads `[check]`, whose keys are the options of `stormglass check`.
-fn check(file: &File, folder: &Path) -> Result<Option<StoryCheck>, Mistake> {
+fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
     let adapter = file.client.iter().find_map(|client| client.adapter.as_ref());
     let Some(table) = &file.check else {
         return forbid(
@@ -139,20 +139,19 @@ fn check(file: &File, folder: &Path) -> Result<Option<StoryCheck>, Mistake> {
         .map(|()| None);
     };
     forbid(table.get_ref().get("model-program").filter(|_| recording::is_of_bundle()), NOT_IN_BUNDLE)?;
-    let mut options = Vec::new();
+    let mut options = CheckTable::new(folder);
     for (key, given) in table.get_ref().iter().filter(|(key, _)| *key != PROGRESS) {
-        if !StoryCheck::KEYS.contains(&key.as_str()) {
+        if !CheckTable::KEYS.contains(&key.as_str()) {
             return Err(Mistake::at(
                 given,
-                schema::unknown_name("key", key, &[&StoryCheck::KEYS[..], &[PROGRESS]].concat()),
+                schema::unknown_name("key", key, &[&CheckTable::KEYS[..], &[PROGRESS]].concat()),
             ));
         }
-        options.extend(
-            StoryCheck::option(key, &text_of(given.get_ref()), folder)
-                .map_err(|why| Mistake::at(given, why))?,
-        );
+        options.set(key, &text_of(given.get_ref())).map_err(|why| Mistake::at(given, why))?;
     }
-    let check = StoryCheck::new(&options).map_err(|why| Mistake::at(table, format!("[check]: {why}")))?;
+    let check = options
+        .finish()
+        .map_err(|error| Mistake::at(table, format!("[check]: {}", error.message(Spelling::Keys))))?;
     if file.client.is_empty() {
         return Err(Mistake::at(table, "[check] needs a [[client]] that prints its operations"));
     }

@@ -130,9 +130,9 @@ fn nothing() {
     }
     let failed =
         "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :fail, :f :write, :value 1}";
-    check(failed, "--model register").code(0).stdout("h  linearizable  (no operation took place)");
+    check(failed, "--model register").code(64).stderr("nothing to check");
     let log = "0\t:invoke\t:write\t1\n0\t:fail\t:write\t1\n";
-    check(log, "--model register").code(0).stdout("no operation took place");
+    check(log, "--model register").code(64).stderr("nothing to check");
     check("prose\n", "--model register --format log").code(64).stderr("h: expected the events of operations");
 }
 

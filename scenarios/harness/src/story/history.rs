@@ -12,7 +12,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use stormglass_checker::{self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict};
+use stormglass_checker::{self as checker, Budget, Model, Operation, Verdict as HistoryVerdict, lost_writes};
 use stormglass_sim::{World, guard, trace};
 
 use crate::outcome::{Verdict, Violation};
@@ -208,27 +208,6 @@ pub fn linearizable<M: Model>(
     history: &[Operation<M::Input, M::Output>],
 ) -> Option<(Verdict, Violation)> {
     violation(checker::check(model, history, Budget::default()))
-}
-
-/// Counts the elements that a set or list had acknowledged before a wrong read began, and that no read has from then on.
-fn lost_writes<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], culprit: usize) -> usize {
-    let read = &history[culprit];
-    if !matches!(model.role(&read.input, read.output()), Role::Members(_) | Role::Elements(_)) {
-        return 0;
-    }
-    let (mut acknowledged, mut accounted) = (BTreeSet::new(), BTreeSet::new());
-    for operation in history.iter().filter(|other| model.key(&other.input) == model.key(&read.input)) {
-        match (model.role(&operation.input, operation.output()), operation.precedes(read)) {
-            (Role::Add(element) | Role::AppendElement(element), true) => _ = acknowledged.insert(element),
-            (Role::Remove(element), _) | (Role::Contains(element, true), false) => {
-                _ = accounted.insert(element)
-            }
-            (Role::Members(seen), false) => accounted.extend(seen.iter().map(|element| element.as_str())),
-            (Role::Elements(seen), false) => accounted.extend(seen.iter().map(|element| element.as_str())),
-            _ => {}
-        }
-    }
-    acknowledged.difference(&accounted).count()
 }
 
 /// Converts the checker's verdict on a history.

@@ -20,49 +20,28 @@ use super::any_model::{AnyModel, Input, Output};
 use super::level::Level;
 use super::objects::File;
 use super::result::FileResult;
-use super::{Check, CommandError, open};
+use super::{CheckError, CheckSpec, Source, SpecError};
 
-impl Check {
+impl CheckSpec {
     /// Checks that the arguments go with a program, if one is given.
-    pub(super) fn suits_program(&self) -> Result<(), CommandError> {
+    pub(super) fn suits_program(&self) -> Result<(), SpecError> {
         let has_level = !matches!(self.level, None | Some(Level::Linearizable | Level::Sequential));
         let has_other =
             self.follow || self.initial.is_some() || self.failed_cas == super::FailedCas::Compared;
         if self.subject.model_program.is_some() && (has_level || has_other) {
-            return Err(CommandError::usage(
-                "--model-program checks the levels linearizable and sequential, from the state that the program gives; \
-                 leave out --initial, --follow and --failed-cas",
-            ));
+            return Err(SpecError::OptionsOfProgram);
         }
         Ok(())
     }
 
     /// Checks a file against the model that a shell command is.
-    pub(super) fn program(
-        &self,
-        command: &str,
-        level: Level,
-        file: &str,
-    ) -> Result<FileResult, CommandError> {
-        let (file, input) = open(file);
-        let read = |input| self.options().read_operations(file, input).map_err(|error| error.to_string());
-        let imported = match input.and_then(read) {
-            Ok(imported) => imported,
-            Err(error) => return Ok(FileResult::unreadable(file, level, error)),
-        };
-        let failed =
-            |error| Ok(FileResult::unreadable(file, level, format!("{file}: the model program {error}")));
-        let program = match Program::start(command, self.model_timeout) {
-            Ok(program) => program,
-            Err(error) => return failed(error),
-        };
-        let history = match calls(&program, imported) {
-            Ok(history) => history,
-            Err(error) => return failed(error),
-        };
-        let result = self.imported(level, file, history, AnyModel::Program(program.clone()))?;
+    pub(super) fn program(&self, command: &str, source: Source<'_>) -> Result<FileResult, CheckError> {
+        let imported = self.options().read_operations(source.name(), source.open()?)?;
+        let program = Program::start(command, self.model_timeout).map_err(CheckError::Program)?;
+        let history = calls(&program, imported).map_err(CheckError::Program)?;
+        let result = self.imported(source, history, AnyModel::Program(program.clone()));
         // After a failure, every step was taken for illegal, so the result means nothing.
-        program.failure().map_or(Ok(result), failed)
+        program.failure().map_or(result, |why| Err(CheckError::Program(why)))
     }
 }
 

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::workloads;
 
 use super::settings::Settings;
+use crate::check::BuiltIn;
 use crate::generator::{Generator, Mix, Op, Shape};
+use crate::workloads::Generated;
 pub(super) use worker::Worker;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -46,9 +48,13 @@ impl Workload {
         self.checked_as().name()
     }
 
-    /// Returns whether each client reads once more after the faults have ended.
-    pub(super) fn has_final_reads(self) -> bool {
-        self.is_set() || matches!(self, Workload::GCounter | Workload::PnCounter | Workload::Kafka)
+    fn mix(self) -> Mix {
+        Generated::of(BuiltIn::Workload(self.checked_as())).expect("each workload has a record").mix
+    }
+
+    /// Returns whether its final reads are an addition of Stormglass, which Maelstrom does not make.
+    pub(super) fn has_extra_final_reads(self) -> bool {
+        self == Workload::LinKv || self.has_transactions()
     }
 
     pub(super) fn is_set(self) -> bool {
@@ -60,23 +66,23 @@ impl Workload {
     }
 }
 
+impl Settings {
+    /// Returns whether the clients read everything once more after the faults have ended.
+    pub(super) fn has_final_reads(&self) -> bool {
+        self.workload.mix().has_state() && (self.rate > 0.0 || !self.workload.has_extra_final_reads())
+    }
+}
+
+/// Returns whether Maelstrom has a workload for this checker.
+pub(crate) fn has_workload(checker: BuiltIn) -> bool {
+    Workload::value_variants().iter().any(|workload| checker == BuiltIn::Workload(workload.checked_as()))
+}
+
 /// Creates the generator of a test.
 pub(super) fn generator(settings: &Settings) -> Generator {
-    let mix = match settings.workload {
-        Workload::Broadcast => Mix::Broadcast,
-        Workload::Echo => Mix::Echo,
-        Workload::GCounter => Mix::GCounter,
-        Workload::GSet => Mix::Set,
-        Workload::Kafka => Mix::Kafka,
-        Workload::LinKv => Mix::Registers,
-        Workload::PnCounter => Mix::PnCounter,
-        Workload::TxnListAppend => Mix::ListAppend,
-        Workload::TxnRwRegister => Mix::RwRegister,
-        Workload::UniqueIds => Mix::UniqueIds,
-    };
     let Settings { clients, key_count, max_txn_length, max_writes_per_key, .. } = *settings;
     Generator::new(Shape {
-        mix,
+        mix: settings.workload.mix(),
         nodes: settings.nodes.len(),
         clients,
         key_count,

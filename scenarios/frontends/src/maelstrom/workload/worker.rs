@@ -8,14 +8,20 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
+use stormglass_sim::time::sleep;
 
 use super::{Op, Workload};
+use crate::check::edn;
 use crate::maelstrom::client::{Client, Failure, Field};
-use crate::maelstrom::history::{edn, micro_operations};
+use crate::maelstrom::history::{is_answered, micro_operations};
 use crate::maelstrom::message::Message;
 use crate::maelstrom::settings::Settings;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How often the final read of a key is tried, and the pause between two attempts.
+const FINAL_ATTEMPTS: u32 = 5;
+const RETRY: Duration = Duration::from_secs(1);
 
 pub(in crate::maelstrom) struct Worker {
     pub(in crate::maelstrom) client: Client,
@@ -50,7 +56,8 @@ impl Worker {
         let history = &mut journal.borrow_mut().history;
         let at = history.time(world.now());
         let error = result.as_ref().err().map(Failure::text);
-        let only_reads = matches!(op, Op::Read | Op::Get { .. } | Op::Assign(_));
+        let only_reads =
+            matches!(op, Op::Read | Op::Get { .. } | Op::Assign(_)) || is_final && matches!(op, Op::Txn(_));
         let outcome = match result {
             Ok(answer) => Outcome::Ok { at, answer: answer.unwrap_or(operation.value) },
             Err(failure) if failure.is_definite() || only_reads => Outcome::Failed { at },
@@ -72,11 +79,30 @@ impl Worker {
         is_known
     }
 
-    /// Reads once more, after the faults have ended.
-    pub(in crate::maelstrom) async fn read_finally(&self) {
-        match self.settings.workload {
-            Workload::Kafka => self.poll_everything().await,
-            _ => _ = self.perform(Op::Read, true).await,
+    /// Makes the final reads, after the faults have ended.
+    pub(in crate::maelstrom) async fn read_finally(&self, reads: Vec<Op>) {
+        let workload = self.settings.workload;
+        if workload == Workload::Kafka {
+            return self.poll_everything().await;
+        }
+        // There may be many keys, so only the first client of each node reads them.
+        if workload.has_extra_final_reads() && self.client.number > self.settings.nodes.len() as u64 {
+            return;
+        }
+        let journal = &self.client.network.journal;
+        for read in reads {
+            for attempt in 1.. {
+                self.perform(read.clone(), true).await;
+                if journal.borrow().history.latest_of(self.process.get()).is_some_and(is_answered) {
+                    break;
+                }
+                if attempt == FINAL_ATTEMPTS || !workload.has_extra_final_reads() {
+                    journal.borrow_mut().history.abandoned_reads += 1;
+                    return;
+                }
+                // Clients whose transactions have conflicted try again at different times.
+                sleep(RETRY + RETRY / 10 * (self.client.number % 10) as u32).await;
+            }
         }
     }
 
@@ -120,6 +146,7 @@ impl Worker {
             }
             Op::Txn(steps) => self.transaction(steps).await.map(Some),
             Op::Send { key, message } => self.send(key, *message).await.map(Some),
+            Op::Transfer { .. } => unreachable!("Maelstrom has no bank"),
             Op::Poll => self.poll().await.map(Some),
             Op::Assign(keys) => self.assign(keys).await.map(|()| None),
             Op::Crash => Err(Failure::Error { code: 13, text: "the client has crashed".into() }),
@@ -180,6 +207,7 @@ fn call_of(op: &Op, process: u64) -> Operation {
         Op::Cas { key, from, to } => keyed("cas", key, json!([from, to])),
         Op::Txn(txn) => steps("txn", txn),
         Op::Send { key, message } => steps("send", &json!([["send", key, message]])),
+        Op::Transfer { .. } => unreachable!("Maelstrom has no bank"),
         Op::Poll => steps("poll", &json!([["poll"]])),
         Op::Assign(keys) => plain("assign", json!(keys)),
         Op::Crash => plain("crash", Json::Null),

@@ -85,7 +85,7 @@ fn role(fields: &Fields, usual: Role) -> Result<Role, String> {
 }
 
 /// Returns whether a field is missing or has the zero value of its type, as Go prints a field that is not set.
-fn is_empty(field: Option<&Value>) -> bool {
+pub(super) fn is_empty(field: Option<&Value>) -> bool {
     field.is_none_or(|value| match value {
         Value::Null => true,
         Value::Bool(flag) => !flag,
@@ -120,7 +120,7 @@ pub(super) fn name_of(fields: &Fields) -> String {
     fields.get("op").and_then(Value::as_str).unwrap_or_default().to_lowercase()
 }
 
-fn is_read(fields: &Fields) -> bool {
+pub(super) fn is_read(fields: &Fields) -> bool {
     ["get", "read", "dequeue", "pop", "drain", "generate"].contains(&&*name_of(fields))
 }
 
@@ -153,39 +153,4 @@ pub(super) fn without_answer(fields: &Fields) -> Fields {
     let mut asked = fields.clone();
     asked.retain(|name, _| !["output", "ok", "result"].contains(&name.as_str()));
     asked
-}
-
-/// Returns for each step of a transaction whether it reads.
-fn steps(fields: &Fields) -> Option<impl Iterator<Item = bool>> {
-    Some(fields.get("txn")?.as_array()?.iter().map(|step| matches!(step[0].as_str(), Some("r" | "read"))))
-}
-
-/// Returns whether the answer to an operation depends on the state, so that it can be wrong.
-pub(super) fn observes(fields: &Fields) -> bool {
-    const BLIND: [&str; 13] = [
-        "put",
-        "write",
-        "set",
-        "add",
-        "append",
-        "inc",
-        "delete",
-        "remove",
-        "enqueue",
-        "push",
-        "broadcast",
-        "deposit",
-        "transfer",
-    ];
-    let has_answer = !is_empty(fields.get("output"))
-        || fields.contains_key("version")
-        || fields.get("ok") == Some(&false.into());
-    steps(fields)
-        .map_or(has_answer || !BLIND.contains(&&*name_of(fields)), |mut steps| steps.any(|reads| reads))
-}
-
-/// Returns whether an operation may change the state.
-pub(super) fn changes(fields: &Fields) -> bool {
-    let only_reads = ["get", "read", "contains", "poll"].contains(&&*name_of(fields));
-    steps(fields).map_or(!only_reads, |mut steps| steps.any(|reads| !reads))
 }

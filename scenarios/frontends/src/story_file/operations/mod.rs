@@ -11,12 +11,12 @@
 //! answer has an unknown outcome. A client may also print only the answers, each with its operation, which then counts as
 //! called at the client's previous line.
 
+mod ending;
 mod generator;
 mod line;
-mod objects;
 mod recorded;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -25,36 +25,34 @@ use serde_json::Value;
 use stormglass_harness::internal::printable;
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
+use stormglass_sim::guard;
 use stormglass_sim::process::{Program, Stream};
 
 pub(super) use generator::Generator;
 pub(super) use line::{Fields, Line, Role, object_of};
-use line::{as_checked, changes, name_of, observes};
+use line::{as_checked, name_of};
+use recorded::Recorded;
 
-use crate::check::StoryCheck;
+use crate::check::{CheckSpec, Ledger, Replicas, changes, is_refusal, observes};
 use crate::output::shown;
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
 
-/// Where operations go to be checked.
-trait Sink {
-    /// Returns the present time of the history.
-    fn timestamp(&mut self) -> u64;
-    /// Records a call that is made now, or was made `since` an earlier time. Returns its number.
-    fn call(&mut self, client: &str, fields: &Fields, since: Option<u64>) -> Result<usize, String>;
-    /// Records an answer. The fields are those of the whole operation.
-    fn answer(&mut self, client: &str, call: usize, fields: &Fields) -> Result<(), String>;
-    /// Records that a call has certainly had no effect.
-    fn fail(&mut self, client: &str, call: usize);
-}
+/// The longest time for which adapters repeat final reads that lack acknowledged writes.
+const CATCH_UP: Duration = Duration::from_secs(30);
 
 /// The history of a run. It is checked when the run is over.
 pub(super) struct Log {
     stage: Stage,
-    sink: RefCell<Box<dyn Sink>>,
+    history: Rc<RefCell<Recorded>>,
     clients: RefCell<BTreeMap<String, Client>>,
     pub(super) answers: RefCell<Answers>,
+    /// The writes before the final reads of the adapters, and when the first of these reads lacked one.
+    ledger: OnceCell<Option<Ledger>>,
+    behind_since: OnceCell<Duration>,
+    /// The replicas must agree once the adapters have waited for that.
+    replicas: Rc<Cell<Replicas>>,
 }
 
 /// What the answers so far could show.
@@ -89,17 +87,46 @@ pub(super) struct Open {
 
 impl Log {
     /// Creates the history. `is_complete` tells in the end whether all clients have finished.
-    pub(super) fn new(stage: &Stage, check: &'static StoryCheck, is_complete: Rc<Cell<bool>>) -> Log {
-        let sink = check
-            .linearizable_model()
-            .map(|model| objects::create(stage, model))
-            .unwrap_or_else(|| recorded::create(stage, check, is_complete));
+    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, is_complete: Rc<Cell<bool>>) -> Log {
+        let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check)));
+        let replicas = Rc::new(Cell::new(Replicas::MayLag));
+        stage.check_at_end({
+            let (stage, history, replicas) = (stage.clone(), history.clone(), replicas.clone());
+            move || {
+                guard::suspend(|| ending::check(&stage, &history.borrow(), is_complete.get(), replicas.get()))
+            }
+        });
+        stage.describe_wait({
+            let history = history.clone();
+            move |client| history.borrow().describe_wait(client)
+        });
         Log {
             stage: stage.clone(),
-            sink: sink.into(),
+            history,
             clients: RefCell::default(),
             answers: RefCell::default(),
+            ledger: OnceCell::new(),
+            behind_since: OnceCell::new(),
+            replicas,
         }
+    }
+
+    /// Returns whether an adapter should repeat the final read that it has just made, because the answer
+    /// lacks acknowledged writes and the check lets replicas lag. They get at most half of `deadline`.
+    pub(super) fn should_read_again(&self, client: &str, deadline: Duration) -> bool {
+        let history = self.history.borrow();
+        let operations = &history.operations;
+        let ledger = self.ledger.get_or_init(|| history.check.ledger(operations)).as_ref();
+        let read = history.latest_of(client).map(|index| &operations[index]);
+        if !ledger.zip(read).is_some_and(|(ledger, read)| ledger.is_behind(operations, read)) {
+            return false;
+        }
+        let now = self.stage.world().now();
+        let has_time = now < *self.behind_since.get_or_init(|| now) + CATCH_UP.min(deadline / 2);
+        if !has_time {
+            self.replicas.set(Replicas::MustAgree);
+        }
+        has_time
     }
 
     /// Records the operations that the program of a client prints. `is_final` marks them as made after the recovery.
@@ -162,25 +189,27 @@ impl Log {
                 self.end(&name, open, role, fields)?;
             }
         }
-        client.latest = self.sink.borrow_mut().timestamp();
+        client.latest = self.history.borrow_mut().timestamp();
         Ok(())
     }
 
     /// Records a call that is made now, or was made `since` an earlier time.
     pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>) -> Result<Open, String> {
-        let (checked, mut answers) = (as_checked(&fields), self.answers.borrow_mut());
-        answers.by_name.entry(name_of(&checked)).or_default();
-        if changes(&checked) {
+        let mut history = self.history.borrow_mut();
+        let call = history.call(client, &as_checked(&fields), since);
+        let mut answers = self.answers.borrow_mut();
+        answers.by_name.entry(name_of(&fields)).or_default();
+        if changes(&history.operations[call]) {
             answers.has_called_write = true;
             answers.writes_in_vain.push(self.stage.world().now());
         }
-        Ok(Open { call: self.sink.borrow_mut().call(client, &checked, since)?, fields })
+        Ok(Open { call, fields })
     }
 
     /// Records the end of a call.
     pub(super) fn end(
         &self,
-        client: &str,
+        _client: &str,
         Open { call, mut fields }: Open,
         role: Role,
         answer: Fields,
@@ -199,20 +228,24 @@ impl Log {
             }
             fields.insert(name, value);
         }
+        let mut history = self.history.borrow_mut();
         if role == Role::Failure {
-            self.sink.borrow_mut().fail(client, call);
+            history.fail(call);
         } else if role == Role::Answer {
-            let fields = as_checked(&fields);
-            self.sink.borrow_mut().answer(client, call, &fields)?;
-            let (phase, mut answers) =
-                (self.stage.world().activity(|activity| activity.phase), self.answers.borrow_mut());
+            history.answer(call, as_checked(&fields))?;
+            let operation = &history.operations[call];
+            let phase = self.stage.world().activity(|activity| activity.phase);
+            let mut answers = self.answers.borrow_mut();
             *answers.by_name.entry(name_of(&fields)).or_default() += 1;
-            if observes(&fields) {
+            if observes(operation) {
                 answers.last_read = Some(phase);
             }
-            if changes(&fields) {
-                answers.first_write.get_or_insert(phase);
+            if changes(operation) {
+                // A refusal shows that the system makes progress, but it writes nothing.
                 answers.writes_in_vain.clear();
+                if !is_refusal(operation) {
+                    answers.first_write.get_or_insert(phase);
+                }
             }
         }
         Ok(())

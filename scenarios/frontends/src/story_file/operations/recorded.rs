@@ -1,139 +1,168 @@
-//! The history of a story with any other check: JSON lines, which `stormglass check` reads when the run is over.
+//! The operations of a run with their times, in the history and in the trace.
 
-use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use std::time::Duration;
 
-use serde_json::Value;
-use stormglass_harness::{Stage, Verdict};
-use stormglass_sim::{World, guard};
+use serde_json::{Value, json};
+use stormglass_checker::ClientNames;
+use stormglass_checker::workloads::{Operation, Outcome};
+use stormglass_harness::internal::span;
+use stormglass_sim::World;
 
-use super::line::{Fields, name_of, without_answer};
-use super::{Sink, invalid};
-use crate::check::StoryCheck;
+use super::line::{Fields, is_empty, is_read, name_of, without_answer};
+use crate::check::{CheckSpec, edn};
 
-struct Recorded {
+pub(super) struct Recorded {
     world: World,
-    operations: Rc<RefCell<Vec<Operation>>>,
-    /// The number of a client in the trace is its position.
-    clients: Vec<String>,
+    pub(super) check: &'static CheckSpec,
+    pub(super) operations: Vec<Operation>,
+    /// The fields of each operation as its client has printed them.
+    printed: Vec<Fields>,
+    pub(super) clients: ClientNames,
     /// The latest time. Each event has its own, because the checker takes equal times as concurrent.
     latest: u64,
 }
 
-struct Operation {
-    client: String,
-    fields: Fields,
-    call: u64,
-    end: Option<u64>,
-    has_failed: bool,
-}
-
-pub(super) fn create(
-    stage: &Stage,
-    check: &'static StoryCheck,
-    is_complete: Rc<Cell<bool>>,
-) -> Box<dyn Sink> {
-    let operations = Rc::new(RefCell::new(Vec::<Operation>::new()));
-    let (checked, waited) = (operations.clone(), operations.clone());
-    stage.check_at_end(move || {
-        let operations = checked.borrow();
-        // The story itself reports a run without answers, or without its end.
-        if operations.iter().all(|it| it.end.is_none() || it.has_failed)
-            || check.needs_final_reads() && !is_complete.get()
-        {
-            return None;
+impl Recorded {
+    pub(super) fn new(world: World, check: &'static CheckSpec) -> Recorded {
+        Recorded {
+            world,
+            check,
+            operations: Vec::new(),
+            printed: Vec::new(),
+            clients: ClientNames::default(),
+            latest: 0,
         }
-        let lines = Vec::from_iter(operations.iter().filter_map(|operation| operation.line(check)));
-        guard::suspend(|| check.check(&lines)).unwrap_or_else(|why| Some((Verdict::Broken, invalid(&why))))
-    });
-    stage.describe_wait(move |client| {
-        let operations = waited.borrow();
-        let open = operations.iter().rfind(|it| it.client == client).filter(|it| it.end.is_none())?;
-        Some(format!("{client} has no answer to its {}", describe(&open.fields)))
-    });
-    Box::new(Recorded { world: stage.world(), operations, clients: Vec::new(), latest: 0 })
-}
+    }
 
-impl Operation {
-    /// Returns its JSON line. Of the operations without an effect, only transactions have one.
-    fn line(&self, check: &StoryCheck) -> Option<String> {
-        let mut fields = self.fields.clone();
-        if !check.is_workload() {
+    /// Returns the present time of the history.
+    pub(super) fn timestamp(&mut self) -> u64 {
+        self.latest = (self.world.now().as_nanos() as u64).max(self.latest + 1);
+        self.latest
+    }
+
+    /// Records a call that is made now, or was made `since` an earlier time. Returns its index.
+    pub(super) fn call(&mut self, client: &str, fields: &Fields, since: Option<u64>) -> usize {
+        let index = self.operations.len();
+        let call = since.unwrap_or_else(|| self.timestamp());
+        let client = self.number(client);
+        self.operations.push(operation(client, fields, call));
+        self.printed.push(without_answer(fields));
+        self.world.client_event(client, "call", &self.describe(index));
+        index
+    }
+
+    /// Records an answer, if it is valid. The fields are those of the whole operation.
+    pub(super) fn answer(&mut self, index: usize, fields: Fields) -> Result<(), String> {
+        let Operation { client, call, .. } = self.operations[index];
+        let answered = operation(client, &fields, call).ok(self.timestamp(), edn(&answer_of(&fields)));
+        let described =
+            self.check.describe_line(|| self.line(&answered, &fields)).map_err(|error| error.to_string())?;
+        if answered.f == "read" && !fields.contains_key("output") {
+            return Err("expected \"output\", what the read has returned".to_owned());
+        }
+        self.world.client_event(client, "return", &described.unwrap_or_else(|| describe(&fields)));
+        self.operations[index] = answered;
+        self.printed[index] = fields;
+        Ok(())
+    }
+
+    /// Records that a call has certainly had no effect.
+    pub(super) fn fail(&mut self, index: usize) {
+        self.world.client_event(self.operations[index].client, "fail", &self.describe(index));
+        self.operations[index].outcome = Outcome::Failed { at: self.timestamp() };
+    }
+
+    /// Returns the index of a client's latest operation.
+    pub(super) fn latest_of(&self, client: &str) -> Option<usize> {
+        let number = self.clients.find(client)?;
+        self.operations.iter().rposition(|operation| operation.client == number)
+    }
+
+    /// Describes the operation that a client is waiting for, if there is one.
+    pub(super) fn describe_wait(&self, client: &str) -> Option<String> {
+        let index =
+            self.latest_of(client).filter(|index| self.operations[*index].outcome == Outcome::Unknown)?;
+        let waited = self.world.now().saturating_sub(Duration::from_nanos(self.operations[index].call));
+        Some(format!("{client} has waited {} for its {}", span(waited), self.describe(index)))
+    }
+
+    /// Returns the history as JSON lines. Of the operations without an effect, only transactions have one.
+    pub(super) fn lines(&self) -> String {
+        let all = self.operations.iter().zip(&self.printed);
+        let checked = all.filter(|(operation, fields)| !operation.has_failed() || fields.contains_key("txn"));
+        checked.map(|(operation, fields)| self.line(operation, fields) + "\n").collect()
+    }
+
+    fn line(&self, operation: &Operation, fields: &Fields) -> String {
+        let mut fields = fields.clone();
+        if !self.check.takes_final_marks() {
             fields.remove("final");
         }
         if fields.contains_key("txn") {
             fields.remove("op");
-            let kind = if self.has_failed { "fail" } else { self.end.map_or("info", |_| "ok") };
+            let kind = match operation.outcome {
+                Outcome::Ok { .. } => "ok",
+                Outcome::Failed { .. } => "fail",
+                Outcome::Unknown => "info",
+            };
             fields.insert("type".to_owned(), kind.into());
-        } else if self.has_failed {
-            return None;
         }
-        fields.extend([
-            ("client".to_owned(), self.client.clone().into()),
-            ("call".to_owned(), self.call.into()),
-        ]);
-        fields.extend(self.end.map(|time| ("return".to_owned(), time.into())));
-        Some(Value::Object(fields).to_string())
+        fields.insert("client".to_owned(), self.clients.get(operation.client).into());
+        fields.insert("call".to_owned(), operation.call.into());
+        fields.extend(operation.returned_at().map(|time| ("return".to_owned(), time.into())));
+        Value::Object(fields).to_string()
+    }
+
+    /// Describes a call. The model may not understand it yet, since an answer can add arguments.
+    fn describe(&self, index: usize) -> String {
+        let fields = &self.printed[index];
+        let described = self.check.describe_line(|| self.line(&self.operations[index], fields));
+        described.ok().flatten().unwrap_or_else(|| describe(fields))
+    }
+
+    /// Returns the number of a client in the trace: 3 for `c3`, otherwise the lowest free one.
+    fn number(&mut self, client: &str) -> u64 {
+        self.clients.find(client).unwrap_or_else(|| {
+            let own = client.strip_prefix('c').and_then(|digits| digits.parse().ok());
+            let number = own.into_iter().chain(0..).find(|number| self.clients.get(*number).is_none());
+            let number = number.expect("there are more numbers than clients");
+            self.clients.insert(number, client);
+            number
+        })
     }
 }
 
-/// Describes an operation for the trace: `read x = 1`.
+/// Converts the fields of a call.
+fn operation(client: u64, fields: &Fields, call: u64) -> Operation {
+    let value = match fields.get("txn").or(fields.get("value")) {
+        None if fields.contains_key("amount") => &Value::Object(without_answer(fields)),
+        value => value.unwrap_or(&Value::Null),
+    };
+    let mut operation = Operation::new(client, name_of(fields), edn(value), call);
+    operation.key = fields.get("key").filter(|key| !key.is_null()).map(edn);
+    operation.is_final = fields.get("final") == Some(&Value::Bool(true));
+    operation
+}
+
+/// Returns the answer in the fields of an operation. Clients in Go also print fields that are not set.
+fn answer_of(fields: &Fields) -> Value {
+    let given = |name| fields.get(name).filter(|value| !is_empty(Some(value)));
+    match fields.get("ok") {
+        _ if is_read(fields) => json!(fields.get("output")),
+        Some(Value::Bool(false)) => json!({"ok": false}),
+        _ if given("result").is_some() => json!({"result": fields["result"]}),
+        ok => {
+            let flag = fields.get("output").filter(|output| output.is_boolean());
+            json!(given("txn").or(given("output")).or(ok).or(flag))
+        }
+    }
+}
+
+/// Describes an operation without a model: `read x = 1`.
 fn describe(fields: &Fields) -> String {
     let arguments =
         ["key", "from", "to", "value", "amount", "txn"].iter().filter_map(|name| fields.get(*name));
     let answers = ["output", "ok", "result"].iter().filter_map(|name| fields.get(*name));
     let parts = arguments.map(|value| format!(" {value}")).chain(answers.map(|value| format!(" = {value}")));
     (name_of(fields) + &parts.collect::<String>()).chars().filter(|c| *c != '"').take(300).collect()
-}
-
-impl Recorded {
-    fn trace(&mut self, call: usize, stage: &str) {
-        let Operation { client, fields, .. } = &self.operations.borrow()[call];
-        let number = self.clients.iter().position(|known| known == client).unwrap_or_else(|| {
-            self.clients.push(client.clone());
-            self.clients.len() - 1
-        });
-        self.world.client_event(number as u64, stage, &describe(fields));
-    }
-
-    fn end(&mut self, call: usize, stage: &str) {
-        let time = self.timestamp();
-        self.operations.borrow_mut()[call].end = Some(time);
-        self.trace(call, stage);
-    }
-}
-
-impl Sink for Recorded {
-    fn timestamp(&mut self) -> u64 {
-        self.latest = (self.world.now().as_nanos() as u64).max(self.latest + 1);
-        self.latest
-    }
-
-    fn call(&mut self, client: &str, fields: &Fields, since: Option<u64>) -> Result<usize, String> {
-        let call = since.unwrap_or_else(|| self.timestamp());
-        let number = self.operations.borrow().len();
-        self.operations.borrow_mut().push(Operation {
-            client: client.into(),
-            fields: without_answer(fields),
-            call,
-            end: None,
-            has_failed: false,
-        });
-        self.trace(number, "call");
-        Ok(number)
-    }
-
-    fn answer(&mut self, _: &str, call: usize, fields: &Fields) -> Result<(), String> {
-        if name_of(fields) == "read" && !fields.contains_key("output") {
-            return Err("expected \"output\", what the read has returned".to_owned());
-        }
-        self.operations.borrow_mut()[call].fields.clone_from(fields);
-        self.end(call, "return");
-        Ok(())
-    }
-
-    fn fail(&mut self, _: &str, call: usize) {
-        self.operations.borrow_mut()[call].has_failed = true;
-        self.end(call, "fail");
-    }
 }

@@ -142,7 +142,9 @@ impl Adapter {
         for mut read in reads {
             read["final"] = true.into();
             let give_up_at = self.run.world.now() + DAMAGED_TIMEOUT.min(self.run.setup.deadline / 4);
-            while self.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await != Role::Answer {
+            while self.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await != Role::Answer
+                || self.should_read_again()
+            {
                 sleep(RETRY).await;
                 let may_give_up = match workload.damage.get() {
                     Damage::None => false,
@@ -158,6 +160,12 @@ impl Adapter {
             workload.final_reads.update(|count| count + 1);
         }
         workload.has_final_reads.set(true);
+    }
+
+    /// Returns whether its latest final read has reached a replica that may still catch up.
+    fn should_read_again(&self) -> bool {
+        let name = &self.member.host.name;
+        self.run.log.as_ref().is_some_and(|log| log.should_read_again(name, self.run.setup.deadline))
     }
 
     /// Performs and records one operation. Returns how it has ended.

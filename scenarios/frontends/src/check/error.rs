@@ -1,0 +1,167 @@
+//! Why the options of a check do not go together, and why a history cannot be checked.
+
+use std::{fmt, io};
+
+use stormglass_checker::format;
+use stormglass_checker::workloads::{Kind, Workload};
+
+use super::workloads::{kinds, list};
+use super::{Against, Level};
+
+/// How the user has written the options.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Spelling {
+    /// On the command line: `--level`.
+    Flags,
+    /// In a story file: `level`.
+    Keys,
+}
+
+/// A conflict between the options of a check.
+#[derive(Debug)]
+pub(crate) enum SpecError {
+    NoSubject,
+    SeveralSubjects,
+    MissingLevel(Against),
+    LevelOfOtherModel {
+        level: Level,
+        model: Against,
+    },
+    /// The log of a stored run names several levels, or an unknown one.
+    LevelsOfRun(String),
+    LevelWithWorkload(Workload),
+    InitialAtWeakLevel,
+    InitialWithWorkload(Workload),
+    MissingIsEmptyWithoutKv,
+    TotalWithoutBank,
+    TotalWithInitial,
+    RulesWithoutWorkload {
+        subject: String,
+    },
+    AnomalyOfOtherWorkload {
+        workload: Workload,
+        kind: Kind,
+    },
+    AllowedAndForbidden,
+    OptionsOfProgram,
+    FollowWithLevelOrInitial,
+}
+
+impl SpecError {
+    pub(crate) fn message(&self, spelling: Spelling) -> String {
+        let dash = if spelling == Spelling::Flags { "--" } else { "" };
+        let levels = |model| Vec::from_iter(Level::all_of(model).into_iter().map(Level::name)).join(", ");
+        match self {
+            Self::NoSubject => format!("give {dash}model, {dash}workload or {dash}model-program"),
+            Self::SeveralSubjects => {
+                format!("give only one of {dash}model, {dash}workload and {dash}model-program")
+            }
+            Self::MissingLevel(model) => format!(
+                "{dash}model {} needs {dash}level, the isolation level that the database promises: {}",
+                model.name(),
+                levels(*model)
+            ),
+            Self::LevelOfOtherModel { level: Level::Convergence, model } if model.keys().is_none() => {
+                format!("{dash}level convergence goes with {dash}model append-list and set only")
+            }
+            Self::LevelOfOtherModel { level, model } => format!(
+                "{dash}level {} does not go with {dash}model {}, whose levels are: {}",
+                level.name(),
+                model.name(),
+                levels(*model)
+            ),
+            Self::LevelsOfRun(asked) => {
+                format!(
+                    "the run asks for {asked:.80}; give one {dash}level of {}",
+                    levels(Against::ListAppend)
+                )
+            }
+            Self::LevelWithWorkload(workload) => match spelling {
+                Spelling::Flags => format!("--level and --follow do not go with the workload {workload}"),
+                Spelling::Keys => format!("level does not go with the workload {workload}"),
+            },
+            Self::InitialAtWeakLevel => format!(
+                "{dash}initial goes with the levels linearizable and convergence, and with transactions; \
+                 at other levels, the order of clients cannot put it first"
+            ),
+            Self::InitialWithWorkload(workload) => {
+                format!(
+                    "the workload {workload} begins empty; {dash}initial goes with bank, lin-kv and transactions"
+                )
+            }
+            Self::MissingIsEmptyWithoutKv => format!("{dash}missing-is-empty goes with {dash}model kv only"),
+            Self::TotalWithoutBank => format!("{dash}total goes with {dash}workload bank only"),
+            Self::TotalWithInitial => format!("give either {dash}total or {dash}initial"),
+            Self::RulesWithoutWorkload { subject } => {
+                format!("{dash}allow and {dash}forbid do not go with {subject}")
+            }
+            Self::AnomalyOfOtherWorkload { workload, kind } => {
+                format!("{workload} has no anomaly {kind}; its anomalies are {}", list(kinds(*workload)))
+            }
+            Self::AllowedAndForbidden => "an anomaly is allowed and forbidden".to_owned(),
+            Self::OptionsOfProgram => format!(
+                "{dash}model-program checks the levels linearizable and sequential, from the state that \
+                 the program gives; leave out {}",
+                if spelling == Spelling::Flags { "--initial, --follow and --failed-cas" } else { "initial" }
+            ),
+            Self::FollowWithLevelOrInitial => {
+                "--follow checks linearizability from an empty state; leave out --level and --initial"
+                    .to_owned()
+            }
+        }
+    }
+}
+
+/// The reason why a history has no verdict.
+#[derive(Debug)]
+pub(crate) enum CheckError {
+    Open(io::Error),
+    /// An operation cannot be read or does not fit the check. Lines are counted from 1.
+    Invalid {
+        line: u64,
+        why: String,
+    },
+    /// No operation has succeeded. The text says what was expected.
+    Empty(String),
+    /// The initial state does not fit the model or the history.
+    Initial(String),
+    /// The model program has failed. The text continues "the model program".
+    Program(String),
+}
+
+impl CheckError {
+    /// Returns the message with its place in a file.
+    pub(super) fn in_file(&self, file: &str) -> String {
+        match self {
+            CheckError::Invalid { line, .. } => format!("{file}:{line}: {self}"),
+            _ => format!("{file}: {self}"),
+        }
+    }
+}
+
+impl fmt::Display for CheckError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            CheckError::Open(error) => error.fmt(f),
+            CheckError::Invalid { why, .. } | CheckError::Initial(why) => f.write_str(why),
+            CheckError::Empty(expected) => write!(f, "{expected}, so there is nothing to check"),
+            CheckError::Program(what) => write!(f, "the model program {what}"),
+        }
+    }
+}
+
+impl From<format::Error> for CheckError {
+    fn from(error: format::Error) -> CheckError {
+        match error {
+            format::Error::Io { line, source, .. } => {
+                CheckError::Invalid { line, why: format!("cannot be read: {source}") }
+            }
+            format::Error::Json { line, what, reason, .. } => {
+                CheckError::Invalid { line, why: format!("expected a JSON object with one {what}, {reason}") }
+            }
+            format::Error::Expected { line, expected, .. } => {
+                CheckError::Invalid { line, why: format!("expected {expected}") }
+            }
+        }
+    }
+}

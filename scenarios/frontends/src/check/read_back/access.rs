@@ -1,0 +1,101 @@
+//! What an operation reads and writes, whatever it is called in its workload.
+
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::Operation;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verb {
+    /// Returns the whole value of its key.
+    Read,
+    /// Returns a part of the state, and changes nothing.
+    Lookup,
+    Write,
+    CompareAndSet,
+    /// Adds an element or an amount.
+    Add,
+    /// Deletes a key, or removes an element.
+    Remove,
+    Transfer,
+    /// Any other operation, which may both observe and change the state.
+    Other,
+}
+
+impl Verb {
+    fn of(name: &str) -> Verb {
+        match name {
+            "r" | "read" | "get" => Verb::Read,
+            "contains" | "poll" | "assign" => Verb::Lookup,
+            "w" | "write" | "put" | "set" => Verb::Write,
+            "cas" => Verb::CompareAndSet,
+            "add" | "append" | "inc" | "broadcast" | "enqueue" | "push" | "deposit" | "send" => Verb::Add,
+            "delete" | "remove" => Verb::Remove,
+            "transfer" => Verb::Transfer,
+            _ => Verb::Other,
+        }
+    }
+}
+
+/// An operation on one key, or one step of a transaction.
+pub(super) struct Access<'a> {
+    pub(super) key: Option<String>,
+    pub(super) verb: Verb,
+    /// The argument, or the result of a read.
+    pub(super) value: &'a Value,
+}
+
+pub(super) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
+    fn step(step: &Value) -> Option<Access<'_>> {
+        let [verb, key, rest @ ..] = step.items()? else { return None };
+        Some(Access {
+            key: Some(key.to_json()),
+            verb: Verb::of(verb.name()?),
+            value: rest.first().unwrap_or(&Value::Nil),
+        })
+    }
+    if operation.f == "txn" {
+        let steps = operation.answer().and_then(Value::items).or(operation.value.items());
+        return steps.unwrap_or_default().iter().filter_map(step).collect();
+    }
+    let verb = Verb::of(&operation.f);
+    let value = operation.answer().filter(|_| verb == Verb::Read).unwrap_or(&operation.value);
+    vec![Access { key: operation.key.as_ref().map(canonical), verb, value }]
+}
+
+/// Returns a text that is the same for all values that a check may take as equal, such as 4 and "4".
+pub(super) fn canonical(value: &Value) -> String {
+    match value {
+        Value::List(_) | Value::Set(_) | Value::Map(_) => value.to_json(),
+        _ => value.text().unwrap_or_default(),
+    }
+}
+
+/// Returns whether the answer says that the operation has changed nothing, like that of a transfer
+/// from an empty account.
+pub(crate) fn is_refusal(operation: &Operation) -> bool {
+    operation.answer().is_some_and(|answer| {
+        let result = answer.get("result").and_then(Value::name);
+        let is_conditional = matches!(Verb::of(&operation.f), Verb::CompareAndSet | Verb::Transfer);
+        answer.get("ok") == Some(&Value::Bool(false))
+            || is_conditional && *answer == Value::Bool(false)
+            || matches!(result, Some("version" | "no-key"))
+    })
+}
+
+/// Returns whether the answer depends on the state, so that it can be wrong.
+pub(crate) fn observes(operation: &Operation) -> bool {
+    accesses(operation).iter().any(|access| access.observes(operation))
+}
+
+/// Returns whether the operation may change the state.
+pub(crate) fn changes(operation: &Operation) -> bool {
+    accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
+}
+
+impl Access<'_> {
+    fn observes(&self, operation: &Operation) -> bool {
+        let is_informative =
+            |answer: &Value| !matches!(answer, Value::Nil | Value::Bool(true)) && *answer != operation.value;
+        matches!(self.verb, Verb::Read | Verb::Lookup | Verb::CompareAndSet | Verb::Other)
+            || operation.f != "txn" && operation.answer().is_some_and(is_informative)
+    }
+}

@@ -1,0 +1,104 @@
+//! Whether the final balances of a bank reflect its acknowledged transfers.
+//!
+//! A bank that loses transfers still has the right total. So the final balances must be those of the
+//! first read, plus the transfers that were acknowledged after it, plus any choice of the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::Operation;
+
+use super::access::{Access, Verb, canonical};
+use super::ledger::Change;
+
+/// The most balances that the search for a choice of transfers may compute.
+const MAX_WORK: usize = 200_000;
+
+/// A transfer between two accounts, by their indices.
+#[derive(Clone, Copy)]
+struct Transfer {
+    from: usize,
+    to: usize,
+    amount: i128,
+}
+
+impl Transfer {
+    /// Removes its effect from the differences that are still to be explained.
+    fn subtract(self, differences: &mut [i128]) {
+        differences[self.from] += self.amount;
+        differences[self.to] -= self.amount;
+    }
+}
+
+/// Returns whether the transfers can lead to the balances of a read, or `None` if that is not known.
+pub(super) fn is_possible(history: &[Operation], changes: &[Change], read: &Access<'_>) -> Option<bool> {
+    let is_read = |it: &&Operation| {
+        it.f == "read" && it.answer().is_some() && it.key.as_ref().map(canonical) == read.key
+    };
+    let first =
+        history.iter().filter(is_read).min_by_key(|read| read.returned_at()).filter(|read| !read.is_final)?;
+    let before = balances(first.answer()?)?;
+    let after = balances(read.value)?;
+    let accounts = Vec::from_iter(BTreeSet::from_iter(before.keys().chain(after.keys())));
+    let difference = |name: &&String| after.get(*name).unwrap_or(&0) - before.get(*name).unwrap_or(&0);
+    let mut differences = Vec::from_iter(accounts.iter().map(difference));
+    let mut optional = Vec::new();
+    for change in changes {
+        let operation = Some(&history[change.index]).filter(|_| change.verb == Verb::Transfer)?;
+        let account = |field| accounts.binary_search(&&canonical(operation.value.get(field)?)).ok();
+        let amount = number(operation.value.get("amount")?).filter(|amount| *amount >= 0)?;
+        let transfer = Transfer { from: account("from")?, to: account("to")?, amount };
+        // An answer without "ok" does not say whether the balance was large enough.
+        let is_certain = change.is_due && operation.answer() == Some(&Value::Bool(true));
+        if is_certain && first.returned_at() < Some(operation.call) {
+            transfer.subtract(&mut differences);
+        } else {
+            optional.push(transfer);
+        }
+    }
+    is_sum(differences, optional)
+}
+
+/// Returns whether some of the transfers add up to the differences.
+fn is_sum(differences: Vec<i128>, mut transfers: Vec<Transfer>) -> Option<bool> {
+    // Taking the transfers account by account lets the bounds rule out most choices early.
+    transfers.sort_by_key(|it| (it.from.min(it.to), it.from.max(it.to)));
+    let accounts = differences.len();
+    let mut bounds = vec![0..1; accounts];
+    for transfer in &transfers {
+        bounds[transfer.from].start -= transfer.amount;
+        bounds[transfer.to].end += transfer.amount;
+    }
+    let mut candidates = BTreeSet::from([differences]);
+    let mut work_left = MAX_WORK;
+    for transfer in transfers {
+        work_left = work_left.checked_sub(candidates.len() * accounts)?;
+        for mut candidate in candidates.clone() {
+            transfer.subtract(&mut candidate);
+            candidates.insert(candidate);
+        }
+        bounds[transfer.from].start += transfer.amount;
+        bounds[transfer.to].end -= transfer.amount;
+        candidates.retain(|rest| rest.iter().zip(&bounds).all(|(rest, bound)| bound.contains(rest)));
+    }
+    Some(candidates.contains(&vec![0; accounts]))
+}
+
+/// Returns the balances of a read: a map, or a list whose accounts are numbered from 0.
+fn balances(seen: &Value) -> Option<BTreeMap<String, i128>> {
+    match seen {
+        Value::Map(entries) => {
+            entries.iter().map(|(name, balance)| Some((canonical(name), number(balance)?))).collect()
+        }
+        _ => seen
+            .items()?
+            .iter()
+            .enumerate()
+            .map(|(at, balance)| Some((at.to_string(), number(balance)?)))
+            .collect(),
+    }
+}
+
+fn number(value: &Value) -> Option<i128> {
+    canonical(value).parse::<i64>().ok().map(i128::from)
+}

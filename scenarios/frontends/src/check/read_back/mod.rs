@@ -1,0 +1,174 @@
+//! Checks that the final reads of a run have every acknowledged write.
+//!
+//! A level that ignores real time lets a read return any old state, even the empty one. A run knows
+//! more than its history: its final reads come after the faults have ended and the system has had
+//! time to recover. A write that all of them lack is *lost*. If only some lack it, the replicas have
+//! *diverged*.
+
+mod access;
+mod balances;
+mod ledger;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_checker::ClientNames;
+use stormglass_checker::workloads::{Kind, Operation, Workload};
+use stormglass_harness::internal::printable;
+
+use self::access::{Access, Verb, accesses};
+pub(crate) use self::access::{changes, is_refusal, observes};
+pub(crate) use self::ledger::Ledger;
+use self::ledger::{Data, WriteOrder};
+use super::report::Anomaly;
+use super::{Against, AnomalyClass, CheckSpec, Conclusion, Level, Report};
+
+pub(crate) const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
+
+/// What a run expects of the replicas at its final reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Replicas {
+    MayLag,
+    MustAgree,
+}
+
+impl CheckSpec {
+    /// Returns what the keys hold, unless the check itself notices every loss or the data is unknown.
+    pub(super) fn read_back_data(&self) -> Option<Data> {
+        match self.own_workload() {
+            Some(Workload::Set | Workload::SetFull | Workload::GSet | Workload::Broadcast) => {
+                return Some(Data::Elements);
+            }
+            Some(Workload::Bank) => return Some(Data::Balances),
+            None if !self.has_program() => {}
+            _ => return None,
+        }
+        let order = match self.level() {
+            Level::Linearizable
+            | Level::Convergence
+            | Level::StrictSerializable
+            | Level::StrongSnapshotIsolation => return None,
+            Level::MonotonicReads | Level::WritesFollowReads | Level::ReadUncommitted => WriteOrder::Unknown,
+            Level::ReadCommitted => WriteOrder::Observed,
+            Level::Sequential
+            | Level::ForkLinearizable
+            | Level::ReadYourWrites
+            | Level::MonotonicWrites
+            | Level::Causal
+            | Level::RepeatableRead
+            | Level::Serializable
+            | Level::StrongSessionSerializable => WriteOrder::Session,
+            // A transaction cannot commit a write if its snapshot lacks an earlier commit to that key.
+            Level::SnapshotIsolation | Level::StrongSessionSnapshotIsolation => WriteOrder::RealTime,
+        };
+        match self.model {
+            Against::Register | Against::CasRegister | Against::Kv | Against::RwRegister => {
+                Some(Data::Registers(order))
+            }
+            Against::Set | Against::AppendList | Against::ListAppend => Some(Data::Elements),
+            Against::Counter => Some(Data::Counters),
+            Against::Bank => Some(Data::Balances),
+            Against::VersionedKv
+            | Against::Queue
+            | Against::Stack
+            | Against::PriorityQueue
+            | Against::Lock => None,
+        }
+    }
+
+    /// Returns the writes with which final reads are compared, if this check lets reads lag behind.
+    pub(crate) fn ledger(&self, history: &[Operation]) -> Option<Ledger> {
+        Some(Ledger::new(self.read_back_data()?, history))
+    }
+
+    /// Adds the check of the final reads to the report on a complete history.
+    pub(crate) fn read_back(
+        &self,
+        report: &mut Report,
+        history: &[Operation],
+        clients: &ClientNames,
+        replicas: Replicas,
+    ) {
+        if matches!(report.conclusion, Conclusion::Violated { .. }) {
+            return;
+        }
+        let Some(anomaly) = self.ledger(history).and_then(|ledger| find(&ledger, history, clients)) else {
+            return;
+        };
+        // A server that may fork its clients' views never has to join them again.
+        let may_differ = replicas == Replicas::MayLag || self.level() == Level::ForkLinearizable;
+        let is_allowed = self.rules.allow.iter().any(|kind| [Kind::Lost, anomaly.kind].contains(kind))
+            || anomaly.kind == Kind::Diverged && may_differ;
+        if !is_allowed {
+            let explanation = format!("{}: {}", anomaly.kind, anomaly.sentence);
+            report.conclusion =
+                Conclusion::Violated { class: AnomalyClass::ReadBack(anomaly.kind), explanation };
+            report.allowed.retain(|other| other.kind != anomaly.kind);
+            report.remarks.clear();
+        } else if report.allowed.iter().all(|other| other.kind != anomaly.kind) {
+            report.allowed.push(anomaly);
+        }
+    }
+}
+
+/// The writes to one key that a final read lacks.
+struct Shortfall<'a> {
+    client: u64,
+    read: Access<'a>,
+    writes: BTreeSet<usize>,
+}
+
+/// Compares each client's last final read of each key with the acknowledged writes.
+fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Option<Anomaly> {
+    let mut reads: BTreeMap<Option<String>, BTreeMap<u64, Access<'_>>> = BTreeMap::new();
+    let mut has_finished = BTreeMap::new();
+    for operation in history.iter().filter(|operation| operation.is_final) {
+        let is_answered = operation.answer().is_some();
+        has_finished.insert(operation.client, is_answered);
+        for read in accesses(operation).into_iter().filter(|it| is_answered && it.verb == Verb::Read) {
+            reads.entry(read.key.clone()).or_default().insert(operation.client, read);
+        }
+    }
+    // A replica that has not answered may still have the writes.
+    let have_all_answered = has_finished.into_values().all(|has_finished| has_finished);
+    let mut lost = Vec::new();
+    let mut diverged = Vec::new();
+    for of_key in reads.into_values() {
+        let shortfall = |(client, read)| Shortfall { writes: ledger.missed(history, &read), client, read };
+        let mut shortfalls = Vec::from_iter(of_key.into_iter().map(shortfall));
+        let mut writes = shortfalls[0].writes.clone();
+        writes.retain(|write| have_all_answered && shortfalls.iter().all(|it| it.writes.contains(write)));
+        if writes.is_empty() {
+            diverged.extend(shortfalls.into_iter().filter(|it| !it.writes.is_empty()));
+        } else {
+            lost.push(Shortfall { writes, ..shortfalls.swap_remove(0) });
+        }
+    }
+    let (kind, shortfalls) = if lost.is_empty() { (Kind::Diverged, diverged) } else { (Kind::Lost, lost) };
+    let Shortfall { client, read, writes } = shortfalls.first()?;
+    let cases = BTreeSet::from_iter(shortfalls.iter().flat_map(|it| &it.writes)).len();
+    let write = &history[*writes.first()?];
+    let reason = match ledger.data {
+        Data::Counters | Data::Balances => {
+            format!("which cannot include all {} acknowledged writes", writes.len())
+        }
+        Data::Registers(_) | Data::Elements => {
+            let total =
+                if cases > 1 { format!("; {cases} acknowledged writes are missing") } else { String::new() };
+            format!("although {}'s {write} had been acknowledged{total}", clients.show(write.client))
+        }
+    };
+    let key = read.key.as_ref().map(|key| format!(" of key {}", brief(key))).unwrap_or_default();
+    let sentence = format!(
+        "{}'s final read{key} returned {}, {reason}",
+        clients.show(*client),
+        brief(&read.value.to_json())
+    );
+    Some(Anomaly { kind, cases, sentence })
+}
+
+/// Returns the beginning of a user's text, on one line.
+fn brief(text: &str) -> String {
+    const LONGEST: usize = 80;
+    let rest = if text.chars().count() > LONGEST { "…" } else { "" };
+    printable(&format!("{text:.LONGEST$}{rest}").replace('\n', "\\n"))
+}

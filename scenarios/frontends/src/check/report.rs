@@ -1,0 +1,159 @@
+//! The check of a history that a simulated run has recorded in memory.
+
+use serde_json::Value as Json;
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::format::jsonl::Reader;
+use stormglass_checker::transactions::Phenomenon;
+use stormglass_checker::workloads::{self, Kind, Operation, Workload};
+use stormglass_checker::{ClientNames, Counterexample, Model};
+
+use super::{AnyModel, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict};
+
+/// What is wrong with a history, without the values and times of one run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AnomalyClass {
+    /// The operations on objects do not have this level.
+    Level(Level),
+    /// The most serious anomaly of transactions.
+    Isolation(Phenomenon),
+    /// The most serious anomaly of a workload.
+    Workload(Kind),
+    /// Final reads lack acknowledged writes.
+    ReadBack(Kind),
+}
+
+pub(crate) enum Conclusion {
+    /// The check found nothing wrong. Whether the run passes also depends on its other evidence.
+    NoViolation,
+    Undecided {
+        why: String,
+    },
+    Violated {
+        class: AnomalyClass,
+        explanation: String,
+    },
+}
+
+/// All cases of one kind of anomaly.
+pub(crate) struct Anomaly {
+    pub(crate) kind: Kind,
+    pub(crate) cases: usize,
+    /// One case in words.
+    pub(crate) sentence: String,
+}
+
+/// The result of checking the history of a run.
+pub(crate) struct Report {
+    pub(crate) conclusion: Conclusion,
+    /// The anomalies that occurred and are no violation.
+    pub(crate) allowed: Vec<Anomaly>,
+    /// What might explain a violation.
+    pub(crate) remarks: Vec<String>,
+    /// The operations that are not linearizable, for the HTML report.
+    pub(crate) counterexample: Option<Box<Counterexample>>,
+}
+
+impl CheckSpec {
+    /// Checks operations in the JSON lines of `stormglass check`, as the clients of story files print them.
+    pub(crate) fn check_lines(&self, lines: &str) -> Result<Report, CheckError> {
+        self.check_source(Source::Run(lines), &Test::default()).map(|result| self.report(result))
+    }
+
+    /// Checks operations against the workload of [`CheckSpec::of_workload`].
+    pub(crate) fn check_operations(
+        &self,
+        history: &[Operation],
+        clients: &ClientNames,
+    ) -> Result<Report, CheckError> {
+        let workload = self.subject.workload.expect("the check is that of a workload");
+        let mut settings = self.settings(&Test::default())?;
+        settings.clients = clients.clone();
+        let found = workloads::check(workload, history, &settings).map_err(|error| {
+            let operation = &history[error.operation];
+            CheckError::Invalid { line: operation.line, why: format!("{operation}: {error}") }
+        })?;
+        let result = super::workloads::result(workload, "", &found, history);
+        Ok(Report { remarks: found.remarks, ..self.report(result) })
+    }
+
+    fn report(&self, result: FileResult) -> Report {
+        let sentence = result.sentence.unwrap_or_default();
+        let conclusion = match result.outcome {
+            Outcome::Checked(Verdict::Holds) => Conclusion::NoViolation,
+            Outcome::Checked(Verdict::Safety) => Conclusion::Violated {
+                class: result.class.unwrap_or(AnomalyClass::Level(self.level())),
+                explanation: match result.lost_writes {
+                    0 | 1 => sentence,
+                    lost => format!("{lost} acknowledged writes are lost\n{sentence}"),
+                },
+            },
+            _ => Conclusion::Undecided { why: sentence },
+        };
+        let allowed = result.allowed.into_iter().map(|it| Anomaly {
+            kind: it.kind,
+            cases: it.values.len(),
+            sentence: it.sentence,
+        });
+        Report {
+            conclusion,
+            allowed: allowed.collect(),
+            remarks: result.remarks,
+            counterexample: result.counterexample,
+        }
+    }
+
+    /// Describes the operation of a JSON line in the words of the built-in model, if the check has one.
+    pub(crate) fn describe_line(&self, line: impl FnOnce() -> String) -> Result<Option<String>, CheckError> {
+        let Some(model) = self.object_model() else { return Ok(None) };
+        let line = line();
+        let mut reader = Reader::<AnyModel, _>::new("", line.as_bytes()).ignoring(&self.ignore_fields);
+        let operation = reader.next_with(&model.decoder()).transpose()?;
+        Ok(operation.map(|operation| model.describe(&operation.input, operation.output()).to_string()))
+    }
+
+    /// Returns what the check demands, such as "the history is linearizable".
+    pub(crate) fn claim(&self) -> String {
+        match self.own_workload() {
+            Some(workload) => format!("the history satisfies {workload}"),
+            None => format!("the history is {}", self.level().adjective()),
+        }
+    }
+
+    /// Returns the opposite of the [`claim`](Self::claim).
+    pub(crate) fn negated_claim(&self) -> String {
+        match self.own_workload() {
+            Some(workload) => format!("the history violates {workload}"),
+            None => format!("the history is not {}", self.level().adjective()),
+        }
+    }
+
+    /// Returns whether the check takes the end of a history for the final state, so that it could fail
+    /// the beginning of a valid history.
+    pub(crate) fn needs_complete_history(&self) -> bool {
+        match self.own_workload() {
+            None => self.level() == Level::Convergence,
+            Some(Workload::Bank | Workload::Counter | Workload::LongFork | Workload::UniqueIds) => false,
+            Some(Workload::Echo) => self.rules.forbid.contains(&Kind::Unanswered),
+            Some(_) => true,
+        }
+    }
+
+    /// Returns whether the lines of the history may mark final reads.
+    pub(crate) fn takes_final_marks(&self) -> bool {
+        self.own_workload().is_some()
+    }
+}
+
+/// Converts JSON to a value of an [`Operation`].
+pub(crate) fn edn(json: &Json) -> Value {
+    match json {
+        Json::Null => Value::Nil,
+        Json::Bool(value) => Value::Bool(*value),
+        Json::Number(number) => number.as_i64().map_or_else(|| Value::Number(number.to_string()), Value::Int),
+        Json::String(text) => Value::Text(text.clone()),
+        Json::Array(items) => Value::List(items.iter().map(edn).collect()),
+        Json::Object(fields) => {
+            Value::Map(fields.iter().map(|(key, value)| (Value::Text(key.clone()), edn(value))).collect())
+        }
+    }
+}

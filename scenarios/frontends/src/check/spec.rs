@@ -1,0 +1,206 @@
+//! The specification of a check: what a history is checked against, at which level, and how it is read.
+
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use stormglass_checker::Budget;
+use stormglass_checker::format::{self, Format, Options};
+use stormglass_checker::workloads::{Kind, Workload};
+use stormglass_harness::internal::{bytes, duration};
+
+use super::initial::Initial;
+use super::subject::Subject;
+use super::workloads::Rules;
+use super::{Against, AnyModel, CheckError, FileResult, Level, Source, SpecError, Test};
+
+// A doc comment here would replace the description of the command in its help.
+#[derive(Args, Clone)]
+pub(crate) struct CheckSpec {
+    #[command(flatten)]
+    pub(super) subject: Subject,
+    /// The model of one history, which [`CheckSpec::completed`] sets
+    #[arg(skip = Against::Register)]
+    pub(super) model: Against,
+    /// The consistency level to check. Objects: linearizable by default, or a weaker one. Transactions: an
+    /// isolation level, required with --model
+    #[arg(long, value_enum)]
+    pub(super) level: Option<Level>,
+    /// The format of the histories
+    #[arg(long, value_enum, default_value = "auto")]
+    pub(super) format: Written,
+    /// Treat a missing key and an empty value as the same, as the labs of MIT 6.5840 do (model kv)
+    #[arg(long)]
+    pub(super) missing_is_empty: bool,
+    /// State before the first operation: a value for every key, key=value,…, @FILE with JSON, or first-read
+    /// for what the first read of each key returned. The default is missing, empty, zero or free
+    #[arg(long, value_name = "STATE", value_parser = Initial::parse, alias = "opening")]
+    pub(super) initial: Option<Initial>,
+    /// Meaning of a compare-and-set that ends with :fail in an event log
+    #[arg(long, value_enum, default_value = "not-executed", value_name = "MEANING")]
+    pub(super) failed_cas: FailedCas,
+    /// Read a pair [1 2] in an event as one value, not as the value 2 of the key 1
+    #[arg(long)]
+    pub(super) pairs_are_values: bool,
+    /// Treat values of events that are spelled alike as the same: 4, "4" and 4.0
+    #[arg(long)]
+    pub(super) loose_types: bool,
+    #[command(flatten)]
+    pub(super) rules: Rules,
+    /// Time that a model program has for one answer
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
+    pub(super) model_timeout: Duration,
+    /// Skip these fields of JSON lines. Any other unknown field is an error
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(super) ignore_fields: Vec<String>,
+    /// States to explore at most before the result is "undecided"
+    #[arg(long, value_name = "N")]
+    pub(super) budget: Option<u64>,
+    /// Memory for the search before the result is "undecided", such as 500M or 4G. Default: 200M, and 1G for
+    /// the level sequential
+    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    pub(super) memory: Option<u64>,
+    /// Whether the history is checked while it grows
+    #[arg(skip)]
+    pub(super) follow: bool,
+    /// Whether the result includes an HTML report
+    #[arg(skip)]
+    pub(super) wants_page: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Written {
+    /// Recognise the format by the content
+    Auto,
+    /// JSON lines, one operation or transaction per line
+    Jsonl,
+    /// Events as EDN: Jepsen, Maelstrom, Porcupine's kv logs
+    #[value(aliases = ["jepsen", "maelstrom", "porcupine"])]
+    Edn,
+    /// The same events as JSON
+    Json,
+    /// Jepsen's text logs
+    #[value(alias = "jepsen-log")]
+    Log,
+}
+
+impl Written {
+    fn format(self) -> Option<Format> {
+        Some(match self {
+            Written::Auto => return None,
+            Written::Jsonl => Format::Jsonl,
+            Written::Edn => Format::Edn,
+            Written::Json => Format::Json,
+            Written::Log => Format::Log,
+        })
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum FailedCas {
+    /// It did not take place, and says nothing
+    NotExecuted,
+    /// It found another value, unless it has an :error other than precondition-failed
+    Compared,
+}
+
+impl CheckSpec {
+    /// Returns the defaults for the history of a simulated run. The subject is still missing.
+    pub(super) fn of_run() -> CheckSpec {
+        CheckSpec {
+            subject: Subject::default(),
+            model: Against::Register,
+            level: None,
+            format: Written::Jsonl,
+            missing_is_empty: false,
+            initial: None,
+            failed_cas: FailedCas::NotExecuted,
+            pairs_are_values: false,
+            loose_types: false,
+            rules: Rules::default(),
+            model_timeout: Duration::from_secs(30),
+            ignore_fields: Vec::new(),
+            budget: None,
+            memory: None,
+            follow: false,
+            wants_page: false,
+        }
+    }
+
+    /// Returns the check of one of Maelstrom's workloads, which also fails on the anomalies in `forbid`.
+    pub(crate) fn of_workload(workload: Workload, level: Option<Level>, forbid: Vec<Kind>) -> CheckSpec {
+        CheckSpec {
+            subject: Subject { workload: Some(workload), ..Subject::default() },
+            model: super::subject::model_of(workload).unwrap_or(Against::Register),
+            level,
+            rules: Rules { forbid, ..Rules::default() },
+            ..CheckSpec::of_run()
+        }
+    }
+
+    pub(super) fn level(&self) -> Level {
+        self.level.unwrap_or(Level::Linearizable)
+    }
+
+    /// Checks that the options go together.
+    pub(super) fn validate(&self) -> Result<(), SpecError> {
+        self.suits_workload()?;
+        self.suits_program()?;
+        let level = self.level();
+        let takes_initial = matches!(level, Level::Linearizable | Level::Convergence)
+            || level.isolation().is_some()
+            || self.model.has_own_state();
+        if self.level.is_none() && self.model.keys().is_some() {
+            Err(SpecError::MissingLevel(self.model))
+        } else if !level.suits(self.model) {
+            Err(SpecError::LevelOfOtherModel { level, model: self.model })
+        } else if self.missing_is_empty && self.model != Against::Kv {
+            Err(SpecError::MissingIsEmptyWithoutKv)
+        } else if self.initial.is_some() && !takes_initial {
+            Err(SpecError::InitialAtWeakLevel)
+        } else if self.follow && (level != Level::Linearizable || self.initial.is_some()) {
+            Err(SpecError::FollowWithLevelOrInitial)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the built-in model of objects, if the check has one. A bank has no money yet.
+    pub(super) fn object_model(&self) -> Option<AnyModel> {
+        let is_built_in = self.own_workload().is_none() && !self.has_program();
+        self.model.object(self.missing_is_empty).filter(|_| is_built_in)
+    }
+
+    /// Reads a history and checks it.
+    pub(super) fn check_source(&self, source: Source<'_>, test: &Test) -> Result<FileResult, CheckError> {
+        if let Some(workload) = self.own_workload() {
+            self.workload(workload, source, test)
+        } else if let Some(command) = &self.subject.model_program {
+            self.program(command, source)
+        } else if let Some(keys) = self.model.keys() {
+            self.transactions(keys, source)
+        } else {
+            self.object(source, self.object_model().expect("all other models are objects"))
+        }
+    }
+
+    pub(super) fn options(&self) -> Options {
+        let mut options = Options::default();
+        options.format = self.format.format();
+        options.ignored_fields.clone_from(&self.ignore_fields);
+        options.pairs_are_values = self.pairs_are_values;
+        options.loose_types = self.loose_types;
+        options.failed_cas = match self.failed_cas {
+            FailedCas::NotExecuted => format::FailedCas::NotExecuted,
+            FailedCas::Compared => format::FailedCas::Compared,
+        };
+        options
+    }
+
+    pub(super) fn budget(&self) -> Budget {
+        let mut budget = Budget::default();
+        budget.states = self.budget.unwrap_or(budget.states);
+        let entries = self.memory.map(|bytes| usize::try_from(bytes / Budget::ENTRY).unwrap_or(usize::MAX));
+        budget.memo = entries.unwrap_or(budget.memo);
+        budget
+    }
+}

@@ -1,0 +1,82 @@
+//! The check of the history when the run is over.
+
+use stormglass_checker::workloads::Kind;
+use stormglass_harness::{Stage, Verdict, Violation};
+
+use super::invalid;
+use super::recorded::Recorded;
+use crate::check::{
+    AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, Report,
+};
+
+/// Checks the history, and returns what is wrong with it.
+pub(super) fn check(
+    stage: &Stage,
+    history: &Recorded,
+    is_complete: bool,
+    replicas: Replicas,
+) -> Option<(Verdict, Violation)> {
+    let check = history.check;
+    let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
+    if !has_answers || check.needs_complete_history() && !is_complete {
+        return None;
+    }
+    let lines = history.lines();
+    let mut report = match check.check_lines(&lines) {
+        Ok(report) => report,
+        Err(error) => return Some((Verdict::Broken, invalid(&quote(&error, &lines)))),
+    };
+    if is_complete {
+        check.read_back(&mut report, &history.operations, &history.clients, replicas);
+    }
+    if let Some(counterexample) = report.counterexample.take() {
+        stage.keep_counterexample(&stormglass_checker::Verdict::NotLinearizable(counterexample));
+    }
+    objection(check, report).filter(|(verdict, _)| is_complete || *verdict == Verdict::Safety)
+}
+
+fn objection(check: &CheckSpec, report: Report) -> Option<(Verdict, Violation)> {
+    let (verdict, mut violation) = match report.conclusion {
+        Conclusion::NoViolation => return None,
+        Conclusion::Undecided { why } => {
+            let witness = format!("the check of the history has no verdict\n{why}");
+            (Verdict::Undecided, Violation::new("history", check.claim(), witness))
+        }
+        Conclusion::Violated { class, explanation } => {
+            (Verdict::Safety, violation(check, class, &explanation))
+        }
+    };
+    violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
+    Some((verdict, violation))
+}
+
+fn violation(check: &CheckSpec, class: AnomalyClass, explanation: &str) -> Violation {
+    match class {
+        AnomalyClass::Level(Level::Linearizable) => {
+            Violation::new("linearizable", check.claim(), explanation)
+        }
+        AnomalyClass::ReadBack(kind) => {
+            let (headline, advice) = match kind {
+                Kind::Lost => ("acknowledged writes are lost", "the system may lose writes"),
+                _ => (
+                    "a replica still lacks acknowledged writes after the recovery",
+                    "replicas may stay behind",
+                ),
+            };
+            let witness = format!(
+                "{headline}\n{explanation}\nif {advice}, add allow = [\"{kind}\"] to [check]; if it needs more time, raise `recovery`"
+            );
+            Violation::new("history", READ_BACK_CLAIM, witness)
+        }
+        _ => Violation::new("history", check.claim(), format!("{}\n{explanation}", check.negated_claim())),
+    }
+}
+
+/// Returns the message of an error, with the operation that has caused it.
+fn quote(error: &CheckError, lines: &str) -> String {
+    let operation = match error {
+        CheckError::Invalid { line, .. } => (1..).zip(lines.lines()).find(|(number, _)| number == line),
+        _ => None,
+    };
+    operation.map_or_else(|| error.to_string(), |(_, operation)| format!("{error}\nin: {operation:.300}"))
+}

@@ -1,0 +1,104 @@
+//! The generated workloads of story files and of Maelstrom. Each is one record in [`WORKLOADS`].
+
+use stormglass_checker::workloads::Workload;
+
+use crate::check::{Against, BuiltIn};
+use crate::generator::Mix;
+
+/// A workload whose operations Stormglass generates.
+pub(crate) struct Generated {
+    /// The checker, which also gives the workload its name.
+    pub(crate) checker: BuiltIn,
+    /// The operations and the final reads.
+    pub(crate) mix: Mix,
+    /// The names of the operations for adapters, or `None` if only Maelstrom has the workload.
+    pub(crate) verbs: Option<Verbs>,
+}
+
+/// What the plain read and the plain write of a workload are called.
+#[derive(Clone, Copy)]
+pub(crate) struct Verbs {
+    pub(crate) read: &'static str,
+    pub(crate) write: &'static str,
+}
+
+const fn model(model: Against, mix: Mix, read: &'static str, write: &'static str) -> Generated {
+    Generated { checker: BuiltIn::Model(model), mix, verbs: Some(Verbs { read, write }) }
+}
+
+const fn workload(workload: Workload, mix: Mix, read: &'static str, write: &'static str) -> Generated {
+    Generated { checker: BuiltIn::Workload(workload), mix, verbs: Some(Verbs { read, write }) }
+}
+
+pub(crate) const WORKLOADS: &[Generated] = &[
+    model(Against::Register, Mix::Registers, "read", "write"),
+    model(Against::Kv, Mix::Registers, "get", "put"),
+    model(Against::CasRegister, Mix::CasRegisters, "read", "write"),
+    model(Against::Set, Mix::OnlyAdds, "read", "add"),
+    model(Against::AppendList, Mix::Set, "read", "append"),
+    model(Against::Counter, Mix::GCounter, "read", "add"),
+    model(Against::Bank, Mix::Bank, "read", "transfer"),
+    model(Against::ListAppend, Mix::ListAppend, "txn", "txn"),
+    model(Against::RwRegister, Mix::RwRegister, "txn", "txn"),
+    workload(Workload::LinKv, Mix::CasRegisters, "read", "write"),
+    workload(Workload::Set, Mix::OnlyAdds, "read", "add"),
+    workload(Workload::SetFull, Mix::Set, "read", "add"),
+    workload(Workload::GSet, Mix::Set, "read", "add"),
+    workload(Workload::Broadcast, Mix::Broadcast, "read", "broadcast"),
+    workload(Workload::TotalQueue, Mix::OnlyAdds, "drain", "enqueue"),
+    workload(Workload::Counter, Mix::GCounter, "read", "add"),
+    workload(Workload::GCounter, Mix::GCounter, "read", "add"),
+    workload(Workload::PnCounter, Mix::PnCounter, "read", "add"),
+    workload(Workload::Bank, Mix::Bank, "read", "transfer"),
+    workload(Workload::TxnListAppend, Mix::ListAppend, "txn", "txn"),
+    workload(Workload::TxnRwRegister, Mix::RwRegister, "txn", "txn"),
+    workload(Workload::UniqueIds, Mix::UniqueIds, "generate", "generate"),
+    workload(Workload::Echo, Mix::Echo, "echo", "echo"),
+    Generated { checker: BuiltIn::Workload(Workload::Kafka), mix: Mix::Kafka, verbs: None },
+];
+
+impl Generated {
+    /// Returns the workload that is generated for a checker, if there is one.
+    pub(crate) fn of(checker: BuiltIn) -> Option<&'static Generated> {
+        WORKLOADS.iter().find(|workload| workload.checker == checker)
+    }
+}
+
+/// A description of a generated workload, for tests that must cover all of them.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct GeneratedWorkload {
+    /// The key of `[check]` that selects it: `model` or `workload`.
+    pub key: &'static str,
+    /// The value of that key, and of Maelstrom's `--workload`.
+    pub name: String,
+    /// The values of `level` at which it can be checked. It is empty if the check has no levels.
+    pub levels: Vec<String>,
+    /// Whether its operations use several keys.
+    pub has_keys: bool,
+    /// Whether it writes data that the final reads must return.
+    pub has_state: bool,
+    /// Whether adapters can run it.
+    pub in_story_files: bool,
+    /// Whether `stormglass maelstrom` can run it.
+    pub in_maelstrom: bool,
+}
+
+/// Lists the generated workloads.
+pub fn generated_workloads() -> Vec<GeneratedWorkload> {
+    let describe = |&Generated { checker, mix, verbs }: &Generated| {
+        let mut levels = checker.levels();
+        // Session guarantees are only defined for registers whose values are written once.
+        levels.retain(|level| level.guarantees().is_empty() || mix == Mix::Registers);
+        GeneratedWorkload {
+            key: checker.option(),
+            name: checker.name(),
+            levels: levels.into_iter().map(|level| level.name()).collect(),
+            has_keys: mix.has_keys(),
+            has_state: mix.has_state(),
+            in_story_files: verbs.is_some(),
+            in_maelstrom: crate::maelstrom::has_workload(checker),
+        }
+    };
+    WORKLOADS.iter().map(describe).collect()
+}
