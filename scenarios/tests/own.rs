@@ -179,9 +179,9 @@ fn what_maelstrom_lets_pass_is_shown(folder: &Path) {
     fs::set_permissions(folder.join("forgetful"), fs::Permissions::from_mode(0o755)).unwrap();
     for (flags, code, text) in [
         ("lin-kv missing", 1, "not-linearizable"),
-        ("g-counter early", 0, "tolerated: 1 of 1 final reads did not succeed"),
+        ("g-counter early", 2, "tolerated: 1 of 1 final reads did not succeed"),
         ("g-counter early --strict", 1, "no final read succeeded"),
-        ("kafka", 0, "× unseen"),
+        ("kafka", 2, "× unseen"),
         ("kafka --strict", 1, "no poll returned it"),
     ] {
         let line = format!("test --bin forgetful --nodes n1 --seed 1 --time-limit 1 --rate 30 -w {flags}");

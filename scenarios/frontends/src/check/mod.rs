@@ -47,7 +47,9 @@ use self::any_model::AnyModel;
 pub(crate) use self::error::{CheckError, SpecError, Spelling};
 pub(crate) use self::level::Level;
 pub(crate) use self::models::Against;
-pub(crate) use self::read_back::{Ledger, READ_BACK_CLAIM, Replicas, changes, is_refusal, observes};
+pub(crate) use self::read_back::{
+    Coverage, Ledger, READ_BACK_CLAIM, Replicas, changes, is_refusal, observes,
+};
 pub(crate) use self::report::{AnomalyClass, Conclusion, Report, edn};
 use self::result::{FileResult, Outcome};
 use self::source::Source;

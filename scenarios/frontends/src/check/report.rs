@@ -6,8 +6,9 @@ use stormglass_checker::format::jsonl::Reader;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, Counterexample, Model};
+use stormglass_harness::internal::verdict::{Evidence, Gap};
 
-use super::{AnyModel, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict};
+use super::{AnyModel, BuiltIn, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict};
 
 /// What is wrong with a history, without the values and times of one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +54,31 @@ pub(crate) struct Report {
     pub(crate) counterexample: Option<Box<Counterexample>>,
 }
 
+impl Report {
+    /// Records that the check with this name has run, and what it has let pass.
+    pub(crate) fn record(&self, check: &str, evidence: &mut Evidence) {
+        if !matches!(self.conclusion, Conclusion::Undecided { .. }) {
+            evidence.check_ran(check);
+        }
+        for anomaly in &self.allowed {
+            match anomaly.kind {
+                Kind::NoRead => evidence.add_gap(Gap::NoRead),
+                kind => evidence.note(format!("the history has the allowed anomaly `{kind}`")),
+            }
+        }
+    }
+}
+
 impl CheckSpec {
+    /// Returns the name of the check in the evidence of a run.
+    pub(crate) fn title(&self) -> String {
+        let subject = self.built_in().map_or_else(|| "model program".to_owned(), BuiltIn::name);
+        match self.own_workload() {
+            Some(_) => format!("the history ({subject})"),
+            None => format!("the history ({subject}, {})", self.level().name()),
+        }
+    }
+
     /// Checks operations in the JSON lines of `stormglass check`, as the clients of story files print them.
     pub(crate) fn check_lines(&self, lines: &str) -> Result<Report, CheckError> {
         self.check_source(Source::Run(lines), &Test::default()).map(|result| self.report(result))

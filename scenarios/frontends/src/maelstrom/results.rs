@@ -8,8 +8,10 @@ use clap::ValueEnum;
 use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
+use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
 use stormglass_harness::internal::{print_note, printable};
-use stormglass_harness::{Verdict, Violation};
+use stormglass_harness::{Stage, Verdict, Violation};
+use stormglass_sim::activity::Phase;
 
 use super::client::Client;
 use super::figures::{Figures, Outcomes};
@@ -19,7 +21,10 @@ use super::message::quoted;
 use super::settings::Settings;
 use super::store::Store;
 use super::workload::Workload;
-use crate::check::{AnomalyClass, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, Report};
+use crate::check::{
+    AnomalyClass, CheckSpec, Conclusion, Coverage, Level, READ_BACK_CLAIM, Replicas, Report, changes,
+    observes,
+};
 
 const STRICT: &str = " (--strict fails on this)";
 
@@ -27,6 +32,7 @@ type Found = Option<(Verdict, Violation)>;
 
 /// The end of a run. Dropping it writes the files, so that a run has them even if it ends without the checks.
 pub(super) struct Ending {
+    stage: Stage,
     store: Store,
     journal: Rc<RefCell<Journal>>,
     clients: Vec<Client>,
@@ -35,8 +41,13 @@ pub(super) struct Ending {
 }
 
 impl Ending {
-    pub(super) fn new(store: Store, journal: Rc<RefCell<Journal>>, clients: Vec<Client>) -> Ending {
-        Ending { store, journal, clients, tolerated: RefCell::default() }
+    pub(super) fn new(
+        stage: Stage,
+        store: Store,
+        journal: Rc<RefCell<Journal>>,
+        clients: Vec<Client>,
+    ) -> Ending {
+        Ending { stage, store, journal, clients, tolerated: RefCell::default() }
     }
 
     /// Returns the most severe violation.
@@ -53,13 +64,15 @@ impl Ending {
         }
         if !journal.is_complete {
             // Without its end a history shows neither what is lost nor what is unanswered.
-            return workload(journal, settings, tolerated).filter(|(verdict, _)| *verdict == Verdict::Safety);
+            return workload(&self.stage, journal, settings, tolerated)
+                .filter(|(verdict, _)| *verdict == Verdict::Safety);
         }
+        self.stage.evidence(|evidence| record_operations(journal, settings, evidence));
         let figures = Figures::of(journal, settings.workload);
         let found = [
             successes(journal, &figures),
             availability(&figures, settings),
-            workload(journal, settings, tolerated),
+            workload(&self.stage, journal, settings, tolerated),
             final_reads(journal, settings, tolerated),
         ];
         let (verdict, mut violation) =
@@ -102,6 +115,28 @@ impl Drop for Ending {
     }
 }
 
+/// Records what the operations of a complete run can show.
+fn record_operations(journal: &Journal, settings: &Settings, evidence: &mut Evidence) {
+    // A client's own crash says nothing about the nodes.
+    let called = journal.history.operations.iter().filter(|operation| operation.f != "crash");
+    let answered = called.clone().filter(|operation| is_answered(operation));
+    let phase = |operation: &Operation| if operation.is_final { Phase::Calm } else { Phase::Storm };
+    let coverage = Coverage::of(&journal.history.operations);
+    evidence.answers = Some(Answers {
+        answered: answered.clone().count() as u64,
+        last_read: answered.clone().rfind(|it| observes(it)).map(phase),
+        has_called_write: called.clone().any(changes),
+        first_write: called.clone().find(|it| it.answer().is_some() && changes(it)).map(phase),
+        writes: coverage.acknowledged,
+        unread_writes: coverage.unread,
+    });
+    if journal.history.abandoned_reads == settings.final_readers() {
+        evidence.add_gap(Gap::CheckSkipped { check: "the phase of final reads".to_owned() });
+    } else if journal.history.abandoned_reads > 0 {
+        evidence.note("some final reads did not succeed");
+    }
+}
+
 /// A test in which one kind of operation never succeeds says little.
 fn successes(journal: &Journal, figures: &Figures) -> Found {
     let (f, Outcomes { failed, unknown, .. }) =
@@ -138,7 +173,7 @@ fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<Strin
     None
 }
 
-fn workload(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
+fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
     let has_ended = |operation: &&Operation| {
         journal.is_complete || settings.workload != Workload::Echo || operation.outcome != Outcome::Unknown
     };
@@ -155,6 +190,7 @@ fn workload(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>)
     };
     let at_level = |level| {
         let check = CheckSpec::of_workload(workload, level, forbidden.clone().collect());
+        stage.evidence(|evidence| evidence.request_check(&check.title()));
         if check.needs_complete_history() && !journal.is_complete {
             return None;
         }
@@ -168,6 +204,14 @@ fn workload(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>)
             let replicas = if settings.strict { Replicas::MustAgree } else { Replicas::MayLag };
             check.read_back(&mut report, &history, &journal.history.names, replicas);
         }
+        stage.evidence(|evidence| {
+            report.record(&check.title(), evidence);
+            // A poll returns only a part of a log, so only the checker knows which messages were read.
+            let unseen = report.allowed.iter().find(|anomaly| anomaly.kind == Kind::Unseen);
+            if let Some((answers, unseen)) = evidence.answers.as_mut().zip(unseen) {
+                answers.unread_writes = unseen.cases as u64;
+            }
+        });
         objection(report, settings.workload, level, tolerated)
     };
     levels.into_iter().filter_map(at_level).max_by_key(|(verdict, _)| *verdict)

@@ -71,7 +71,7 @@ async fn run(stage: Stage, store: Store) {
         servers.iter().for_each(|&to| world.link(from, to, server_link(&settings)));
     }
     let clients = workers.iter().map(|worker| worker.client.clone()).collect();
-    let ending = results::Ending::new(store, journal, clients);
+    let ending = results::Ending::new(stage.clone(), store, journal, clients);
     stage.check_at_end(move || ending.check());
     stage.evidence(|evidence| evidence.expects_faults = !settings.nemesis.is_empty());
     let test = Test { stage, settings, network, nodes, operator, workers };

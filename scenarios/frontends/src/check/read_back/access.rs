@@ -1,5 +1,7 @@
 //! What an operation reads and writes, whatever it is called in its workload.
 
+use std::collections::BTreeMap;
+
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 
@@ -97,5 +99,40 @@ impl Access<'_> {
             |answer: &Value| !matches!(answer, Value::Nil | Value::Bool(true)) && *answer != operation.value;
         matches!(self.verb, Verb::Read | Verb::Lookup | Verb::CompareAndSet | Verb::Other)
             || operation.f != "txn" && operation.answer().is_some_and(is_informative)
+    }
+}
+
+/// How many writes the reads of a history could have shown to be lost.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Coverage {
+    pub(crate) acknowledged: u64,
+    /// The acknowledged writes whose key was not observed afterwards.
+    pub(crate) unread: u64,
+}
+
+impl Coverage {
+    pub(crate) fn of(history: &[Operation]) -> Coverage {
+        let mut answered = Vec::from_iter(history.iter().filter(|operation| operation.answer().is_some()));
+        answered.sort_by_key(|operation| operation.returned_at());
+        let mut acknowledged = 0;
+        let mut unread: BTreeMap<Option<String>, u64> = BTreeMap::new();
+        for operation in answered {
+            let accesses = accesses(operation);
+            // An operation without a key may concern any key.
+            for read in accesses.iter().filter(|access| access.observes(operation)) {
+                unread.remove(&None);
+                match &read.key {
+                    Some(_) => _ = unread.remove(&read.key),
+                    None => unread.clear(),
+                }
+            }
+            let is_write =
+                |access: &Access<'_>| !matches!(access.verb, Verb::Read | Verb::Lookup | Verb::Other);
+            for write in accesses.into_iter().filter(is_write).filter(|_| !is_refusal(operation)) {
+                acknowledged += 1;
+                *unread.entry(write.key).or_default() += 1;
+            }
+        }
+        Coverage { acknowledged, unread: unread.values().sum() }
     }
 }

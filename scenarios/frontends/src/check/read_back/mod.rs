@@ -16,7 +16,7 @@ use stormglass_checker::workloads::{Kind, Operation, Workload};
 use stormglass_harness::internal::printable;
 
 use self::access::{Access, Verb, accesses};
-pub(crate) use self::access::{changes, is_refusal, observes};
+pub(crate) use self::access::{Coverage, changes, is_refusal, observes};
 pub(crate) use self::ledger::Ledger;
 use self::ledger::{Data, WriteOrder};
 use super::report::Anomaly;

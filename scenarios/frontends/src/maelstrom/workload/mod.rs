@@ -67,6 +67,11 @@ impl Workload {
 }
 
 impl Settings {
+    /// Returns how many clients make final reads. Where there are many keys, one for each node does.
+    pub(super) fn final_readers(&self) -> usize {
+        if self.workload.has_extra_final_reads() { self.clients.min(self.nodes.len()) } else { self.clients }
+    }
+
     /// Returns whether the clients read everything once more after the faults have ended.
     pub(super) fn has_final_reads(&self) -> bool {
         self.workload.mix().has_state() && (self.rate > 0.0 || !self.workload.has_extra_final_reads())

@@ -85,8 +85,7 @@ impl Worker {
         if workload == Workload::Kafka {
             return self.poll_everything().await;
         }
-        // There may be many keys, so only the first client of each node reads them.
-        if workload.has_extra_final_reads() && self.client.number > self.settings.nodes.len() as u64 {
+        if self.client.number > self.settings.final_readers() as u64 {
             return;
         }
         let journal = &self.client.network.journal;

@@ -1,7 +1,7 @@
 //! The check of the history when the run is over.
 
 use stormglass_checker::workloads::Kind;
-use stormglass_harness::{Stage, Verdict, Violation};
+use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
 use super::recorded::Recorded;
@@ -29,6 +29,7 @@ pub(super) fn check(
     if is_complete {
         check.read_back(&mut report, &history.operations, &history.clients, replicas);
     }
+    stage.evidence(|evidence| report.record(&check.title(), evidence));
     if let Some(counterexample) = report.counterexample.take() {
         stage.keep_counterexample(&stormglass_checker::Verdict::NotLinearizable(counterexample));
     }
@@ -40,7 +41,7 @@ fn objection(check: &CheckSpec, report: Report) -> Option<(Verdict, Violation)> 
         Conclusion::NoViolation => return None,
         Conclusion::Undecided { why } => {
             let witness = format!("the check of the history has no verdict\n{why}");
-            (Verdict::Undecided, Violation::new("history", check.claim(), witness))
+            (Verdict::Undecided, Violation::new(ViolationKind::History.name(), check.claim(), witness))
         }
         Conclusion::Violated { class, explanation } => {
             (Verdict::Safety, violation(check, class, &explanation))
@@ -53,7 +54,7 @@ fn objection(check: &CheckSpec, report: Report) -> Option<(Verdict, Violation)> 
 fn violation(check: &CheckSpec, class: AnomalyClass, explanation: &str) -> Violation {
     match class {
         AnomalyClass::Level(Level::Linearizable) => {
-            Violation::new("linearizable", check.claim(), explanation)
+            Violation::new(ViolationKind::Linearizable.name(), check.claim(), explanation)
         }
         AnomalyClass::ReadBack(kind) => {
             let (headline, advice) = match kind {
@@ -66,9 +67,13 @@ fn violation(check: &CheckSpec, class: AnomalyClass, explanation: &str) -> Viola
             let witness = format!(
                 "{headline}\n{explanation}\nif {advice}, add allow = [\"{kind}\"] to [check]; if it needs more time, raise `recovery`"
             );
-            Violation::new("history", READ_BACK_CLAIM, witness)
+            Violation::new(ViolationKind::History.name(), READ_BACK_CLAIM, witness)
         }
-        _ => Violation::new("history", check.claim(), format!("{}\n{explanation}", check.negated_claim())),
+        _ => Violation::new(
+            ViolationKind::History.name(),
+            check.claim(),
+            format!("{}\n{explanation}", check.negated_claim()),
+        ),
     }
 }
 

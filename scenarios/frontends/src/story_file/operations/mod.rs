@@ -22,7 +22,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::Value;
-use stormglass_harness::internal::printable;
+use stormglass_harness::internal::{printable, verdict};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
 use stormglass_sim::guard;
@@ -33,7 +33,7 @@ pub(super) use line::{Fields, Line, Role, object_of};
 use line::{as_checked, name_of};
 use recorded::Recorded;
 
-use crate::check::{CheckSpec, Ledger, Replicas, changes, is_refusal, observes};
+use crate::check::{CheckSpec, Coverage, Ledger, Replicas, changes, is_refusal, observes};
 use crate::output::shown;
 
 /// The most bytes of a line that a message shows.
@@ -58,14 +58,15 @@ pub(super) struct Log {
 /// What the answers so far could show.
 #[derive(Default)]
 pub(super) struct Answers {
-    /// Their numbers, for each operation that was called.
-    pub(super) by_name: BTreeMap<String, u64>,
+    answered: u64,
     /// The phase of the latest answer that observes the state, and that of the first one that changes it.
-    pub(super) last_read: Option<Phase>,
+    last_read: Option<Phase>,
     pub(super) first_write: Option<Phase>,
-    pub(super) has_called_write: bool,
-    /// The times of the writes that were called since the latest acknowledged one.
+    has_called_write: bool,
+    /// The times of the writes that were called since the latest one was acknowledged or refused.
     pub(super) writes_in_vain: Vec<Duration>,
+    /// The number of writes that were called since the latest one was acknowledged.
+    pub(super) failed_writes: usize,
 }
 
 #[derive(Default)]
@@ -90,6 +91,7 @@ impl Log {
     pub(super) fn new(stage: &Stage, check: &'static CheckSpec, is_complete: Rc<Cell<bool>>) -> Log {
         let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check)));
         let replicas = Rc::new(Cell::new(Replicas::MayLag));
+        stage.evidence(|evidence| evidence.request_check(&check.title()));
         stage.check_at_end({
             let (stage, history, replicas) = (stage.clone(), history.clone(), replicas.clone());
             move || {
@@ -109,6 +111,14 @@ impl Log {
             behind_since: OnceCell::new(),
             replicas,
         }
+    }
+
+    /// Returns what the operations contribute to the evidence of the run.
+    pub(super) fn evidence(&self) -> verdict::Answers {
+        let Answers { answered, last_read, first_write, has_called_write, .. } = *self.answers.borrow();
+        let Coverage { acknowledged: writes, unread: unread_writes } =
+            Coverage::of(&self.history.borrow().operations);
+        verdict::Answers { answered, last_read, has_called_write, first_write, writes, unread_writes }
     }
 
     /// Returns whether an adapter should repeat the final read that it has just made, because the answer
@@ -172,21 +182,21 @@ impl Log {
                     "a read is repeated with a \"value\": write what it returned as \"output\"".to_owned()
                 );
             }
-            (Role::Call, true) => client.open = Some(self.call(&name, fields, None)?),
+            (Role::Call, true) => client.open = Some(self.call(&name, fields, None)),
             (Role::Call, false) => {
                 return Err("a call of a client that has printed only answers so far: print each call before its request, \
                             or end each line with \"type\": \"ok\", \"fail\" or \"info\""
                     .to_owned());
             }
             (_, false) if fields.contains_key("op") => {
-                let open = self.call(&name, fields, Some(client.latest))?;
-                self.end(&name, open, role, Fields::new())?;
+                let open = self.call(&name, fields, Some(client.latest));
+                self.end(open, role, Fields::new())?;
             }
             _ => {
                 let open = client.open.take();
                 let open = open
                     .ok_or("an answer without a call: print the operation before its request is sent, too")?;
-                self.end(&name, open, role, fields)?;
+                self.end(open, role, fields)?;
             }
         }
         client.latest = self.history.borrow_mut().timestamp();
@@ -194,22 +204,21 @@ impl Log {
     }
 
     /// Records a call that is made now, or was made `since` an earlier time.
-    pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>) -> Result<Open, String> {
+    pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>) -> Open {
         let mut history = self.history.borrow_mut();
         let call = history.call(client, &as_checked(&fields), since);
         let mut answers = self.answers.borrow_mut();
-        answers.by_name.entry(name_of(&fields)).or_default();
         if changes(&history.operations[call]) {
             answers.has_called_write = true;
+            answers.failed_writes += 1;
             answers.writes_in_vain.push(self.stage.world().now());
         }
-        Ok(Open { call, fields })
+        Open { call, fields }
     }
 
     /// Records the end of a call.
     pub(super) fn end(
         &self,
-        _client: &str,
         Open { call, mut fields }: Open,
         role: Role,
         answer: Fields,
@@ -236,7 +245,7 @@ impl Log {
             let operation = &history.operations[call];
             let phase = self.stage.world().activity(|activity| activity.phase);
             let mut answers = self.answers.borrow_mut();
-            *answers.by_name.entry(name_of(&fields)).or_default() += 1;
+            answers.answered += 1;
             if observes(operation) {
                 answers.last_read = Some(phase);
             }
@@ -245,6 +254,7 @@ impl Log {
                 answers.writes_in_vain.clear();
                 if !is_refusal(operation) {
                     answers.first_write.get_or_insert(phase);
+                    answers.failed_writes = 0;
                 }
             }
         }

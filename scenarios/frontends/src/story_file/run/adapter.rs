@@ -185,10 +185,7 @@ impl Adapter {
         }
         // On the client's node, so that the trace shows the operation there.
         let (fields, line) = (operation.as_object().cloned().unwrap_or_default(), format!("{operation}\n"));
-        let open = match world.as_node(self.host, || log.call(name, fields, None)) {
-            Ok(open) => open,
-            Err(why) => return reject(&log, name, line.as_bytes(), &why),
-        };
+        let open = world.as_node(self.host, || log.call(name, fields, None));
         self.send(&line);
         let Some(line) = self.receive(limit).await else { return Role::Unknown };
         let ended = Line::parse(name, &line, Role::Answer).and_then(|Line { role, fields, .. }| {
@@ -199,7 +196,7 @@ impl Adapter {
                 Role::Answer if lacks_reads => {
                     Err("expected \"txn\", the transaction with what it has read".to_owned())
                 }
-                _ => world.as_node(self.host, || log.end(name, open, role, fields)).map(|()| role),
+                _ => world.as_node(self.host, || log.end(open, role, fields)).map(|()| role),
             }
         });
         ended.unwrap_or_else(|why| reject(&log, name, &line, &why))

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use stormglass_harness::internal::verdict::{Answers, Gap};
+use stormglass_harness::internal::verdict::Gap;
 use stormglass_sim::activity::Phase;
 
 use super::Run;
@@ -42,16 +42,7 @@ impl Run {
             gaps.into_iter().for_each(|gap| evidence.add_gap(gap));
             evidence.expects_faults = self.expects_faults();
             evidence.last_output = self.last_lines(&names);
-            evidence.answers = self.log.as_ref().map(|log| {
-                let answers = log.answers.borrow();
-                Answers {
-                    answered: answers.by_name.values().sum(),
-                    last_read: answers.last_read,
-                    has_called_write: answers.has_called_write,
-                    first_write: answers.first_write,
-                    ..Answers::default()
-                }
-            });
+            evidence.answers = self.log.as_ref().map(|log| log.evidence());
         });
     }
 }

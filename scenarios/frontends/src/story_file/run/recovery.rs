@@ -76,7 +76,7 @@ impl Run {
     /// reads alone would not notice a system that stays read-only.
     pub(super) async fn wait_for_write(&self, nodes: &[Rc<Node>]) {
         let Some(log) = &self.log else { return };
-        let failed_writes = || log.answers.borrow().writes_in_vain.len();
+        let failed_writes = || log.answers.borrow().failed_writes;
         // Many databases refuse writes on purpose after an error of their disk.
         let may_refuse =
             |node: &Rc<Node>| self.stage.is_damaged(node.id) || self.world.had_disk_fault(node.id);
