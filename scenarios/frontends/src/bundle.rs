@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -13,14 +13,17 @@ use flate2::write::GzEncoder;
 use stormglass_harness::Finding;
 use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, Inputs, Limits, Named, command_line, is_bundle, manifest_of,
-    print_line, printable, shell_word,
+    Catalog, CommandError, CommandResult, FileKind, Inputs, Limits, Named, command_line, is_bundle,
+    is_stdout, manifest_of, output_file, output_or, print_line, printable, shell_word,
 };
 use stormglass_sim::inputs::{Answer, Kind};
 
 use crate::story_file;
 
 const FINDING: &str = "finding.json";
+
+/// The mode of a bundle and of its members, which may hold secrets.
+const PRIVATE: u32 = 0o600;
 
 /// The limits of a bundle when it is unpacked.
 const MAX_BYTES: u64 = 16 << 30;
@@ -34,7 +37,7 @@ pub(crate) struct Bundle {
     #[command(flatten)]
     run: Named,
     /// File for the bundle [default: next to the given file, or in findings/]
-    #[arg(long, short, value_name = "FILE")]
+    #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Bundle))]
     output: Option<PathBuf>,
     #[command(flatten)]
     limits: Limits,
@@ -57,13 +60,14 @@ impl Bundle {
             )));
         }
         story_file::check_self_contained(story).map_err(CommandError::Usage)?;
+        let near =
+            if subject.file.is_some() { given } else { Path::new("findings").join(subject.file_name()) };
+        let output = output_or(self.output, near.with_extension("bundle"), FileKind::Bundle)?;
+        let unusable = |error| CommandError::usage(format!("{}: {error}", output.display()));
+        check_replaceable(&output).map_err(unusable)?;
         let (finding, path) = (subject.confirmed(self.limits)?, folder.path().join(FINDING));
         fs::write(&path, finding.text_with_inputs(stories, &path)?)?;
-        let near =
-            if subject.file.is_some() { given } else { Path::new("findings").join(finding.file_name()) };
-        let output = self.output.unwrap_or_else(|| near.with_extension("bundle"));
-        pack(&path, &output)
-            .map_err(|error| CommandError::usage(format!("{}: {error}", output.display())))?;
+        pack(&path, &output).map_err(unusable)?;
         list(&output, &path)
     }
 }
@@ -78,18 +82,33 @@ fn members(manifest: &Manifest) -> BTreeSet<String> {
     hashes.map(|hash| format!("{FOLDER}/{hash}")).chain([FINDING.to_owned()]).collect()
 }
 
-fn pack(finding: &Path, output: &Path) -> io::Result<()> {
-    if output == Path::new("-") || output.exists() && !is_bundle(output) {
-        return Err(io::Error::other("it is not a bundle, so it is not replaced"));
+/// Refuses streams, and gzip files that are not bundles.
+fn check_replaceable(output: &Path) -> io::Result<()> {
+    if is_stdout(output) || output.exists() && !output.is_file() {
+        return Err(io::Error::other("a bundle can only be written to a regular file"));
     }
-    let folder = std::path::absolute(output)?.with_file_name("");
-    fs::create_dir_all(&folder)?;
-    let file = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o666)).tempfile_in(folder)?;
+    let starts_with_finding = || {
+        let mut archive = tar::Archive::new(MultiGzDecoder::new(File::open(output).ok()?));
+        let first = archive.entries().ok()?.next()?.ok()?;
+        Some(*first.path_bytes() == *FINDING.as_bytes())
+    };
+    fs::create_dir_all(output.with_file_name(""))?;
+    if output.metadata().is_ok_and(|found| found.len() > 0) && starts_with_finding() != Some(true) {
+        return Err(FileKind::Bundle.refusal());
+    }
+    Ok(())
+}
+
+fn pack(finding: &Path, output: &Path) -> io::Result<()> {
+    let output = output.canonicalize().or_else(|_| std::path::absolute(output))?;
+    let folder = output.with_file_name("");
+    let file =
+        tempfile::Builder::new().permissions(fs::Permissions::from_mode(PRIVATE)).tempfile_in(folder)?;
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::fast()));
     for name in members(&manifest(finding)?) {
         let (content, mut header) = (File::open(finding.with_file_name(&name))?, tar::Header::new_ustar());
         header.set_size(content.metadata()?.len());
-        header.set_mode(content.metadata()?.mode() & 0o644);
+        header.set_mode(PRIVATE);
         archive.append_data(&mut header, name, content)?;
     }
     let file = archive.into_inner()?.finish()?;
@@ -132,10 +151,9 @@ fn extract(bundle: &Path, folder: &Path) -> io::Result<BTreeSet<String>> {
             return Err(io::Error::other(format!("with {name} it is too large")));
         }
         room -= entry.size();
-        let mode = 0o600 | entry.header().mode()? & 0o044;
         io::copy(
             &mut entry,
-            &mut File::options().write(true).create_new(true).mode(mode).open(folder.join(&name))?,
+            &mut File::options().write(true).create_new(true).mode(PRIVATE).open(folder.join(&name))?,
         )?;
         names.insert(name);
     }

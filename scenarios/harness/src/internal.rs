@@ -1,9 +1,9 @@
 //! The parts of the harness that the front ends, the built-in systems and `#[stormglass::story]` use. Not a stable interface.
 
-pub use crate::campaign::{Limits, Workers, cores, seed_of, write_atomically};
+pub use crate::campaign::{Limits, Workers, cores, seed_of, write_atomically, write_below, write_private};
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
 pub use crate::cli::html::{run_with_trace, save, write_page};
-pub use crate::cli::output::{is_stdout, output_file, write_output};
+pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};
 pub use crate::cli::progress::Progress;
 pub use crate::cli::run::{describe, run_one};
 pub use crate::cli::save_failure::{Saved, save_failure};
@@ -21,6 +21,7 @@ pub use crate::story::history::violation;
 pub use crate::story::servers::Servers;
 pub use crate::story::starts::SharedStarts;
 pub use crate::support::error::{CommandError, CommandResult};
+pub use crate::support::file_kind::FileKind;
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::prefix::set_prefix;
 pub use crate::support::shell::shell_word;
@@ -42,7 +43,9 @@ pub mod verdict {
 /// The recorded inputs of findings.
 pub mod recording {
     pub use crate::recording::changes::is_installed;
-    pub use crate::recording::{FOLDER, Manifest, end, is_hash, is_of_bundle};
+    pub use crate::recording::{
+        FOLDER, Manifest, end, is_hash, is_of_bundle, mark_variable, may_run_on_host,
+    };
 }
 
 /// What `#[stormglass::story]` expands to.

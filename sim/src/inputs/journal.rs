@@ -4,13 +4,17 @@
 //! so the file does not grow with the number of seeds.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use super::{Answer, Query};
+
+/// The mode that marks a journal as incomplete. Setting it needs no space on the disk.
+const INCOMPLETE: u32 = 0o700;
 
 pub(super) struct Journal {
     /// It is opened for each use, since forks would share the position of an open file.
@@ -55,12 +59,19 @@ impl Journal {
         if is_new(self) {
             let line = Line { story: story.to_owned(), query: query.clone(), answer: answer.clone() };
             let text = serde_json::to_string(&line).unwrap_or_default() + "\n";
-            // A full disk must not change the run. A replay names the files that its recording lacks.
-            _ = File::options()
+            // A full disk must not change the run.
+            let written = File::options()
                 .append(true)
                 .open(&self.path)
                 .and_then(|mut it| it.write_all(text.as_bytes()));
+            if written.is_err() {
+                _ = fs::set_permissions(&self.path, fs::Permissions::from_mode(INCOMPLETE));
+            }
         }
+    }
+
+    pub(super) fn has_gaps(&self) -> bool {
+        self.path.metadata().is_ok_and(|found| found.permissions().mode() & 0o777 == INCOMPLETE)
     }
 
     /// Reads the complete lines that were added since the last call.

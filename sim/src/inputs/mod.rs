@@ -36,6 +36,8 @@ struct State {
     journal: Journal,
     story: String,
     kept: BTreeMap<Query, Vec<u8>>,
+    /// False during [`without_journal`].
+    is_noting: bool,
 }
 
 /// Whether reads belong to a story. Otherwise they take no lock, since linked processes have copies of all statics.
@@ -49,8 +51,13 @@ fn with_state<R>(act: impl FnOnce(&mut State) -> R) -> Option<R> {
 
 /// Sets the journal and the recording of this process and its forks. The journal is a file that exists.
 pub fn start(journal: &Path, recording: Option<Recording>) {
-    let state =
-        State { recording, journal: Journal::new(journal), story: String::new(), kept: BTreeMap::new() };
+    let state = State {
+        recording,
+        journal: Journal::new(journal),
+        story: String::new(),
+        kept: BTreeMap::new(),
+        is_noting: true,
+    };
     *STATE.lock().unwrap_or_else(PoisonError::into_inner) = Some(state);
 }
 
@@ -80,6 +87,24 @@ pub fn kept(query: &Query) -> Option<Vec<u8>> {
     with_state(|state| state.kept.get(query).cloned())?
 }
 
+/// Returns the paths of the files that [`kept`] has.
+pub fn kept_paths() -> Vec<PathBuf> {
+    with_state(|state| state.kept.keys().map(Query::path).collect()).unwrap_or_default()
+}
+
+/// Returns whether any process has failed to write an answer to the journal.
+pub fn has_gaps() -> bool {
+    with_state(|state| state.journal.has_gaps()) == Some(true)
+}
+
+/// Keeps what `read` reads out of findings. A recording that has it still answers.
+pub fn without_journal<R>(read: impl FnOnce() -> R) -> R {
+    let before = with_state(|state| std::mem::replace(&mut state.is_noting, false));
+    let result = read();
+    with_state(|state| state.is_noting = before.unwrap_or(true));
+    result
+}
+
 fn has_story() -> bool {
     HAS_STORY.load(Ordering::Relaxed)
 }
@@ -90,7 +115,7 @@ fn recorded(query: &Query) -> Option<Answer> {
 
 fn note(query: &Query, answer: &Answer) {
     if has_story() {
-        with_state(|state| state.journal.note(&state.story, query, answer));
+        with_state(|state| state.is_noting.then(|| state.journal.note(&state.story, query, answer)));
     }
 }
 

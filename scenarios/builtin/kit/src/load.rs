@@ -15,7 +15,8 @@ use stormglass_checker::format::fields::Lines;
 use stormglass_checker::format::jsonl::{self, OperationOf};
 use stormglass_checker::models::kv::Kv;
 use stormglass_harness::internal::{
-    CommandError, Stopwatch, command_line, duration, is_stdout, output_file, print_line, span, write_output,
+    CommandError, FileKind, Stopwatch, command_line, duration, is_stdout, output_file, print_line, span,
+    write_output,
 };
 use stormglass_sim::rand::{below, random_u64};
 use stormglass_sim::signal::ctrl_c;
@@ -36,7 +37,7 @@ pub struct Load {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pause: Option<Duration>,
     /// Write the history to FILE, as JSON lines for `stormglass check`; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::History))]
     history: Option<PathBuf>,
 }
 

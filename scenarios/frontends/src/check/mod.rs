@@ -40,7 +40,8 @@ use std::path::PathBuf;
 use clap::Args;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
-    CommandError, CommandResult, USAGE, print_json, print_line, print_note, printable, save,
+    CommandError, CommandResult, FileKind, USAGE, input_name, output_file, print_json, print_line,
+    print_note, printable, save,
 };
 
 use self::any_model::AnyModel;
@@ -64,7 +65,7 @@ use self::workloads::Summary;
 #[command(after_long_help = help::LINES)]
 pub(crate) struct Check {
     /// Histories, or store folders of Jepsen or Maelstrom; - reads standard input
-    #[arg(value_name = "FILE", required = true)]
+    #[arg(value_name = "FILE", required = true, value_parser = input_name)]
     files: Vec<String>,
     #[command(flatten)]
     spec: CheckSpec,
@@ -72,7 +73,7 @@ pub(crate) struct Check {
     #[arg(long)]
     follow: bool,
     /// Write a page for a browser that shows the history and the result (one history)
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Print the results as JSON
     #[arg(long)]

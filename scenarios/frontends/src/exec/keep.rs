@@ -1,9 +1,9 @@
 //! The files that a program has written and that outlive its world.
 
-use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use stormglass_harness::internal::write_below;
 use stormglass_sim::{NodeId, World, guard};
 
 /// What is kept of the first seed and of each that fails.
@@ -26,12 +26,12 @@ impl Keep {
         seed: u64,
         has_failed: bool,
     ) -> Result<(), String> {
-        let copy = |from: &Path, to: &Path| {
+        // No link is followed at or below `top`.
+        let copy = |from: &Path, to: &Path, top: &Path| {
             let content = world.disk(node, |disk| disk.content(from));
-            guard::suspend(|| {
-                to.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(to, content?))
-            })
-            .map_err(|error| format!("{}: {error}", to.display()))
+            let folder = top.parent().unwrap_or(top);
+            guard::suspend(|| write_below(folder, to.strip_prefix(folder).unwrap_or(to), &content?))
+                .map_err(|error| format!("{}: {error}", to.display()))
         };
         let written = |path: &PathBuf| world.files_under(node, &cwd.join(path));
         for file in self.paths.iter().filter(|_| has_failed || seed == self.first_seed).flat_map(written) {
@@ -42,10 +42,10 @@ impl Keep {
                     .components()
                     .filter(|it| matches!(it, Component::Normal(_))),
             );
-            copy(&file, &target)?;
+            copy(&file, &target, &self.folder)?;
         }
         let profile =
             self.profile.as_ref().filter(|path| seed == self.first_seed && !written(path).is_empty());
-        profile.map_or(Ok(()), |path| copy(path, path))
+        profile.map_or(Ok(()), |path| copy(path, path, path))
     }
 }

@@ -17,9 +17,9 @@ use std::time::Duration;
 use clap::Args;
 use owo_colors::OwoColorize;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, Limits, Unit, Workers, absent_line, command_line, date,
-    duration, failure_details, failure_headline, parse_first_seed, parse_seed, print_json, print_note,
-    printable, shell_word, span, write_atomically,
+    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Unit, Workers, absent_line, command_line,
+    date, duration, failure_details, failure_headline, input_file, output_file, parse_first_seed, parse_seed,
+    print_json, print_note, printable, shell_word, span, write_output, write_private,
 };
 use stormglass_harness::{Outcome, Verdict};
 use stormglass_sim::Seed;
@@ -61,7 +61,7 @@ pub(crate) struct Exec {
     #[arg(long, value_name = "TIME", value_parser = duration_or_zero)]
     max_stall: Option<Duration>,
     /// The program's standard input; - waits for that of this command [default: what is redirected into this command]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = input_file())]
     stdin: Option<PathBuf>,
     /// Keep what the program writes to a file or folder, in the first seed and in each that fails
     #[arg(long, value_name = "PATH")]
@@ -85,7 +85,7 @@ pub(crate) struct Exec {
     #[arg(long)]
     strict: bool,
     /// Write every event of the run to FILE, as JSON lines
-    #[arg(long, value_name = "FILE", requires = "seed")]
+    #[arg(long, value_name = "FILE", requires = "seed", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
     /// Print the result as JSON
     #[arg(long)]
@@ -154,6 +154,9 @@ impl Exec {
         let input =
             input::read(self.stdin.as_deref()).map_err(|error| format!("the standard input: {error}"))?;
         let (folder, out) = (std::env::current_dir()?, std::path::absolute(&self.out)?);
+        if out.is_file() {
+            return Err(format!("--out {}: it is a file, not a folder", self.out.display()).into());
+        }
         if out.canonicalize().is_ok_and(|out| folder.starts_with(out)) {
             return Err("--out needs a folder of its own, since the program does not see it".into());
         }
@@ -200,11 +203,17 @@ impl Exec {
     /// Stdout is the program's alone.
     fn one_seed(&self, command: &Command, seed: u64) -> Result<Verdict, CommandError> {
         let unit = command.unit(seed)?;
-        let trace = self.trace.as_deref().map(std::path::absolute).transpose()?;
+        // The worker writes the trace, and it does not have the streams of this process.
+        let scratch = self.trace.as_ref().map(|_| tempfile::NamedTempFile::new()).transpose()?;
+        let trace = scratch.as_ref().map(|file| file.path().to_owned());
         let mut pool = self.workers.one().with_streams();
         let outcomes = pool.run_all(vec![Unit { trace, shows_logs: true, ..unit }]);
         pool.finish_output();
         let outcome = outcomes?.remove(0);
+        if let Some((path, scratch)) = self.trace.as_ref().zip(scratch) {
+            write_output(path, &std::fs::read(scratch)?)
+                .map_err(|error| CommandError::usage(format!("--trace {}: {error}", path.display())))?;
+        }
         let digest = outcome.digest.map(|digest| format!(", digest {digest:#018x}")).unwrap_or_default();
         print_note(match &outcome.fall {
             Some(_) => format!("{}{digest}{}", headline(&outcome), failure_details(&outcome)),
@@ -236,7 +245,7 @@ impl Exec {
         words.extend((self.out.as_os_str() != OUT).then(|| option("out", &self.out)));
         if let Some(input) = command.input_bytes() {
             let path = self.out.join(command.name() + ".stdin");
-            words.push(option("stdin", &write_atomically(&path, &input).map_or("-".into(), |()| path)));
+            words.push(option("stdin", &write_private(&path, &input).map_or("-".into(), |()| path)));
         }
         words.push("--".to_owned());
         words.extend(self.command.iter().map(|word| shell_word(word)));

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use stormglass_harness::Story;
-use stormglass_harness::internal::{COMMAND_SUFFIX, Unit, hash_text, printable, write_atomically};
+use stormglass_harness::internal::{COMMAND_SUFFIX, Unit, hash_text, printable, recording, write_private};
 
 use super::story::Command;
 
@@ -35,6 +35,8 @@ fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
     // A file from elsewhere must not write to this machine.
     let command = Command { keep: None, ..command.try_into()? };
     stormglass_sim::process::Program::new(&command.program).find()?;
+    let names = command.environment.iter().map(|variable| variable.name.as_str());
+    names.filter(|name| !name.starts_with("CARGO")).for_each(recording::mark_variable);
     Ok(command)
 }
 
@@ -54,7 +56,7 @@ impl Command {
     pub(super) fn save(&self, folder: &Path) -> io::Result<String> {
         let stored = Stored { format: FORMAT, command: Command { keep: None, ..self.clone() } };
         let path = folder.join(self.name() + COMMAND_SUFFIX);
-        write_atomically(&path, toml::to_string(&stored).map_err(io::Error::other)?.as_bytes())?;
+        write_private(&path, toml::to_string(&stored).map_err(io::Error::other)?.as_bytes())?;
         Ok(path.display().to_string())
     }
 }

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use clap::{Arg, Args, CommandFactory, Parser, Subcommand};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, Harness, Limits, Page, Unit, describe, parse_seed, print_line,
-    print_note, printable, run_one, run_with_trace, set_prefix, write_page,
+    Catalog, CommandError, CommandResult, FileKind, Harness, Limits, Page, Unit, describe, output_file,
+    parse_seed, print_line, print_note, printable, run_one, run_with_trace, set_prefix, write_page,
 };
 use stormglass_harness::{Story, Verdict};
 use stormglass_sim::Seed;
@@ -70,7 +70,7 @@ struct Test {
     #[arg(long, short, value_name = "J", requires = "seeds", value_parser = clap::value_parser!(u64).range(1..))]
     jobs: Option<u64>,
     /// Write a page that explains the run to FILE
-    #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Folder below which each test gets one for its files
     #[arg(long, value_name = "DIR", default_value = "store")]

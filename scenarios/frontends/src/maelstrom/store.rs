@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
+use stormglass_harness::internal::{write_below, write_private};
 
 use super::settings::Settings;
 
@@ -45,7 +46,8 @@ impl Store {
             }
         };
         let store = Store { folder: root.join(&name), test: Test { format: FORMAT, seed, settings } };
-        store.write(TEST, &serde_json::to_vec_pretty(&store.test)?)?;
+        // The settings include environment variables.
+        write_private(&store.folder.join(TEST), &serde_json::to_vec_pretty(&store.test)?)?;
         link(&name, &root.join("latest"));
         link(Path::new(&number.to_string()), &root.join(workload).join("latest"));
         Ok(store)
@@ -72,9 +74,7 @@ impl Store {
     }
 
     pub(super) fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        let path = self.folder.join(name);
-        fs::create_dir_all(path.parent().unwrap_or(&self.folder))?;
-        fs::write(path, content)
+        write_below(&self.folder, Path::new(name), content)
     }
 
     /// Returns the text of a file, if the run has written it.

@@ -59,6 +59,7 @@ impl Setup {
     }
 
     fn new(name: &str, text: &[u8], file: &File, folder: &Path) -> Result<Setup, Mistake> {
+        refuse_host_command(file, text, folder)?;
         let mut names = BTreeSet::new();
         for group in file.node.iter().chain(&file.client) {
             validate(group)?;
@@ -138,7 +139,6 @@ fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
         )
         .map(|()| None);
     };
-    forbid(table.get_ref().get("model-program").filter(|_| recording::is_of_bundle()), NOT_IN_BUNDLE)?;
     let mut options = CheckTable::new(folder);
     for (key, given) in table.get_ref().iter().filter(|(key, _)| *key != PROGRESS) {
         if !CheckTable::KEYS.contains(&key.as_str()) {
@@ -159,6 +159,21 @@ fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
         forbid(adapter, &why)?;
     }
     Ok(Some(check))
+}
+
+/// Fails if the story comes from a finding and would run a command on the host without consent.
+fn refuse_host_command(file: &File, text: &[u8], folder: &Path) -> Result<(), Mistake> {
+    let program = file.check.as_ref().and_then(|table| table.get_ref().get("model-program"));
+    forbid(program.filter(|_| recording::is_of_bundle()), NOT_IN_BUNDLE)?;
+    let Some(program) = program.filter(|_| !recording::may_run_on_host(text, folder)) else { return Ok(()) };
+    Err(Mistake::at(
+        program,
+        format!(
+            "this story came with the finding, and its `model-program` would run on this host: {}. If you trust it, add \
+             --allow-host-commands; `--inputs current` uses your own copy of the story",
+            program.get_ref()
+        ),
+    ))
 }
 
 /// Returns the copies of a table.

@@ -54,6 +54,7 @@ fn foreign_parts() {
     merge("c.json").stderr("c.json");
     fs::write(folder.path().join("c.json"), "[]").unwrap();
     merge("c.json").stderr("not a result of `fuzz --json`");
+    fs::remove_file(folder.path().join("c.json")).unwrap();
 
     fuzz("--from 0 --seeds 6 --shard 2/2 --json c.json");
     let version = concat!(env!("CARGO_PKG_VERSION"), "+");

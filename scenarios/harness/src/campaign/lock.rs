@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::support::claims::refuse_link;
 use crate::support::wall::Stopwatch;
 
 /// How long to wait for the lock. A worker that is being spawned shares the locked file until `exec`, so a
@@ -25,6 +26,7 @@ impl Lock {
     /// lock.
     pub(super) fn acquire(state: &Path) -> io::Result<Option<Lock>> {
         let path = state.with_extension("lock");
+        refuse_link(&path)?;
         let lock = |file| Ok(Some(Lock { state: state.to_owned(), _file: file }));
         let since = Stopwatch::start();
         while since.elapsed() <= TIMEOUT {

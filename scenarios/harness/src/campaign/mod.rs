@@ -82,7 +82,7 @@ use state::State;
 pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, StoryTally};
 pub(crate) use worker::serve;
 #[doc(hidden)]
-pub use write::write_atomically;
+pub use write::{write_atomically, write_below, write_private};
 
 /// A campaign in progress. Its folder holds the findings, and the state with which it can continue after an
 /// interruption.

@@ -1,35 +1,59 @@
-//! Writing files atomically.
+//! Writes files at paths that Stormglass chooses. None of these functions writes through a link.
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-/// Writes a file atomically: neither a reader nor a crash leaves a part of it. Creates the folder if
-/// necessary.
-///
-/// A link, a pipe or a device at this path is not replaced but written to.
+use crate::support::claims::refuse_link;
+use crate::support::file_kind::FileKind;
+
+/// Writes a file atomically: neither a reader nor a crash sees a part of it. Creates the folder if
+/// necessary. Fails if a finding, a trace or a report would replace a file of another kind.
 pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    fs::create_dir_all(folder)?;
-    if fs::symlink_metadata(path).is_ok_and(|there| !there.is_file()) {
-        let mut there = fs::File::options().write(true).create(true).truncate(true).open(path)?;
-        return there.write_all(bytes);
+    match fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file) {
+        Some(old) => {
+            FileKind::of(bytes).map_or(Ok(()), |kind| kind.check_replaceable(path))?;
+            replace(path, bytes, old.mode() & 0o666)
+        }
+        None => replace(path, bytes, 0o666),
     }
-    let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let temporary = folder.join(format!(".{name}.{}", std::process::id()));
-    let written = fs::File::create(&temporary).and_then(|mut file| {
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)
-    });
-    written.inspect_err(|_| {
-        let _ = fs::remove_file(&temporary);
-    })
+}
+
+/// Atomically writes a file that may hold secrets, so that only its owner can read it.
+pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace(path, bytes, 0o600)
+}
+
+/// Writes a file below a folder, and creates the folders between them.
+pub fn write_below(folder: &Path, relative: &Path, bytes: &[u8]) -> io::Result<()> {
+    for between in relative.ancestors().skip(1).filter(|between| !between.as_os_str().is_empty()) {
+        refuse_link(&folder.join(between))?;
+    }
+    create_afresh(&folder.join(relative), 0o666)?.write_all(bytes)
+}
+
+fn create_afresh(path: &Path, mode: u32) -> io::Result<File> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    // If something stays in the way, opening reports it.
+    _ = fs::remove_file(path);
+    File::options().write(true).create_new(true).mode(mode).open(path)
+}
+
+fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+    if path.metadata().is_ok_and(|found| !found.is_file()) {
+        return Err(io::Error::other("it is not a regular file, so it is not replaced"));
+    }
+    let name = path.file_name().unwrap_or_default().display();
+    let temporary = path.with_file_name(format!(".{name}.{}", std::process::id()));
+    let mut file = create_afresh(&temporary, mode)?;
+    let written =
+        file.write_all(bytes).and_then(|()| file.sync_all()).and_then(|()| fs::rename(&temporary, path));
+    written.inspect_err(|_| _ = fs::remove_file(&temporary))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read;
     use std::os::unix::fs::symlink;
 
     use super::*;
@@ -46,36 +70,16 @@ mod tests {
     }
 
     #[test]
-    fn a_link_is_not_replaced() {
+    fn no_link_is_followed() {
         let folder = tempfile::tempdir().unwrap();
-        let (link, file) = (folder.path().join("link"), folder.path().join("file"));
-        symlink("file", &link).unwrap();
-        for text in ["one, through a link to nothing yet", "two"] {
-            write_atomically(&link, text.as_bytes()).unwrap();
-            assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
-            assert_eq!(fs::read_to_string(&file).unwrap(), text);
+        let at = |name| folder.path().join(name);
+        fs::write(at("mine"), "mine").unwrap();
+        for (link, target) in [("a", "mine"), ("b", "mine"), ("here", ".")] {
+            symlink(target, at(link)).unwrap();
         }
-    }
-
-    #[test]
-    fn a_pipe_and_a_device_are_not_replaced() {
-        let folder = tempfile::tempdir().unwrap();
-        let pipe = folder.path().join("pipe");
-        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-        let reads = pipe.clone();
-        let reader = std::thread::Builder::new().spawn(move || {
-            let mut text = String::new();
-            fs::File::open(reads).unwrap().read_to_string(&mut text).unwrap();
-            text
-        });
-        write_atomically(&pipe, b"through it").unwrap();
-        assert_eq!(reader.unwrap().join().unwrap(), "through it");
-        assert!(!fs::symlink_metadata(&pipe).unwrap().is_file());
-
-        // Through a link, so that the test cannot replace the machine's own device.
-        let null = folder.path().join("null");
-        symlink("/dev/null", &null).unwrap();
-        write_atomically(&null, b"discarded").unwrap();
-        assert!(fs::symlink_metadata(&null).unwrap().is_symlink());
+        write_atomically(&at("a"), b"new").unwrap();
+        write_below(folder.path(), Path::new("b"), b"new").unwrap();
+        write_below(folder.path(), Path::new("here/mine"), b"new").unwrap_err();
+        assert_eq!(fs::read_to_string(at("mine")).unwrap(), "mine");
     }
 }

@@ -135,7 +135,7 @@ impl Determinism {
         {
             return match bug {
                 None => {
-                    let run = Named { what: what.clone(), schedule: self.schedule, inputs: None };
+                    let run = Named { what: what.clone(), schedule: self.schedule, ..Named::default() };
                     Ok(vec![run.subject(stories)?.unit])
                 }
                 Some(bug) => Err(CommandError::usage(format!(

@@ -19,6 +19,7 @@ use crate::page::Page;
 use crate::report;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
+use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line, printable};
 use crate::support::units::span;
 
@@ -36,11 +37,11 @@ pub(crate) struct Explain {
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..))]
     futures: u64,
     /// Write the curve to FILE as JSON; - is stdout
-    #[arg(long, short, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Explanation))]
     output: Option<PathBuf>,
     /// Write a page to FILE that shows the run, the decision, and a passing run for comparison. For a page without the
     /// search, give a trace in place of the run
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Print the curve as JSON
     #[arg(long)]

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use super::run::run_one;
-use crate::campaign::{Limits, Unit, write_atomically};
+use crate::campaign::{Limits, Unit};
 use crate::cli::output::{is_stdout, write_output};
 use crate::outcome::{Outcome, Profile, Verdict};
 use crate::page::Page;
@@ -155,9 +155,11 @@ pub(super) fn write_page_of_trace(path: &Path, trace: &Path) -> Result<(), Comma
 
 /// Writes a page, and prints its address.
 pub fn save(path: &Path, html: &str) -> Result<(), CommandError> {
-    write_atomically(path, html.as_bytes())
+    write_output(path, html.as_bytes())
         .map_err(|error| CommandError::usage(format!("--html {}: {error}", path.display())))?;
-    print_line(&format!("  page:    {}", link(path)?))?;
+    if !is_stdout(path) {
+        print_line(&format!("  page:    {}", link(path)?))?;
+    }
     Ok(())
 }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::CommandResult;
+use super::output::input_file;
 use super::publish::Publish;
 use crate::campaign::{Part, Workers, merge};
 use crate::report;
@@ -15,7 +16,7 @@ use crate::support::terminal::print_line;
 pub(crate) struct Merge {
     /// Results of `fuzz --json`, one file per part. For a part that is still running or was interrupted: its
     /// state, a file `campaign-….state` in its folder of findings. Parts may be missing
-    #[arg(value_name = "FILE", required = true)]
+    #[arg(value_name = "FILE", required = true, value_parser = input_file())]
     files: Vec<PathBuf>,
     /// Also merge parts of different builds of the program, in which a seed may mean different runs
     #[arg(long)]

@@ -19,6 +19,7 @@ use crate::mutants::{CATALOGUE, Catalogue, Mutant, Report, Run, Saved, markdown,
 use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_line, print_note};
 use crate::support::test_program::TestProgram;
 
@@ -70,10 +71,10 @@ pub(crate) struct Mutants {
     #[arg(long, value_name = "DIR", default_value = "findings")]
     findings: PathBuf,
     /// Write the result to FILE as JSON; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Mutants))]
     json: Option<PathBuf>,
     /// Write the result to FILE as Markdown; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown))]
     markdown: Option<PathBuf>,
     #[command(flatten)]
     workers: Workers,

@@ -1,22 +1,62 @@
-//! Files to which a command writes its results. `-` stands for stdout.
+//! The files that commands read and write. `-` stands for stdout.
+//!
+//! Every argument that names an output uses [`output_file`], so a command that would replace an
+//! input or a file of another kind is refused while its arguments are parsed.
 
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use crate::campaign::write_atomically;
-use crate::support::terminal::reserve_stdout;
+use crate::support::claims::{Role, claim, is_claimed_output, refuse_link, resolve};
+use crate::support::error::CommandError;
+use crate::support::file_kind::FileKind;
+use crate::support::terminal::{printable, reserve_stdout};
 
-/// Returns the parser of an argument that names an output file. After `-`, whatever else the command prints
-/// goes to stderr.
-pub fn output_file() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path| {
+/// Returns the parser of an argument that names an output file. After `-`, whatever else the
+/// command prints goes to stderr.
+pub fn output_file(kind: FileKind) -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(move |path| {
         if is_stdout(&path) && !reserve_stdout() {
-            return Err("only one file can be stdout");
+            return Err(io::Error::other("only one file can be stdout"));
+        }
+        if descriptor(&path).is_none() {
+            claim(&path, Role::Output(kind))?;
         }
         Ok(path)
     })
+}
+
+/// Returns the parser of an argument that names a folder for HTML reports.
+pub(super) fn html_folder() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|folder| {
+        if folder.is_file() {
+            return Err("it is a file, and this option needs a folder".to_owned());
+        }
+        claim_derived(&folder.join("index.html"), FileKind::Html).map(|()| folder)
+    })
+}
+
+/// Returns the parser of an argument that names an input file.
+pub fn input_file() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| claim(&path, Role::Input).map(|()| path))
+}
+
+/// Parses an argument that may name an input file.
+pub fn input_name(name: &str) -> io::Result<String> {
+    claim(Path::new(name), Role::Input).map(|()| name.to_owned())
+}
+
+/// Returns the path that the user has given, or else the default after the same checks.
+pub fn output_or(given: Option<PathBuf>, default: PathBuf, kind: FileKind) -> Result<PathBuf, CommandError> {
+    given.map_or_else(|| claim_derived(&default, kind).map(|()| default).map_err(CommandError::Usage), Ok)
+}
+
+fn claim_derived(path: &Path, kind: FileKind) -> Result<(), String> {
+    refuse_link(path).map_err(|error| printable(&error.to_string()))?;
+    claim(path, Role::Output(kind)).map_err(|error| printable(&format!("{}: {error}", path.display())))
 }
 
 /// Returns whether the path stands for stdout.
@@ -24,12 +64,24 @@ pub fn is_stdout(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// Writes an output file atomically.
-pub fn write_output(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    if !is_stdout(path) {
-        return write_atomically(path, bytes);
+/// Returns the file descriptor of this process for which a path stands.
+pub(super) fn descriptor(path: &Path) -> Option<u32> {
+    match path.to_str()? {
+        "-" | "/dev/stdout" => Some(1),
+        "/dev/stderr" => Some(2),
+        name => name.strip_prefix("/dev/fd/").or(name.strip_prefix("/proc/self/fd/"))?.parse().ok(),
     }
-    let mut out = io::stdout().lock();
-    out.write_all(bytes)?;
-    out.flush()
+}
+
+/// Writes an output. A regular file is replaced atomically. A link, a pipe or a device is written
+/// to if the user has named it.
+pub fn write_output(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    match descriptor(path) {
+        Some(1) => io::stdout().write_all(bytes).and_then(|()| io::stdout().flush()),
+        Some(2) => io::stderr().write_all(bytes),
+        Some(_) => File::options().append(true).open(path)?.write_all(bytes),
+        None if !is_claimed_output(path) => write_atomically(path, bytes),
+        None if path.metadata().is_ok_and(|found| !found.is_file()) => fs::write(path, bytes),
+        None => write_atomically(&resolve(path), bytes),
+    }
 }

@@ -6,10 +6,8 @@ use serde::Deserialize;
 
 use super::output::write_output;
 use crate::support::error::CommandError;
+use crate::support::file_kind::PCAP_HEADER;
 use crate::support::terminal::print_note;
-
-/// The header of a file: times in nanoseconds, version 2.4, two unused words, the longest packet, and `LINKTYPE_RAW`.
-const HEADER: [u32; 6] = [0xa1b2_3c4d, 4 << 16 | 2, 0, 0, 1 << 18, 101];
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -25,7 +23,7 @@ pub(super) fn write(path: &Path, trace: Option<&str>) -> Result<(), CommandError
         print_note("--pcap: the run ended its process, so its packets are lost".to_owned());
         return Ok(());
     };
-    let mut file = HEADER.map(u32::to_le_bytes).concat();
+    let mut file = PCAP_HEADER.map(u32::to_le_bytes).concat();
     for line in trace.lines().filter(|line| line.contains(r#""event":"packet""#)) {
         let Packet { at, hex } = serde_json::from_str(line)?;
         let length = hex.len() as u32 / 2;
@@ -36,7 +34,7 @@ pub(super) fn write(path: &Path, trace: Option<&str>) -> Result<(), CommandError
             (0..hex.len()).step_by(2).filter_map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()),
         );
     }
-    if file.len() == size_of_val(&HEADER) {
+    if file.len() == size_of_val(&PCAP_HEADER) {
         print_note("--pcap: the run has no TCP or UDP traffic; typed calls are only in the trace".to_owned());
     }
     write_output(path, &file)

@@ -10,10 +10,11 @@ use clap::Args;
 use super::CommandResult;
 use super::campaign_pages::write_pages;
 use crate::campaign::{CampaignResult, Workers};
-use crate::cli::output::{output_file, write_output};
+use crate::cli::output::{html_folder, output_file, write_output};
 use crate::report;
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::file_kind::FileKind;
 use crate::support::terminal::print_line;
 
 /// The size that GitHub accepts for the summary of one step, in bytes. It shows nothing of a larger one.
@@ -23,18 +24,18 @@ const GITHUB_SUMMARY: u64 = 1 << 20;
 #[derive(Args)]
 pub(crate) struct Publish {
     /// Write the result to FILE as JSON; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Campaign))]
     json: Option<PathBuf>,
     /// Write the result to FILE as JUnit XML, with one test case per story; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Junit))]
     junit: Option<PathBuf>,
     /// Write the result to FILE as Markdown; - is stdout. In GitHub workflows it is also added to the job's
     /// summary
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown))]
     markdown: Option<PathBuf>,
     /// Write pages into DIR: index.html with all results, and one for each of the first 20 distinct failures,
     /// reduced with at most 500 runs each
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = html_folder())]
     html: Option<PathBuf>,
     /// Exit with 0 whatever the result is, for schedulers that repeat every job that fails. Errors still exit
     /// with 64 or 70

@@ -12,12 +12,13 @@ use super::second_run::repeats;
 use super::subject::{Named, Source, Subject};
 use super::{CommandResult, INTERNAL};
 use crate::campaign::{Finding, Limits, Unit, Workers, build, unused_streams};
-use crate::cli::output::{is_stdout, output_file};
+use crate::cli::output::{is_stdout, output_file, output_or};
 use crate::outcome::{Outcome, Verdict};
 use crate::page::Page;
 use crate::recording::changes::read_here;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
+use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line, print_note};
 use crate::support::units::span;
 
@@ -26,13 +27,13 @@ pub(crate) struct Replay {
     #[command(flatten)]
     run: Named,
     /// Write the trace to FILE; - is stdout. By default it goes next to the replayed file, or into findings/
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
     /// Write a page that explains the run to FILE
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Write all TCP and UDP traffic to FILE, for Wireshark; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Pcap))]
     pcap: Option<PathBuf>,
     /// Show on stderr all that nodes and programs print or log, with virtual times
     #[arg(long)]
@@ -48,10 +49,11 @@ impl Replay {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let Subject { unit, file, source } = self.run.subject(stories)?;
         let unit = Unit { traces_packets: self.pcap.is_some(), ..unit };
-        let trace = self.trace.unwrap_or_else(|| match &file {
+        let default = match &file {
             Some((path, _)) => path.with_extension("trace.jsonl"),
             None => Path::new("findings").join(format!("{}.trace.jsonl", unit.name())),
-        });
+        };
+        let trace = output_or(self.trace, default, FileKind::Trace)?;
         if let Some(folder) = trace.parent() {
             std::fs::create_dir_all(folder)
                 .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))?;

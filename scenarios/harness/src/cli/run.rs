@@ -12,12 +12,13 @@ use super::html::{WITHOUT_FAULTS, run_with_logs, run_with_trace, run_without_fau
 use super::{CommandResult, select};
 use crate::campaign::Limits;
 use crate::campaign::{Schedules, Unit};
-use crate::cli::output::{is_stdout, output_file, write_output};
+use crate::cli::output::{descriptor, output_file, write_output};
 use crate::outcome::{Outcome, names_story_file};
 use crate::page::Page;
 use crate::report;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
+use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line, printable};
 
 #[derive(Args)]
@@ -34,10 +35,10 @@ pub(crate) struct Run {
     #[arg(long, value_name = "NAME", default_value = "random")]
     schedule: Schedules,
     /// Write every event of the run to FILE, as JSON lines; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
     /// Write a page that explains the run to FILE
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Show on stderr all that nodes and programs print or log, with virtual times
     #[arg(long)]
@@ -96,7 +97,7 @@ pub fn run_one(unit: Unit, limits: Limits) -> Result<Outcome, CommandError> {
 
 /// Runs one unit and writes its trace to `path`, for which `-` is stdout.
 pub(super) fn run_traced(unit: Unit, limits: Limits, path: &Path) -> Result<Outcome, CommandError> {
-    if !is_stdout(path) {
+    if descriptor(path).is_none() {
         return run_one(Unit { trace: Some(std::path::absolute(path)?), ..unit }, limits);
     }
     // The worker process writes the trace, and its stdout is not this one.

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use stormglass_sim::chance::Overrides;
 
 use super::CommandResult;
 use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
 use super::subject::Named;
 use crate::campaign::{Finding, Workers};
-use crate::cli::output::{is_stdout, output_file, write_output};
+use crate::cli::output::{is_stdout, output_file, output_or, write_output};
 use crate::outcome::Profile;
 use crate::run::catalog::Catalog;
 use crate::shrink::{Effort, shrink};
 use crate::support::error::CommandError;
+use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line};
 use crate::support::units::duration;
 use crate::{page, report};
@@ -26,7 +26,7 @@ pub(crate) struct Shrink {
     #[command(flatten)]
     run: Named,
     /// File for the smaller run; - is stdout [default: next to the given file, or in findings/]
-    #[arg(long, short, value_name = "FILE", value_parser = output_file())]
+    #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Finding))]
     output: Option<PathBuf>,
     /// Maximum number of runs [default: 5000]
     #[arg(long, value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..))]
@@ -70,6 +70,11 @@ pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
 impl Shrink {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
+        let default = match &subject.file {
+            Some((path, _)) => path.with_extension("min.json"),
+            None => Path::new("findings").join(format!("{}.min.json", subject.unit.name())),
+        };
+        let path = output_or(self.output, default, FileKind::Finding)?;
         let mut effort = effort(subject.profile(stories), self.workers);
         if let Some(budget) = self.budget {
             (effort.budget, effort.time) = (budget, Duration::MAX);
@@ -80,14 +85,6 @@ impl Shrink {
         drop(progress);
 
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
-        let path = self.output.unwrap_or_else(|| match subject.file {
-            Some((path, _)) => path.with_extension("min.json"),
-            None => {
-                let overrides = Overrides::default();
-                let whole = Finding { overrides, until_ns: None, ..shrunk.finding.clone() };
-                Path::new("findings").join(whole.file_name()).with_extension("min.json")
-            }
-        });
         let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
         write_output(&path, &finding.text_with_inputs(stories, &path)?)
             .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;

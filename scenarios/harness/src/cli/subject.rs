@@ -12,7 +12,7 @@ use super::{args, select};
 use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit};
 use crate::outcome::{Outcome, Profile, names_story_file};
 use crate::recording::changes::{Changes, listed};
-use crate::recording::{self, FOLDER, Manifest, Store};
+use crate::recording::{self, FOLDER, Manifest, Store, Trust};
 use crate::run::catalog::Catalog;
 use crate::run::visit::visit;
 use crate::story::Threads;
@@ -21,10 +21,10 @@ use crate::support::inputs::changes;
 use crate::support::terminal::{print_note, printable};
 
 /// The arguments that name a run.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub struct Named {
     /// STORY:SEED, STORY:SEED:BUG, a file from findings/, or a bundle
-    #[arg(value_name = "STORY:SEED[:BUG] | FILE")]
+    #[arg(value_name = "STORY:SEED[:BUG] | FILE", value_parser = super::output::input_name)]
     pub what: String,
     /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
     /// [default: random]
@@ -34,6 +34,9 @@ pub struct Named {
     /// changed the story or one of your own programs or files]
     #[arg(long, value_name = "WHICH")]
     pub inputs: Option<Inputs>,
+    /// Let the story recorded with a finding run its `model-program` on this host, outside of the simulation
+    #[arg(long)]
+    pub(super) allow_host_commands: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
@@ -121,6 +124,9 @@ impl Named {
         };
         let (here, Attachments { programs, inputs }) =
             (story_near(given, &finding.story), Attachments::read(&path));
+        if !self.allow_host_commands {
+            recording::set_trust(Trust::of_finding(given, Path::new(&here)));
+        }
         let changed = |except: &[String]| changes(programs.as_ref()?, stories.hashes(&here)?, except);
         let tries_fix =
             || source.changes.own().next().is_some() || changed(&stories.installed(&here)).is_some();
@@ -169,6 +175,11 @@ fn story_near(finding: &Path, story: &str) -> String {
 }
 
 impl Subject {
+    /// Returns the name that a finding of this seed has.
+    pub fn file_name(&self) -> String {
+        self.unit.name() + ".json"
+    }
+
     /// Returns the profile of the run. A finding also knows whether a Rust story starts executables.
     pub fn profile(&self, stories: &Catalog) -> Profile {
         let stored = self.file.as_ref().map(|(_, finding)| finding.profile());

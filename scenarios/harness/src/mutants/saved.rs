@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::Answer;
 use crate::campaign::{build, seed_of};
+use crate::support::claims::refuse_link;
 use crate::support::error::CommandError;
 
 /// A file with one line per result.
@@ -22,6 +23,7 @@ impl Saved {
         let path = folder.join(format!("mutants-{:013x}.state", seed_of(&format!("{} {what}", build()))));
         let error = |error| CommandError::Internal(format!("{}: {error}", path.display()));
         fs::create_dir_all(folder).map_err(error)?;
+        refuse_link(&path).map_err(error)?;
         let text = fs::read_to_string(&path).unwrap_or_default();
         // The last line is incomplete if the command was killed while it wrote.
         let answers: BTreeMap<u32, Answer> =

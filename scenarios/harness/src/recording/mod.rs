@@ -7,8 +7,9 @@
 
 pub(crate) mod changes;
 mod store;
+mod trust;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
@@ -21,11 +22,16 @@ use tempfile::TempDir;
 
 pub(crate) use self::store::Store;
 pub use self::store::{FOLDER, Manifest, is_hash};
+pub(crate) use self::trust::Trust;
+use crate::support::claims::{Role, claim};
 use crate::support::terminal::{print_note, printable};
 
 /// The variables with a worker's journal, and with the manifest of its recording.
 const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
 const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
+
+/// Begins the name of the value that [`mark_variable`] records.
+const VARIABLE_MARK: &str = "environment variable ";
 
 #[derive(Default)]
 struct State {
@@ -36,6 +42,9 @@ struct State {
     unpacked: Option<TempDir>,
     /// The latest copy of each file, which later findings share.
     copies: BTreeMap<Query, Copied>,
+    trust: Trust,
+    /// The environment variables that the user has been told about.
+    announced: BTreeSet<String>,
 }
 
 struct Copied {
@@ -60,6 +69,21 @@ impl State {
         inputs::start(&path_of(journal), replayed.as_ref().map(Manifest::recording));
         self.replayed = replayed;
         Ok(())
+    }
+
+    /// Tells the user, once for each name, which environment variables the inputs hold.
+    fn announce_variables(&mut self, answers: &BTreeMap<Query, Answer>) {
+        let names = answers.iter().filter_map(|(query, answer)| match (query.kind, answer) {
+            // Every story that names a program has searched PATH.
+            (Kind::Variable, Answer::Text(_)) if query.name != "PATH" => Some(query.name.as_str()),
+            (Kind::Value, _) => query.name.strip_prefix(VARIABLE_MARK),
+            _ => None,
+        });
+        if let Some(names) = changes::listed(names.filter(|name| self.announced.insert((*name).to_owned()))) {
+            print_note(format!(
+                "the recorded inputs in {FOLDER}/ hold the values of environment variables ({names}); check them for secrets before you share the findings"
+            ));
+        }
     }
 
     /// Stores a file, once for each version. If that is impossible, says so.
@@ -100,6 +124,28 @@ pub fn is_of_bundle() -> bool {
     state().unpacked.is_some()
 }
 
+/// Sets which story may run commands on the host.
+pub(crate) fn set_trust(trust: Trust) {
+    state().trust = trust;
+}
+
+/// Returns whether a story with this text, in this folder, may run commands outside of the world.
+pub fn may_run_on_host(text: &[u8], folder: &Path) -> bool {
+    state().trust.covers(text, folder)
+}
+
+/// Notes that a recorded file or value holds the value of an environment variable.
+pub fn mark_variable(name: &str) {
+    _ = inputs::remember(&format!("{VARIABLE_MARK}{name}"), || Ok("its value is recorded".to_owned()));
+}
+
+/// Fails if an output of the command is one of the files that define the loaded stories.
+pub(crate) fn claim_definition() -> Result<(), String> {
+    inputs::kept_paths().iter().try_for_each(|path| {
+        claim(path, Role::Input).map_err(|error| printable(&format!("{}: {error}", path.display())))
+    })
+}
+
 /// Removes the temporary files of the command.
 pub fn end() {
     inputs::read_for(None);
@@ -124,6 +170,9 @@ pub(crate) fn join() -> io::Result<()> {
 pub(crate) fn save(story: &str, store: &Store) -> io::Result<String> {
     let (mut state, mut answers) = (state(), BTreeMap::new());
     state.journal.as_ref().ok_or_else(|| io::Error::other("no temporary file can be created; set TMPDIR"))?;
+    if inputs::has_gaps() {
+        return Err(io::Error::other("a temporary file could not be written; free some space or set TMPDIR"));
+    }
     store.create()?;
     if let Some(replayed) = &state.replayed {
         answers.clone_from(&replayed.answers);
@@ -138,5 +187,6 @@ pub(crate) fn save(story: &str, store: &Store) -> io::Result<String> {
         };
         answers.extend(answer.map(|answer| (query, answer)));
     }
+    state.announce_variables(&answers);
     store.add_manifest(answers)
 }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Cursor, Read, Seek};
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query, Recording};
 
+use crate::support::claims::refuse_link;
 use crate::support::hash::hash;
 
 /// The name of a store, which lies next to its findings.
@@ -93,16 +94,20 @@ impl Store {
         self.0.join(hash)
     }
 
+    /// Creates the folder. Inputs may be secret, so only the owner can read it and its files.
     pub(super) fn create(&self) -> io::Result<()> {
-        fs::create_dir_all(&self.0)
+        refuse_link(&self.0)?;
+        fs::create_dir_all(&self.0)?;
+        // Some file systems have no permissions.
+        _ = fs::set_permissions(&self.0, Permissions::from_mode(0o700));
+        Ok(())
     }
 
     /// Adds a content, or repairs it. Other processes may do the same at the same time.
-    fn add(&self, mut content: impl Read + Seek, mode: u32) -> io::Result<String> {
+    fn add(&self, mut content: impl Read + Seek) -> io::Result<String> {
         let hash = hash_of(&mut content)?;
         if !has_hash(&self.path(&hash), &hash) {
-            // The copy of a private file is private.
-            let permissions = Permissions::from_mode(0o600 | mode & 0o044);
+            let permissions = Permissions::from_mode(0o600);
             let mut copy = tempfile::Builder::new().permissions(permissions).tempfile_in(&self.0)?;
             content.rewind()?;
             io::copy(&mut content, copy.as_file_mut())?;
@@ -112,7 +117,7 @@ impl Store {
     }
 
     pub(super) fn add_file(&self, file: &File) -> io::Result<String> {
-        self.add(file, file.metadata()?.mode())
+        self.add(file)
     }
 
     /// Adds a file of this machine as a run has read it.
@@ -127,7 +132,7 @@ impl Store {
             None => {
                 let kept = inputs::kept(query).filter(|bytes| bytes.len() as u64 == version.size);
                 let kept = kept.ok_or_else(|| io::Error::other("it has changed since the run"))?;
-                self.add(Cursor::new(kept), version.mode)?
+                self.add(Cursor::new(kept))?
             }
         };
         Ok(Answer::Stored { hash, size: version.size })
@@ -136,7 +141,7 @@ impl Store {
     pub(super) fn add_manifest(&self, answers: BTreeMap<Query, Answer>) -> io::Result<String> {
         let inputs = answers.into_iter().map(|(Query { name, kind }, answer)| Input { name, kind, answer });
         let stored = Stored { format: FORMAT, machine: machine(), inputs: inputs.collect() };
-        self.add(Cursor::new(serde_json::to_vec(&stored)?), 0o644)
+        self.add(Cursor::new(serde_json::to_vec(&stored)?))
     }
 
     /// Reads a manifest, and checks it against its hash. Returns `None` if the store lacks it.

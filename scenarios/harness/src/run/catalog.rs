@@ -48,7 +48,8 @@ impl Catalog {
     pub(crate) fn file(&self, path: &str) -> Result<&'static Story, String> {
         let missing =
             || format!("{path}: this program does not read story files: use the command `stormglass`");
-        self.reader_of(path).ok_or_else(missing)?.file(path)
+        let story = self.reader_of(path).ok_or_else(missing)?.file(path)?;
+        recording::claim_definition().map(|()| story)
     }
 
     /// Returns the profile of a story, which is loaded if necessary.

@@ -1,6 +1,8 @@
 //! Small parts that all other modules may use: errors, the terminal, units, real time.
 
+pub(crate) mod claims;
 pub(crate) mod error;
+pub(crate) mod file_kind;
 pub(crate) mod hash;
 pub(crate) mod inputs;
 pub(crate) mod prefix;

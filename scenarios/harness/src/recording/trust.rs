@@ -1,0 +1,39 @@
+//! Decides whether a story may run commands on the host. A finding brings its own copy of the
+//! story, and it may come from anyone.
+
+use std::path::{Path, PathBuf};
+
+/// The stories that may run commands on the host.
+#[derive(Default)]
+pub(crate) enum Trust {
+    /// The user has named the story, or has given consent.
+    #[default]
+    Any,
+    /// Only the story that this host has at this canonical path.
+    Local(PathBuf),
+    Nothing,
+}
+
+impl Trust {
+    /// Returns the trust in a finding, whose story would be at `story` on this host. A story inside
+    /// the finding's folder came with it, unless the user works in that folder.
+    pub(crate) fn of_finding(finding: &Path, story: &Path) -> Trust {
+        let paths = [&finding.with_file_name("."), story, Path::new(".")];
+        let [Ok(folder), Ok(story), Ok(current)] = paths.map(Path::canonicalize) else {
+            return Trust::Nothing;
+        };
+        let is_own =
+            !story.starts_with(&folder) || current.starts_with(&folder) && story.starts_with(&current);
+        if is_own { Trust::Local(story) } else { Trust::Nothing }
+    }
+
+    pub(super) fn covers(&self, text: &[u8], folder: &Path) -> bool {
+        match self {
+            Trust::Any => true,
+            Trust::Local(path) => {
+                path.parent() == Some(folder) && std::fs::read(path).is_ok_and(|own| own == text)
+            }
+            Trust::Nothing => false,
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The files that the running command reads and writes. No file may have two roles.
+
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Component, Path, PathBuf};
+use std::sync::{MutexGuard, PoisonError};
+
+use super::file_kind::FileKind;
+
+/// The most links that are followed in one path, as in Linux.
+const MAX_LINKS: u32 = 40;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Role {
+    Input,
+    Output(FileKind),
+}
+
+#[derive(PartialEq)]
+struct Claim {
+    path: PathBuf,
+    identity: Identity,
+    role: Role,
+}
+
+/// What all spellings of a path, and all links to it, have in common.
+#[derive(PartialEq)]
+enum Identity {
+    Existing {
+        device: u64,
+        inode: u64,
+    },
+    New(PathBuf),
+    /// A pipe, a device or a folder. Writing to it replaces nothing.
+    Special,
+}
+
+fn claims() -> MutexGuard<'static, Vec<Claim>> {
+    #[expect(clippy::disallowed_types, reason = "commands run outside every world")]
+    static CLAIMS: std::sync::Mutex<Vec<Claim>> = std::sync::Mutex::new(Vec::new());
+    CLAIMS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns where a path will lead once its missing folders have been created.
+pub(crate) fn resolve(path: &Path) -> PathBuf {
+    fn follow(resolved: &mut PathBuf, path: &Path, links_left: &mut u32) {
+        for part in path.components() {
+            match part {
+                Component::CurDir => {}
+                Component::ParentDir => _ = resolved.pop(),
+                name => match resolved.join(name).read_link() {
+                    Ok(target) if *links_left > 0 => {
+                        *links_left -= 1;
+                        follow(resolved, &target, links_left);
+                    }
+                    _ => resolved.push(name),
+                },
+            }
+        }
+    }
+    let mut resolved = std::env::current_dir().unwrap_or_default();
+    follow(&mut resolved, path, &mut { MAX_LINKS });
+    resolved
+}
+
+/// Notes the role of a file. Fails if it has another role, or if an output would replace a file
+/// of another kind.
+pub(crate) fn claim(path: &Path, role: Role) -> io::Result<()> {
+    let resolved = resolve(path);
+    let identity = match path.metadata().or_else(|_| resolved.metadata()) {
+        Ok(found) if found.is_file() => Identity::Existing { device: found.dev(), inode: found.ino() },
+        Ok(_) => Identity::Special,
+        Err(_) if role == Role::Input => return Ok(()),
+        Err(_) => Identity::New(resolved.clone()),
+    };
+    let mut claims = claims();
+    let conflict = claims.iter().find(|other| other.identity == identity && other.role != role);
+    if let Some(other) = conflict.filter(|_| identity != Identity::Special) {
+        return Err(io::Error::other(if [role, other.role].contains(&Role::Input) {
+            "the file is both an input and an output of this command, so it is not replaced; choose another path for the output"
+        } else {
+            "two outputs cannot go to the same file"
+        }));
+    }
+    if let Role::Output(kind) = role {
+        kind.check_replaceable(&resolved)?;
+    }
+    let claim = Claim { path: path.to_owned(), identity, role };
+    if !claims.contains(&claim) {
+        claims.push(claim);
+    }
+    Ok(())
+}
+
+/// Returns whether exactly this path has been accepted as an output.
+pub(crate) fn is_claimed_output(path: &Path) -> bool {
+    claims().iter().any(|claim| claim.path == path && claim.role != Role::Input)
+}
+
+/// Fails for a symbolic link. A folder of findings may come from someone else, so links are only
+/// followed at paths that the user has named.
+pub(crate) fn refuse_link(path: &Path) -> io::Result<()> {
+    if path.is_symlink() {
+        return Err(io::Error::other(format!(
+            "{} is a symbolic link, and nothing is written through a link that you did not name; remove it",
+            path.display()
+        )));
+    }
+    Ok(())
+}

@@ -1,0 +1,111 @@
+//! Recognizes the files that Stormglass writes by their content.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufReader, Read};
+use std::path::Path;
+
+use serde::de::IgnoredAny;
+
+/// A kind of output. An output replaces only a file of its own kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum FileKind {
+    Trace,
+    Html,
+    Pcap,
+    Junit,
+    Markdown,
+    Finding,
+    Bundle,
+    Campaign,
+    Mutants,
+    Explanation,
+    History,
+}
+
+/// The header of a capture: nanosecond times, version 2.4, two unused words, the longest packet,
+/// and `LINKTYPE_RAW`.
+pub(crate) const PCAP_HEADER: [u32; 6] = [0xa1b2_3c4d, 4 << 16 | 2, 0, 0, 1 << 18, 101];
+
+/// The keys that the first JSON object of each kind has. The first match counts.
+const JSON_KEYS: [(FileKind, &[&str]); 6] = [
+    (FileKind::Trace, &["at", "node", "event"]),
+    (FileKind::Mutants, &["stormglass", "mutants"]),
+    (FileKind::Campaign, &["stormglass", "stories", "verdict"]),
+    (FileKind::Finding, &["stormglass", "story", "seed"]),
+    (FileKind::Explanation, &["story", "curve"]),
+    (FileKind::History, &["client", "call"]),
+];
+
+/// A text with which each kind begins, and one that follows within [`HEAD_BYTES`].
+const TEXTS: [(FileKind, &str, &str); 4] = [
+    (
+        FileKind::Html,
+        "<!doctype html>\n<html lang=\"en\">\n<meta charset",
+        "default-src 'none'; style-src 'unsafe-inline';",
+    ),
+    (FileKind::Junit, "<?xml", "<testsuites name=\"stormglass\""),
+    (FileKind::Markdown, "# Stormglass: ", "\n| story | runs |"),
+    (FileKind::Markdown, "# Mutants\n", "\n| code | mutants |"),
+];
+
+const HEAD_BYTES: u64 = 64 << 10;
+
+impl FileKind {
+    /// Returns the kind of some content, if Stormglass writes such files. Any gzip file is taken
+    /// for a bundle: only the front end can read archives, and it looks inside before it writes.
+    pub(crate) fn of(mut content: impl Read) -> Option<FileKind> {
+        let mut head = Vec::new();
+        content.by_ref().take(HEAD_BYTES).read_to_end(&mut head).ok()?;
+        if head.starts_with(&PCAP_HEADER.map(u32::to_le_bytes).concat()) {
+            return Some(FileKind::Pcap);
+        }
+        if head.starts_with(&[0x1f, 0x8b]) {
+            return Some(FileKind::Bundle);
+        }
+        // An editor or Git may have added a byte order mark or carriage returns.
+        let head = head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&head);
+        let text = String::from_utf8_lossy(head).replace('\r', "");
+        if let Some((kind, ..)) =
+            TEXTS.iter().find(|(_, start, later)| text.starts_with(start) && text.contains(later))
+        {
+            return Some(*kind);
+        }
+        let json = serde_json::Deserializer::from_reader(BufReader::new(head.chain(content)));
+        let object: BTreeMap<String, IgnoredAny> = json.into_iter().next()?.ok()?;
+        JSON_KEYS
+            .iter()
+            .find(|(_, keys)| keys.iter().all(|key| object.contains_key(*key)))
+            .map(|(kind, _)| *kind)
+    }
+
+    /// Fails if the path leads to a regular file that is neither empty nor of this kind.
+    pub(crate) fn check_replaceable(self, path: &Path) -> io::Result<()> {
+        let has_content = path.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
+        if has_content && FileKind::of(File::open(path)?) != Some(self) {
+            return Err(self.refusal());
+        }
+        Ok(())
+    }
+
+    /// Returns the error for a file of another kind.
+    pub fn refusal(self) -> io::Error {
+        let noun = match self {
+            FileKind::Trace => "a trace",
+            FileKind::Html => "an HTML report",
+            FileKind::Pcap => "a packet capture",
+            FileKind::Junit => "a JUnit report",
+            FileKind::Markdown => "a Markdown report",
+            FileKind::Finding => "a finding",
+            FileKind::Bundle => "a bundle",
+            FileKind::Campaign => "a campaign result",
+            FileKind::Mutants => "a result of `mutants`",
+            FileKind::Explanation => "a result of `explain`",
+            FileKind::History => "a history",
+        };
+        io::Error::other(format!(
+            "the file exists and is not {noun} from Stormglass, so it is not replaced; remove it or choose another path"
+        ))
+    }
+}
