@@ -79,7 +79,13 @@ impl Thread {
             let Err(end) = self.run_once().await else { continue };
             let (cores, tid) = (&self.machine.cores, self.kernel.tid);
             match end {
-                End::Process(Exit::Signal(signal)) => cores.write(tid, signal),
+                End::Process(Exit::Signal(signal)) => {
+                    cores.write(tid, signal);
+                    for observer in &self.machine.handle.program.on_fatal_signal {
+                        let registers = words(self.registers);
+                        observer(signal, &self.space.state_of(&self.process, &self.kernel, registers));
+                    }
+                }
                 // Commands of a script may fail as a matter of course.
                 End::Process(Exit::Code(1..)) if self.machine.is_first(&self.process) => cores.write(tid, 0),
                 End::Refused(_) | End::Computes(_) => cores.write(tid, 0),

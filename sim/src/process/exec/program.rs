@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::Exit;
 use super::container::{Container, ReportReader};
-use super::inspection::Locate;
+use super::inspection::{Locate, ThreadState};
 use crate::process::Options;
 use crate::{guard, inputs};
 
@@ -26,6 +26,7 @@ pub enum Stream {
 }
 
 type Reader = Rc<dyn Fn(Stream, &[u8])>;
+type SignalObserver = Rc<dyn Fn(i32, &ThreadState)>;
 
 /// An executable with its arguments, environment and files, for [`World::exec`](crate::World::exec).
 ///
@@ -49,6 +50,7 @@ pub struct Program {
     pub(crate) processors: u32,
     pub(crate) max_stall: Option<Duration>,
     pub(crate) locate: Option<Locate>,
+    pub(crate) on_fatal_signal: Vec<SignalObserver>,
     pub(crate) memory: u64,
     pub(crate) is_strict: bool,
     /// Whether its node sees its installation only once it starts.
@@ -84,6 +86,7 @@ impl Program {
             processors: 1,
             max_stall: None,
             locate: None,
+            on_fatal_signal: Vec::new(),
             memory: 4 << 30,
             is_strict: false,
             is_guest: false,
@@ -183,6 +186,14 @@ impl Program {
     #[doc(hidden)]
     pub fn locate_with(self, locate: Locate) -> Program {
         Program { locate: Some(locate), ..self }
+    }
+
+    /// Calls `observer` with the signal and the receiving thread whenever a signal ends a process
+    /// on this program's node. The observer must not use the world.
+    #[doc(hidden)]
+    pub fn on_fatal_signal(mut self, observer: impl Fn(i32, &ThreadState) + 'static) -> Program {
+        self.on_fatal_signal.push(Rc::new(observer));
+        self
     }
 
     /// Sets the number of the user and of the group, which is 1000 by default. Permissions are checked for the

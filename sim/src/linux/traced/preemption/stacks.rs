@@ -25,7 +25,7 @@ impl Space {
         bytes
     }
 
-    pub(super) fn state_of(
+    pub(in crate::linux::traced) fn state_of(
         &self,
         process: &Process,
         thread: &kernel::Thread,
