@@ -8,6 +8,7 @@ use std::rc::Rc;
 use memchr::memmem;
 use serde::Deserialize;
 use serde_json::Value;
+use stormglass_harness::internal::Identity;
 use stormglass_harness::internal::printable;
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::process::{Program, REPORTS};
@@ -154,7 +155,9 @@ impl Listener {
             self.stage.sometimes(&name);
         }
         if !holds && assertion.assert_type != Kind::Sometimes {
-            self.stage.fail(&name, assertion.witness(&name, self.name));
+            let violation = Violation::new("claim", &name, assertion.witness(&name, self.name));
+            self.stage.evidence(|it| it.identify(&violation, vec![Identity::Assertion { message: name }]));
+            self.stage.end(Verdict::Safety, violation);
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ mod generator;
 mod inspect;
 mod maelstrom;
 mod output;
+mod stack;
 mod story_file;
 mod workloads;
 

@@ -83,3 +83,10 @@ async fn depends_on_the_host(_: Stage) {
 async fn is_refused(stage: Stage) {
     stage.world().process("server", || ());
 }
+
+/// Fails in half of the seeds. `EDITED` stands for an edit after which these are the other half.
+#[stormglass::story(seeds = 1, from = 1, shrink = "1ms")]
+#[ignore = "part of other tests"]
+async fn a_coin_decides(stage: Stage) {
+    assert!(stage.seed().0 % 2 == u64::from(std::env::var_os("EDITED").is_some()));
+}

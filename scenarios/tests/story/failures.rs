@@ -50,3 +50,16 @@ fn a_kept_failure_runs_first_and_must_be_readable() {
     fs::remove_file(file).unwrap();
     test(&[]).has(FAILED, &["seed 7: "]);
 }
+
+#[test]
+fn a_kept_failure_outlives_an_edit_and_is_not_lost_with_its_test() {
+    let folder = tempfile::tempdir().unwrap();
+    let test = |variables| test(folder.path(), variables, "a_coin_decides");
+    let kept = folder.path().join("stormglass-corpus/story.failing.a_coin_decides-1.json");
+    test(&["EDITED=1"]).has(0, &["1 passed"]);
+    test(&[]).has(FAILED, &["fails with seed 1, see stormglass-corpus/"]);
+    test(&["EDITED=1"]).has(FAILED, &["-1.json: still fails"]);
+    let orphan = fs::read_to_string(&kept).unwrap().replace("a_coin_decides", "former");
+    fs::write(kept.with_file_name("orphan.json"), orphan).unwrap();
+    test(&[]).has(FAILED, &["orphan.json: not run: there is no test `story/failing/former`"]);
+}

@@ -11,8 +11,8 @@ use stormglass_sim::process::{Program, ThreadState};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, guard};
 
-use super::stack::{self, Frame};
 use crate::output::{Recent, shown};
+use crate::stack::{self, Frame};
 
 const FIRST_LOOK: Duration = Duration::from_millis(10);
 /// A JVM has timers, and so is never at rest. After this time without output it is asked for its deadlocks.

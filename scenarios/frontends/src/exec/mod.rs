@@ -1,13 +1,11 @@
 //! `stormglass exec`: one program under many seeds.
 
 mod build_tools;
-mod failed_tests;
 mod hang;
 pub(crate) mod input;
 mod keep;
 pub(crate) mod saved;
 mod seeds;
-pub(crate) mod stack;
 pub(crate) mod story;
 
 use std::error::Error;

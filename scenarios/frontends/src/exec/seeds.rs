@@ -7,12 +7,13 @@ use std::time::Duration;
 use owo_colors::OwoColorize;
 use serde::Serialize;
 use stormglass_harness::internal::{
-    Catalog, CommandError, Progress, Saved, Tested, Unit, absent_line, command_line, failure_details,
-    failure_headline, print_line, print_note, printable, repeats, save_failure, shell_word, span,
+    Catalog, CommandError, Identity, Progress, Saved, Tested, Unit, absent_line, command_line,
+    failure_details, failure_headline, failure_title, print_line, print_note, printable, repeats,
+    save_failure, shell_word, span,
 };
 use stormglass_harness::{Outcome, Verdict};
 
-use super::story::{Command, failed_tests, long_stall};
+use super::story::{Command, long_stall};
 use super::{Exec, headline};
 
 /// The most failures of a program that are saved, and that are reduced. Each takes further runs.
@@ -34,6 +35,9 @@ pub(super) struct Report {
 pub(super) struct Kind {
     program: PathBuf,
     name: String,
+    /// The key of its identity.
+    #[serde(skip)]
+    key: String,
     is_test: bool,
     seeds: Vec<u64>,
     finding: Option<PathBuf>,
@@ -41,17 +45,23 @@ pub(super) struct Kind {
 
 /// Counts a failure. Returns whether it is the first of a kind.
 fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &Outcome) -> bool {
-    let (before, mut names) = (kinds.len(), Vec::from_iter(failed_tests(outcome).map(str::to_owned)));
-    let is_test = !names.is_empty();
-    if !is_test {
-        // Without a digest, the headline has no time.
-        names.push(failure_headline(&Outcome { digest: None, ..outcome.clone() }));
-    }
-    for name in names {
-        match kinds.iter_mut().find(|kind| kind.name == name) {
+    let before = kinds.len();
+    for identity in outcome.identities() {
+        let key = identity.key();
+        let is_test = matches!(identity, Identity::Test { .. });
+        let name = match identity {
+            Identity::Test { name, .. } => name,
+            Identity::Exit { .. } | Identity::Signal { .. } => {
+                format!("FAILED: {}", failure_title(&identity, outcome))
+            }
+            // Without a digest, the headline has no time.
+            _ => failure_headline(&Outcome { digest: None, ..outcome.clone() }),
+        };
+        match kinds.iter_mut().find(|kind| kind.key == key) {
             Some(kind) => kind.seeds.push(outcome.seed),
             None => kinds.push(Kind {
                 program: command.program.clone(),
+                key,
                 name,
                 is_test,
                 seeds: vec![outcome.seed],

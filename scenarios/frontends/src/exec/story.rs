@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
+use stormglass_harness::internal::verdict::End;
 use stormglass_harness::internal::{EXEC, Profile, Unit, seed_of, span};
 use stormglass_harness::{Outcome, Stage, Story, Verdict, Violation};
 use stormglass_sim::Config;
 use stormglass_sim::process::{Exit, Program};
 
-use super::failed_tests::FailedTests;
 use super::hang::Watch;
 use super::keep::Keep;
-use super::stack;
 use crate::assertions::Listener;
 use crate::output::{self, has_failed};
+use crate::stack;
 
 const CLAIM: &str = "the program exits with 0";
 /// How the lines of a witness begin that name a failed test, and a long stall.
@@ -68,10 +68,6 @@ fn labelled<'a>(outcome: &'a Outcome, label: &'a str) -> impl Iterator<Item = &'
     outcome.fall.iter().flat_map(|it| it.witness.lines()).filter_map(move |line| line.strip_prefix(label))
 }
 
-pub(super) fn failed_tests(outcome: &Outcome) -> impl Iterator<Item = &str> {
-    labelled(outcome, FAILED_TEST)
-}
-
 /// Returns the length of the longest stall of a failed run, if that is long.
 pub(super) fn long_stall(outcome: &Outcome) -> Option<&str> {
     labelled(outcome, LONG_STALL).next()
@@ -118,26 +114,31 @@ impl Command {
 
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
         let (world, watch) = (stage.world(), Rc::<Watch>::default());
-        let (failed, last_lines) = (Rc::<RefCell<FailedTests>>::default(), Rc::<RefCell<String>>::default());
-        let (reader, tail) = (failed.clone(), last_lines.clone());
+        let ended = Rc::<RefCell<Option<End>>>::default();
+        let slot = ended.clone();
         let program =
-            watch.listen(self.program(), world).on_line(move |_, line| reader.borrow_mut().read(line));
+            output::on_end(watch.listen(self.program(), world), move |end| _ = slot.replace(Some(end)));
         let program = Listener::new(&stage, "host").listen(program);
-        let program = match shows_output {
-            true => output::with_output(program),
-            false => output::on_end(program, move |_, lines| _ = tail.replace(lines)),
-        };
+        let program = if shows_output { output::with_output(program) } else { program };
         let node = world.exec("host", program);
         if let Some(input) = self.input_bytes() {
             world.write_stdin(node, input);
             world.close_stdin(node);
         }
+        let mut identities = Vec::new();
         let (verdict, violation) =
             match select(world.wait(node), pin!(watch.until_hang(world, node, self.deadline))).await {
-                Either::Left((exit, _)) => (
-                    Verdict::Safety,
-                    has_failed(exit).then(|| self.violation(exit, failed.take().names, &last_lines.take())),
-                ),
+                Either::Left((exit, _)) => {
+                    let End { output, mut symptoms, .. } =
+                        ended.take().unwrap_or_else(|| End::new(exit, String::new()));
+                    let violation =
+                        self.violation(exit, symptoms.tests.clone(), if shows_output { "" } else { &output });
+                    if let Some(test) = self.test.as_ref().filter(|test| symptoms.tests.contains(test)) {
+                        symptoms.tests = vec![test.clone()];
+                    }
+                    identities = symptoms.identities("the program", exit);
+                    (Verdict::Safety, has_failed(exit).then_some(violation))
+                }
                 Either::Right((hang, _)) => (Verdict::Liveness, Some(watch.report(world, node, hang).await)),
             };
         if let Some(Err(why)) =
@@ -152,6 +153,7 @@ impl Command {
         if world.longest_stall(node) > LONG {
             violation.witness += &format!("\n{LONG_STALL}{}", span(world.longest_stall(node)));
         }
+        stage.evidence(|evidence| evidence.identify(&violation, identities));
         stage.end(verdict, violation);
     }
 

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
 use stormglass_harness::{Stage, Violation};
 use stormglass_sim::NodeId;
-use stormglass_sim::process::{self, Exit, Program, Stream};
+use stormglass_sim::process::{self, Program, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::journal::{UNDECIDED, WELL_FORMED};
@@ -86,11 +86,11 @@ impl Node {
         let log = stage.add_process(Process::new(name, "node", Subject::Node, Expectation::Resident));
         let on_exit = {
             let (network, name, log) = (network.clone(), name.to_owned(), log.clone());
-            move |exit: Exit| {
-                log.ended(End::new(exit, format!("\n{}", network.journal.borrow().last_words(&name))))
+            move |end: End| {
+                log.ended(End { output: format!("\n{}", network.journal.borrow().last_words(&name)), ..end })
             }
         };
-        let id = network.world.exec(name, program(settings).on_line(on_line).on_exit(on_exit));
+        let id = network.world.exec(name, crate::output::on_end(program(settings).on_line(on_line), on_exit));
         network.join(name, id);
         let node = Node {
             name: name.to_owned(),

@@ -5,7 +5,7 @@ use std::fs;
 use crate::Test;
 use crate::image_files::Project;
 use crate::recorded::{FINDING, FUZZ};
-use crate::shell::call;
+use crate::shell::{call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("compose::services_have_their_names_and_addresses", services_have_their_names_and_addresses),
@@ -21,6 +21,7 @@ pub(crate) const TESTS: &[Test] = &[
         branches_have_their_own_volumes_and_assertions,
     ),
     ("compose::a_hook_has_its_own_user", a_hook_has_its_own_user),
+    ("compose::environment_variables_are_inputs", environment_variables_are_inputs),
     (
         "compose::clients_wait_for_the_setup_of_a_healthy_service",
         clients_wait_for_the_setup_of_a_healthy_service,
@@ -237,4 +238,17 @@ fn a_crash_frees_ports_and_shared_locks() {
     let faults = "[faults]\nsequence = [{ at = '2s', kind = 'crashes', nodes = ['a'], for = '1s' }]";
     let Some(project) = project(&[("a", keys), ("c", keys)], script, faults) else { return };
     project.run().code(0);
+}
+
+fn environment_variables_are_inputs() {
+    let Some(project) = project(&[("c", "environment: [CODE]")], "c() { exit $CODE; }", "") else { return };
+    let cache = project.path().join("cache");
+    let with = |code, line: &str| {
+        finish(command(project.path(), line).env("STORMGLASS_CACHE", &cache).env("CODE", code))
+    };
+    with("3", &format!("{FUZZ} --shard 1/2 --json 1.json")).code(1);
+    with("0", &format!("{FUZZ} --shard 2/2 --json 2.json"));
+    with("0", "merge 1.json 2.json").code(64).stderr("different values of the environment variables");
+    with("0", &format!("replay {FINDING}")).code(1).stderr("the recorded values of CODE");
+    with("0", &format!("replay {FINDING} --inputs current")).code(0).stderr("other values now: CODE");
 }

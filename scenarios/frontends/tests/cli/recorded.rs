@@ -61,7 +61,7 @@ fn a_changed_machine_changes_no_replay() {
     let again = call(folder, &replay).code(1).stderr("using the recorded inputs");
     assert_eq!(again.stderr("data/code, ").stderr("data/later, ").stderr("data/link\n").out, first.out);
     call(folder, &format!("{replay} --inputs current"))
-        .code(70)
+        .code(1)
         .stdout("exit code 4")
         .stderr("using the current");
 
@@ -81,7 +81,7 @@ fn a_fix_is_tried() {
         .code(0)
         .stderr("using the current")
         .stderr("data/code\n")
-        .stderr("the cause is fixed");
+        .stdout("not seen in 18 tries; it failed in 8 of 8 before");
     call(folder, &format!("{replay} --inputs recorded")).code(1).stderr("data/code\n");
     call(folder, "replay s.toml:1 --inputs recorded").code(64).stderr("has no recorded inputs");
 

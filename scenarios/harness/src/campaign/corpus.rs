@@ -3,12 +3,16 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use super::{Finding, Pool, Shard, Unit};
-use crate::outcome::{Outcome, names_story_file};
+use super::{Answer, Attachments, Finding, Pool, Shard, Unit, build, verify};
+use crate::outcome::{Outcome, Profile, names_story_file};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
+
+/// The real time for the search around one finding.
+pub(crate) const SEARCH_TIME: Duration = Duration::from_secs(60);
 
 /// The findings of a folder that a campaign runs again.
 pub(super) struct Corpus {
@@ -48,13 +52,12 @@ impl Corpus {
             if !shard.has(n) {
                 continue;
             }
+            let name = story_near(&path, &finding.story);
             if finding.bug.is_some() {
                 corpus.planted += 1;
-            } else if chosen.iter().any(|story| story.name() == finding.story) {
-                corpus.findings.push((path, finding));
-            } else if !is_existing_file(&finding.story)
-                && all.iter().all(|story| story.name() != finding.story)
-            {
+            } else if let Some(story) = chosen.iter().find(|story| is_same_story(story.name(), &name)) {
+                corpus.findings.push((path, Finding { story: story.name().into(), ..finding }));
+            } else if !is_existing_file(&name) && all.iter().all(|story| story.name() != finding.story) {
                 corpus.without_story += 1;
                 print_note(format!(
                     "{}: not run: there is no story `{}`; if it was renamed, change `story` in this file",
@@ -66,29 +69,48 @@ impl Corpus {
         Ok(corpus)
     }
 
-    /// Runs the findings and calls `done` with each outcome. Returns a summary.
+    /// Runs the findings, and searches around those that pass with a changed program. Calls `done`
+    /// with each run that fails. Returns a summary.
     pub(super) fn run(
         &self,
         pool: &mut Pool,
         done: &mut dyn FnMut(&Finding, Outcome) -> Result<(), CommandError>,
     ) -> Result<String, CommandError> {
-        let (mut failures, failed) = (0, RefCell::new(None));
+        let (mut failures, failed) = (BTreeSet::new(), RefCell::new(None));
         let findings = &self.findings;
         let mut passed = Vec::new();
         let mut units = findings.iter().enumerate().map(|(tag, (_, finding))| Unit { tag, ..finding.unit() });
         let mut next = || if failed.borrow().is_none() { units.next() } else { None };
         pool.drive(&mut next, &mut |unit, outcome| {
-            match outcome.fall {
-                Some(_) => failures += 1,
-                None => passed.push(unit.tag),
+            let finding = &findings[unit.tag].1;
+            // A shrunk run may test too little once its bug is fixed. Then the search decides.
+            let fails =
+                if may_be_stale(finding) { outcome.verdict.is_failure() } else { outcome.fall.is_some() };
+            if !fails || may_be_stale(finding) && !finding.has_failure_of(&outcome) {
+                passed.push(unit.tag);
             }
-            if let Err(error) = done(&findings[unit.tag].1, outcome) {
-                failed.borrow_mut().get_or_insert(error);
+            if fails {
+                failures.insert(unit.tag);
+                if let Err(error) = done(finding, outcome) {
+                    failed.borrow_mut().get_or_insert(error);
+                }
             }
         })?;
         failed.into_inner().map_or(Ok(()), Err)?;
         passed.sort_unstable();
-        for (path, finding) in passed.into_iter().map(|tag| &findings[tag]) {
+        let mut undecided = 0;
+        for tag in passed {
+            let (path, finding) = &findings[tag];
+            if may_be_stale(finding) {
+                let answer = verify(finding, &Attachments::read(path).reproduction, None, pool, SEARCH_TIME)?;
+                print_note(format!("{}: {answer}", path.display()));
+                undecided += usize::from(matches!(answer, Answer::Undecided { .. }));
+                if let Some(fresh) = answer.finding() {
+                    failures.insert(tag);
+                    fresh.expected.iter().try_for_each(|outcome| done(fresh, outcome.clone()))?;
+                }
+                continue;
+            }
             let streams = unused_streams(finding, pool)?;
             if !streams.is_empty() {
                 print_note(format!(
@@ -100,10 +122,14 @@ impl Corpus {
             }
         }
         let mut summary = format!(
-            "--corpus {}: {} findings run, {failures} still fail",
+            "--corpus {}: {} findings run, {} still fail",
             self.folder.display(),
-            findings.len()
+            findings.len(),
+            failures.len()
         );
+        if undecided > 0 {
+            summary.push_str(&format!("; {undecided} pass, but too few tries show that they are fixed"));
+        }
         if self.without_story > 0 {
             summary.push_str(&format!("; {} not run, of stories that do not exist", self.without_story));
         }
@@ -112,6 +138,29 @@ impl Corpus {
         }
         Ok(summary)
     }
+}
+
+/// Returns whether the run of a finding can pass although its bug is still there.
+fn may_be_stale(finding: &Finding) -> bool {
+    finding.is_of_bug() && (finding.stormglass != build() || finding.profile() != Profile::Linked)
+}
+
+/// Returns whether two names mean the same story, however the path of a story file is spelled.
+pub(super) fn is_same_story(one: &str, other: &str) -> bool {
+    let file = |name| std::fs::canonicalize(name).ok().filter(|_| names_story_file(name));
+    one.trim_start_matches("./") == other.trim_start_matches("./")
+        || file(one).is_some_and(|one| Some(one) == file(other))
+}
+
+/// Returns the story of a finding. A story file that is not where the finding says is searched from
+/// the folders above the finding, since the command may run in another folder than the campaign did.
+pub(crate) fn story_near(finding: &Path, story: &str) -> String {
+    if !names_story_file(story) || Path::new(story).is_file() {
+        return story.to_owned();
+    }
+    let finding = std::path::absolute(finding).unwrap_or_default();
+    let found = finding.ancestors().skip(1).map(|folder| folder.join(story)).find(|path| path.is_file());
+    found.and_then(|path| path.to_str().map(str::to_owned)).unwrap_or_else(|| story.to_owned())
 }
 
 fn is_existing_file(name: &str) -> bool {

@@ -9,8 +9,8 @@ use stormglass_sim::Schedule;
 use stormglass_sim::chance::Overrides;
 
 use super::reworded::is_same_failure;
-use super::{Unit, build, write_atomically};
-use crate::outcome::{Outcome, Profile, is_default};
+use super::{Baseline, Unit, build, write_atomically};
+use crate::outcome::{Identity, Outcome, Profile, Verdict, is_default};
 use crate::recording::{self, Store};
 use crate::run::catalog::Catalog;
 use crate::support::inputs::Hashes;
@@ -65,7 +65,7 @@ struct Stored<'a> {
     attachments: Attachments,
 }
 
-/// What the file has in addition if the story is a file.
+/// The keys of the file that [`Finding`] lacks. Programs and inputs are those of a story file.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Attachments {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -73,11 +73,18 @@ pub(crate) struct Attachments {
     /// The hash of the manifest of its recorded inputs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) inputs: Option<String>,
+    #[serde(default, skip_serializing_if = "Baseline::is_unmeasured")]
+    pub(crate) reproduction: Baseline,
 }
 
 impl Attachments {
     pub(crate) fn read(finding: &Path) -> Attachments {
-        fs::read(finding).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+        read_text(finding).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    }
+
+    /// Returns the attachments of a finding that has no recorded inputs.
+    pub(crate) fn of(reproduction: Baseline) -> Attachments {
+        Attachments { reproduction, ..Attachments::default() }
     }
 }
 
@@ -135,15 +142,34 @@ impl Finding {
         Unit { overrides, until_ns: self.until_ns, ..unit }
     }
 
-    /// Returns whether the run has the recorded failure: the same check, and the same claim or the same
-    /// event, since a claim may have been reworded.
+    /// Returns whether this is the finding of a violation of safety or liveness.
+    pub(crate) fn is_of_bug(&self) -> bool {
+        self.expected.as_ref().is_some_and(|it| matches!(it.verdict, Verdict::Safety | Verdict::Liveness))
+    }
+
+    /// Returns whether any run, also of another build, has one of the recorded failures.
+    pub(crate) fn recurs_in(&self, outcome: &Outcome) -> bool {
+        let identities = self.expected.iter().flat_map(Outcome::identities);
+        identities.into_iter().any(|identity| match identity {
+            // This includes the findings of versions that attached no identities.
+            Identity::Check { verdict, violation } => {
+                verdict == outcome.verdict
+                    && outcome.fall.as_ref().is_some_and(|now| is_same_failure(&violation, now))
+            }
+            identity => outcome.has_identity(&identity.key()),
+        })
+    }
+
+    /// Returns whether a replay has the recorded failure. If the same check fails at the same event,
+    /// its claim may have been reworded.
     pub(crate) fn has_failure_of(&self, outcome: &Outcome) -> bool {
         let Some(expected) = &self.expected else { return false };
         match (&expected.fall, &outcome.fall) {
             (Some(stored), Some(now)) => {
                 let is_same_event = (expected.at_ns, expected.events) == (outcome.at_ns, outcome.events);
-                is_same_failure(stored, now)
-                    || stored.oracle == now.oracle && is_same_event && expected.digest.is_some()
+                let is_worded = matches!(expected.identities()[..], [Identity::Check { .. }]);
+                self.recurs_in(outcome)
+                    || is_worded && stored.oracle == now.oracle && is_same_event && expected.digest.is_some()
             }
             (stored, now) => stored.is_none() && now.is_none(),
         }
@@ -176,6 +202,16 @@ impl Finding {
     /// Returns the content of the file at `path`, and stores the inputs of a story file next to it. A stream gets none.
     #[doc(hidden)]
     pub fn text_with_inputs(&self, stories: &Catalog, path: &Path) -> io::Result<Vec<u8>> {
+        self.text_with_baseline(stories, path, Baseline::default())
+    }
+
+    /// Does the same for a finding whose rate has been measured.
+    pub(crate) fn text_with_baseline(
+        &self,
+        stories: &Catalog,
+        path: &Path,
+        reproduction: Baseline,
+    ) -> io::Result<Vec<u8>> {
         let programs = stories.hashes(&self.story).cloned();
         let is_stream = path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|it| !it.is_file());
         let save = || recording::save(&self.story, &Store::next_to(path)?);
@@ -185,13 +221,13 @@ impl Finding {
         let inputs = (self.profile().is_loaded_from_file() && !is_stream)
             .then(save)
             .and_then(|it| it.inspect_err(warn).ok());
-        self.text(Some(Attachments { programs, inputs }))
+        self.text(Some(Attachments { programs, inputs, reproduction }))
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.
     pub fn load(path: &Path) -> Result<Finding, String> {
         let shown = path.display();
-        let text = fs::read_to_string(path).map_err(|error| format!("{shown}: {error}"))?;
+        let text = read_text(path).map_err(|error| format!("{shown}: {error}"))?;
         let value: serde_json::Value = serde_json::from_str(&text).map_err(|error| {
             format!("{shown}: not JSON ({error}); a replay file is what `fuzz` writes into findings/")
         })?;
@@ -209,8 +245,21 @@ impl Finding {
                 ));
             }
         }
-        serde_json::from_str(&text).map_err(|error| format!("{shown}: not a replay file: {error}"))
+        let invalid = |error| format!("{shown}: not a replay file: {error}");
+        let Baseline { failed, tries, .. } =
+            serde_json::from_str::<Attachments>(&text).map_err(invalid)?.reproduction;
+        if failed > tries {
+            return Err(format!(
+                "{shown}: its `reproduction` is damaged: {failed} of {tries} tries cannot have failed"
+            ));
+        }
+        serde_json::from_str(&text).map_err(invalid)
     }
+}
+
+/// Reads a file without its byte order mark.
+fn read_text(path: &Path) -> io::Result<String> {
+    fs::read_to_string(path).map(|text| text.trim_start_matches('\u{feff}').to_owned())
 }
 
 /// Computes the FNV-1a hash, which names files and so must never change.

@@ -37,12 +37,17 @@ impl Part {
     /// Returns an error unless both are parts of the same campaign, of the same build except if `mixed_builds`.
     fn ensure_same_campaign(&self, first: &Part, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
-        let whole =
-            |plan: &Plan| Plan { shard: None, stormglass: String::new(), programs: None, ..plan.clone() };
+        let whole = |plan: &Plan| Plan {
+            shard: None,
+            stormglass: String::new(),
+            programs: None,
+            variables: None,
+            ..plan.clone()
+        };
         let (file, first_file) = (&self.file, &first.file);
         let error = if whole(own) != whole(other) {
             format!(
-                "{file} and {first_file} are parts of different campaigns: stories, --from, --seeds, --time, --bug and \
+                "{file} and {first_file} are parts of different campaigns: stories, --from, --seeds, --time, --cpu, --bug and \
                  --schedule must be the same"
             )
         } else if self.shard().of != first.shard().of {
@@ -61,6 +66,11 @@ impl Part {
             format!(
                 "{file} and {first_file} ran different story files or programs, with which a seed means different runs; \
                  --mixed-builds merges them nevertheless"
+            )
+        } else if own.variables != other.variables && !mixed_builds {
+            format!(
+                "{file} and {first_file} ran with different values of the environment variables that their Compose \
+                 files use; --mixed-builds merges them nevertheless"
             )
         } else {
             return Ok(());

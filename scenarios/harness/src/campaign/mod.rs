@@ -32,6 +32,7 @@ mod exit_status;
 mod finding;
 mod format;
 mod job_array;
+mod known;
 mod limits;
 mod lock;
 mod merge;
@@ -47,26 +48,29 @@ mod schedules;
 mod shard;
 mod state;
 mod tally;
+mod verify;
 mod worker;
 mod write;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::outcome::{Outcome, names_story_file};
+use crate::recording::changes::hash_of_variables;
 pub(crate) use crate::run::Unit;
 use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
 
 use corpus::Corpus;
-pub(crate) use corpus::unused_streams;
+pub(crate) use corpus::{SEARCH_TIME, story_near, unused_streams};
 pub(crate) use finding::Attachments;
 pub use finding::Finding;
 pub(crate) use job_array::shard_of_environment;
+pub(crate) use known::Known;
 pub use limits::{Limits, Workers, cores};
 use lock::Lock;
 pub(crate) use merge::{Part, merge};
@@ -80,6 +84,7 @@ pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
 use state::State;
 pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, StoryTally};
+pub(crate) use verify::{Answer, Baseline, measure, verify};
 pub(crate) use worker::serve;
 #[doc(hidden)]
 pub use write::{write_atomically, write_below, write_private};
@@ -180,6 +185,12 @@ impl Campaign {
                 file.display()
             )));
         }
+        if state.plan.variables.is_some() && state.plan.variables != hash_of_variables(&state.plan.stories) {
+            return Err(CommandError::usage(format!(
+                "{}: an environment variable that a Compose file uses has changed since the campaign began",
+                file.display()
+            )));
+        }
         let read = |corpus: &PathBuf| Corpus::read(corpus, stories, &chosen, shard);
         let corpus = state.corpus.as_ref().map(read).transpose()?;
         let folder = file.parent().unwrap_or(Path::new("")).to_owned();
@@ -235,8 +246,13 @@ impl Campaign {
         Ok(Some(summary))
     }
 
-    /// Runs every seed of the plan that is not done, until the plan's time is over.
-    pub(crate) fn run(&mut self, pool: &mut Pool, report: Report<'_>) -> Result<(), CommandError> {
+    /// Runs every seed of the plan that is not done, until the plan's time is over or `stop` is set.
+    pub(crate) fn run(
+        &mut self,
+        pool: &mut Pool,
+        stop: &Cell<bool>,
+        report: Report<'_>,
+    ) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
         let starts = Vec::from_iter(find_stories(&plan, &self.stories)?.iter().map(|it| it.starts));
         let open = self.state.open_runs().map_while(|n| {
@@ -250,8 +266,8 @@ impl Campaign {
         let clock = CpuClock::start(pool, self.state.cpu_ms);
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
         let mut next = |worker| {
-            let is_over = plan.is_over(campaign.borrow().state.elapsed());
-            if is_over || failed.borrow().is_some() {
+            let is_over = plan.is_over(campaign.borrow().state.elapsed(), clock.read());
+            if is_over || stop.get() || failed.borrow().is_some() {
                 return None;
             }
             blocks.next(worker)
@@ -272,7 +288,7 @@ impl Campaign {
     }
 
     /// Counts a run and saves the state. A failure is saved as a finding, unless there are enough of its
-    /// signature, and reported if it is new.
+    /// identity, and reported if it is new.
     fn count_run(&mut self, unit: &Unit, outcome: Outcome, report: Report<'_>) -> Result<(), CommandError> {
         let tallies = &mut self.state.tallies;
         let Some(tally) = tallies.iter_mut().find(|tally| tally.story == outcome.story) else {
@@ -300,9 +316,6 @@ impl Campaign {
         outcome: Outcome,
         report: Report<'_>,
     ) -> Result<(), CommandError> {
-        if outcome.fall.is_none() {
-            return Ok(());
-        }
         let new = Finding::new(outcome.clone(), old.overrides.clone());
         let path = self.save(&Finding {
             format: old.format,

@@ -14,6 +14,9 @@ pub(crate) struct Plan {
     /// A hash of the story files among the stories, with their programs and files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) programs: Option<String>,
+    /// A hash of the environment variables that the story files use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) variables: Option<String>,
     /// The names of the stories.
     #[serde(rename = "names")]
     pub(crate) stories: Vec<String>,
@@ -25,6 +28,9 @@ pub(crate) struct Plan {
     /// Real time after which the campaign ends, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
+    /// CPU time of the runs after which each shard ends, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cpu_budget_ms: Option<u64>,
     /// The part of the campaign that runs here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shard: Option<Shard>,
@@ -50,9 +56,10 @@ impl Plan {
         self.shard.is_none_or(|shard| shard.of == 1)
     }
 
-    /// Returns whether the campaign's time is over.
-    pub(crate) fn is_over(&self, elapsed: Duration) -> bool {
+    /// Returns whether the campaign's real time or CPU time is used up.
+    pub(crate) fn is_over(&self, elapsed: Duration, cpu_ms: u64) -> bool {
         self.time_ms.is_some_and(|time| elapsed.as_millis() >= u128::from(time))
+            || self.cpu_budget_ms.is_some_and(|budget| cpu_ms >= budget)
     }
 
     /// Returns whether these are the tallies of the plan's stories, in their order.
@@ -75,6 +82,8 @@ pub(super) mod tests {
         Plan {
             stormglass: super::super::build().into(),
             programs: None,
+            variables: None,
+            cpu_budget_ms: None,
             stories: vec!["kv/x".into(), "kv/y".into()],
             from: 10,
             seeds: Some(3),

@@ -7,7 +7,7 @@ use serde_json::Value;
 use stormglass_sim::property::stated;
 
 use super::format::{FORMAT, ensure_known, first_format};
-use super::{Plan, Shard, StoryTally, build};
+use super::{Known, Plan, Shard, StoryTally, build};
 use crate::outcome::Verdict;
 use crate::story::Story;
 use crate::support::error::CommandError;
@@ -20,8 +20,8 @@ pub(crate) struct CampaignResult {
     #[serde(flatten)]
     pub(crate) plan: Plan,
     pub(crate) verdict: Verdict,
-    /// Processor time of all runs that did not end their process, in milliseconds. It differs from campaign to
-    /// campaign, unlike everything else here.
+    /// CPU time of all runs in milliseconds; for a run that ended its process, its real time. It
+    /// differs from campaign to campaign, unlike everything else here.
     #[serde(default)]
     pub(crate) cpu_ms: u64,
     /// The parts of which `merge` was given no result.
@@ -35,6 +35,9 @@ pub(crate) struct CampaignResult {
     /// Only filled if this build ran the whole campaign with all stories.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unreached: Vec<String>,
+    /// A sentence for each known failure that the whole campaign did not have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unseen_known: Vec<String>,
 }
 
 impl CampaignResult {
@@ -51,7 +54,29 @@ impl CampaignResult {
         let untried = stories.is_empty() || stories.iter().any(StoryTally::is_untried);
         let verdict = if untried && plan.is_whole() { worst.max(Verdict::Undecided) } else { worst };
         let (missing, unfinished, unreached) = (Vec::new(), BTreeMap::new(), Vec::new());
-        CampaignResult { format: FORMAT, plan, verdict, cpu_ms, missing, unfinished, stories, unreached }
+        CampaignResult {
+            format: FORMAT,
+            plan,
+            verdict,
+            cpu_ms,
+            missing,
+            unfinished,
+            stories,
+            unreached,
+            unseen_known: Vec::new(),
+        }
+    }
+
+    /// Returns the result in which exactly these failures are known.
+    pub(crate) fn accepting(mut self, known: &Known) -> CampaignResult {
+        self.stories.iter_mut().for_each(|tally| tally.accept(known));
+        let mut result =
+            CampaignResult::new(self.plan, self.stories, self.cpu_ms).without(self.missing, self.unfinished);
+        result.unreached = self.unreached;
+        if result.plan.is_whole() && result.is_complete() {
+            result.unseen_known = result.stories.iter().flat_map(|tally| known.unseen(tally)).collect();
+        }
+        result
     }
 
     /// Adds the parts that are missing or not finished. With any, the campaign is at least undecided.
@@ -121,6 +146,8 @@ mod tests {
         let plan = Plan {
             stormglass: build().into(),
             programs: None,
+            variables: None,
+            cpu_budget_ms: None,
             stories: names.map(str::to_owned).into(),
             from: 0,
             seeds: None,

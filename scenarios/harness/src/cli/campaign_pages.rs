@@ -60,7 +60,7 @@ fn write_failure(
     };
     let name = format!("{}.html", unit.name());
     let effort = Effort { budget: RUNS_PER_PAGE, ..super::shrink::effort(outcome.profile(), workers) };
-    let shrunk = shrink(unit.clone(), &effort, &mut |_| {}).ok();
+    let shrunk = shrink(unit.clone(), &[], &effort, &mut |_| {}).ok();
     let summary = shrunk.as_ref().and_then(Shrunk::summary);
     let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());
     let other = run_without_faults(&unit, Limits::default())?;

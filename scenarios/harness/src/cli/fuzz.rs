@@ -1,5 +1,6 @@
 //! `stormglass fuzz`: a campaign. This file parses and prints; the campaign itself is [`crate::campaign`].
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,29 +13,44 @@ use super::publish::Publish;
 use super::second_run::story_files_repeat;
 use super::{CommandResult, select};
 use crate::campaign::{
-    Campaign, CampaignResult, Event, FILES_PER_FAILURE, Plan, Pool, Schedules, Shard, Workers, build,
+    Campaign, CampaignResult, Event, FILES_PER_FAILURE, Known, Plan, Pool, Schedules, Shard, Workers, build,
     shard_of_environment,
 };
-use crate::outcome::Verdict;
+use crate::outcome::{Outcome, Verdict};
+use crate::recording::changes::hash_of_variables;
 use crate::report;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_line, print_note};
+use crate::support::units::span;
 
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;
+
+/// The remaining time above which a campaign prints its expected duration.
+const LONG: Duration = Duration::from_secs(30);
 
 #[derive(Args)]
 pub(crate) struct Fuzz {
     /// Stories by name or prefix, or TOML files [default: all]
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
-    /// Number of seeds per story [default: 1000, or unlimited with --time]
+    /// Number of seeds per story [default: 1000, or unlimited with --time or --cpu]
     #[arg(long, value_name = "N")]
     seeds: Option<u64>,
     /// Stop after this much real time. Runs in flight, up to two per job, still finish
     #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
     time: Option<Duration>,
+    /// Stop after the runs have used this much CPU time, on all cores together
+    #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
+    cpu: Option<Duration>,
+    /// Stop at the first failure that is not a known one
+    #[arg(long)]
+    fail_fast: bool,
+    /// File of known failures, which are counted but do not fail the campaign. Each line is
+    /// `ID STORY: REASON`
+    #[arg(long, value_name = "FILE")]
+    known: Option<PathBuf>,
     /// First seed, as a number, or a text from which it is drawn, such as `night-417`: different texts have no
     /// seeds in common [default: a new seed, which is printed]
     #[arg(long, value_name = "N | TEXT", value_parser = args::first_seed)]
@@ -61,7 +77,7 @@ pub(crate) struct Fuzz {
         value_name = "STATE",
         num_args = 0..=1,
         require_equals = true,
-        conflicts_with_all = ["stories", "seeds", "time", "from", "bug", "schedule", "shard", "corpus"]
+        conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "shard", "corpus"]
     )]
     resume: Option<Option<PathBuf>>,
     /// Folder of earlier findings, which run before the campaign's own seeds
@@ -75,19 +91,32 @@ pub(crate) struct Fuzz {
 
 impl Fuzz {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
+        let known = self.known.as_deref().map(Known::load).transpose()?.unwrap_or_default();
         let mut campaign = self.open(stories)?;
-        if let Err(error) = run(&mut campaign, &mut self.workers.pool()) {
+        let stops_at = |outcome: &Outcome| {
+            self.fail_fast && outcome.verdict.is_failure() && known.is_unexpected(outcome)
+        };
+        if let Err(error) = run(&mut campaign, &mut self.workers.pool(), &known, &stops_at) {
             if campaign.done() == 0 {
                 campaign.remove_state()?;
             }
             return Err(error);
         }
-        let result = campaign.result(stories);
+        let mut result = campaign.result(stories).accepting(&known);
+        if self.fail_fast && result.verdict.is_failure() {
+            // The remaining seeds might have had them.
+            result.unseen_known.clear();
+        }
         let code = self.publish.publish(&result, || {
-            print_line(&report::summary(&result, Some(campaign.elapsed())))?;
+            print_line(&report::summary(&result, campaign.folder(), Some(campaign.elapsed())))?;
             findings_text(&result, campaign.folder()).map_or(Ok(()), |text| print_line(&text))
         })?;
         self.publish.write_pages(&result, stories, self.workers, Some(campaign.elapsed()))?;
+        if let Err(CommandError::Usage(why) | CommandError::Internal(why)) =
+            campaign.measure_findings(&mut self.workers.pool())
+        {
+            print_note(format!("the findings do not say how often their failures recur: {why}"));
+        }
         // Last: a campaign that is killed before this prints its result when it is resumed.
         campaign.remove_state()?;
         Ok(if story_files_repeat(stories, self.workers, &result.plan)? {
@@ -131,13 +160,16 @@ impl Fuzz {
             print_line(&format!("seeds from {from}"))?;
         }
         let names: Vec<String> = chosen.iter().map(|story| story.name().to_owned()).collect();
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Ok(Plan {
             stormglass: build().into(),
             programs: stories.common_hash(&names),
+            variables: hash_of_variables(&names),
             stories: names,
             from,
-            seeds: self.seeds.or(if self.time.is_some() { None } else { Some(SEEDS) }),
-            time_ms: self.time.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
+            seeds: self.seeds.or(if self.time.or(self.cpu).is_some() { None } else { Some(SEEDS) }),
+            time_ms: self.time.map(millis),
+            cpu_budget_ms: self.cpu.map(millis),
             shard,
             bug: self.bug.clone(),
             schedule: self.schedule,
@@ -171,8 +203,17 @@ fn findings_text(result: &CampaignResult, folder: &Path) -> Option<String> {
 }
 
 /// Runs the campaign and prints its failures and its progress.
-fn run(campaign: &mut Campaign, pool: &mut Pool) -> Result<(), CommandError> {
-    let print = |outcome: &_, replay: &str| print_line(&report::failure(outcome, replay));
+fn run(
+    campaign: &mut Campaign,
+    pool: &mut Pool,
+    known: &Known,
+    stops_at: &dyn Fn(&Outcome) -> bool,
+) -> Result<(), CommandError> {
+    let stop = Cell::new(false);
+    let print = |outcome: &Outcome, replay: &str| {
+        stop.set(stop.get() || stops_at(outcome));
+        if known.is_unexpected(outcome) { print_line(&report::failure(outcome, replay)) } else { Ok(()) }
+    };
     let corpus = campaign.run_corpus(pool, &mut |event| match event {
         Event::Failure(outcome, replay) => print(outcome, replay),
         Event::Counted(..) => Ok(()),
@@ -183,14 +224,26 @@ fn run(campaign: &mut Campaign, pool: &mut Pool) -> Result<(), CommandError> {
     let progress = Progress::new(campaign.plan().total());
     progress.skip(campaign.done());
     progress.hint("  (Ctrl-C loses nothing: --resume continues)");
-    campaign.run(pool, &mut |event| match event {
+    let plan = campaign.plan();
+    let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
+    campaign.run(pool, &stop, &mut |event| match event {
         Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
         Event::Counted(tallies, elapsed) => {
             progress.step_and(|| report::standing(tallies, Some(elapsed)));
+if awaits_estimate && let Some(left) = progress.time_left() {
+awaits_estimate = false;
+if left > LONG {
+let text = format!("expected to take about {} more; --seeds, --time, --cpu and --fail-fast end it earlier", span(left));
+progress.aside(|| print_note(text));
+}
+}
             Ok(())
         }
     })?;
     drop(progress);
+    if stop.get() {
+        print_line("stopped at the first failure (--fail-fast)")?;
+    }
     pool.costs().describe().into_iter().for_each(print_note);
     Ok(())
 }

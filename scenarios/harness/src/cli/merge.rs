@@ -1,13 +1,13 @@
 //! `stormglass merge`: merges the results of the parts of a campaign.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
 use super::CommandResult;
 use super::output::input_file;
 use super::publish::Publish;
-use crate::campaign::{Part, Workers, merge};
+use crate::campaign::{Known, Part, Workers, merge};
 use crate::report;
 use crate::story::Story;
 use crate::support::terminal::print_line;
@@ -21,6 +21,9 @@ pub(crate) struct Merge {
     /// Also merge parts of different builds of the program, in which a seed may mean different runs
     #[arg(long)]
     mixed_builds: bool,
+    /// File of known failures, as for `fuzz` [default: those that the parts have accepted]
+    #[arg(long, value_name = "FILE")]
+    known: Option<PathBuf>,
     #[command(flatten)]
     publish: Publish,
 }
@@ -28,8 +31,12 @@ pub(crate) struct Merge {
 impl Merge {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
         let parts = self.files.iter().map(|path| Part::load(path)).collect::<Result<Vec<Part>, _>>()?;
-        let result = merge(&parts, self.mixed_builds)?.with_unreached(stories);
-        let code = self.publish.publish(&result, || print_line(&report::summary(&result, None)))?;
+        let mut result = merge(&parts, self.mixed_builds)?.with_unreached(stories);
+        if let Some(path) = &self.known {
+            result = result.accepting(&Known::load(path)?);
+        }
+        let code =
+            self.publish.publish(&result, || print_line(&report::summary(&result, Path::new(""), None)))?;
         self.publish.write_pages(&result, stories, Workers::default(), None)?;
         Ok(code)
     }

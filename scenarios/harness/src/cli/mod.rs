@@ -8,6 +8,7 @@ mod debug_files;
 mod determinism;
 mod explain;
 mod explore;
+mod fix;
 mod fuzz;
 mod help;
 pub(crate) mod html;

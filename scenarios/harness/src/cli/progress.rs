@@ -37,7 +37,7 @@ impl Progress {
         Progress::with(
             total,
             if total.is_some() {
-                "{elapsed} [{bar:30}] {pos}/{len} runs, {per_sec} {msg}{prefix:.dim}"
+                "{elapsed} [{bar:30}] {pos}/{len} runs, {eta} left, {per_sec} {msg}{prefix:.dim}"
             } else {
                 "{elapsed} {spinner} {pos} runs, {per_sec} {msg}{prefix:.dim}"
             },
@@ -115,6 +115,14 @@ impl Progress {
             Some(bar) => bar.suspend(work),
             None => work(),
         }
+    }
+
+    /// Estimates the remaining time, once a few runs and seconds have passed.
+    pub(crate) fn time_left(&self) -> Option<Duration> {
+        let sample = self.done.get().saturating_sub(self.skipped.get());
+        let seconds = self.began.elapsed().as_secs_f64();
+        let left = self.total.filter(|_| sample >= 4 && seconds >= 3.0)?.saturating_sub(self.done.get());
+        Duration::try_from_secs_f64(seconds / sample as f64 * left as f64).ok()
     }
 
     fn is_due(&self) -> bool {

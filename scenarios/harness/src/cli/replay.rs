@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use serde::Serialize;
 
+use super::fix::{FixSearch, Verification};
 use super::html::{
     WITHOUT_FAULTS, print_cause, run_with_logs, run_with_trace, run_without_faults, write_page,
 };
@@ -13,9 +15,10 @@ use super::subject::{Named, Source, Subject};
 use super::{CommandResult, INTERNAL};
 use crate::campaign::{Finding, Limits, Unit, Workers, build, unused_streams};
 use crate::cli::output::{is_stdout, output_file, output_or};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{Outcome, Profile, Verdict};
 use crate::page::Page;
 use crate::recording::changes::read_here;
+use crate::report::titles;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
@@ -42,12 +45,24 @@ pub(crate) struct Replay {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    limits: Limits,
+    search: FixSearch,
+    #[command(flatten)]
+    workers: Workers,
+}
+
+/// The output of `--json`.
+#[derive(Serialize)]
+struct Report<'a> {
+    #[serde(flatten)]
+    outcome: &'a Outcome,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verification: Option<&'a Verification>,
 }
 
 impl Replay {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let Subject { unit, file, source } = self.run.subject(stories)?;
+        let limits = self.workers.limits();
         let unit = Unit { traces_packets: self.pcap.is_some(), ..unit };
         let default = match &file {
             Some((path, _)) => path.with_extension("trace.jsonl"),
@@ -61,18 +76,36 @@ impl Replay {
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         let (outcome, text) =
             match (self.logs, self.html.is_some() || self.pcap.is_some() || summary.is_some()) {
-                (true, _) => {
-                    run_with_logs(unit.clone(), stories.profile(&unit.story), self.limits, Some(&trace))?
-                }
-                (false, true) => run_with_trace(unit.clone(), self.limits, Some(&trace))?,
-                (false, false) => (run_traced(unit.clone(), self.limits, &trace)?, None),
+                (true, _) => run_with_logs(unit.clone(), stories.profile(&unit.story), limits, Some(&trace))?,
+                (false, true) => run_with_trace(unit.clone(), limits, Some(&trace))?,
+                (false, false) => (run_traced(unit.clone(), limits, &trace)?, None),
             };
         if let Some(path) = &self.pcap {
             super::pcap::write(path, text.as_deref())?;
         }
         let replay = if file.is_some() { self.run.what } else { outcome.reference() };
+        let verification = match &file {
+            Some((path, finding))
+                if self.search.is_wanted() && needs_search(path, finding, &source, &outcome) =>
+            {
+                Some(self.search.run(stories, path, finding, &source, self.workers)?)
+            }
+            _ => None,
+        };
         if self.json {
-            print_json(&outcome)?;
+            print_json(&Report { outcome: &outcome, verification: verification.as_ref() })?;
+        } else if let Some(verification) = &verification {
+            let other =
+                if outcome.verdict.is_failure() { describe(&outcome, &replay) } else { String::new() };
+            let failure = file
+                .iter()
+                .filter_map(|(_, finding)| finding.expected.as_ref())
+                .map(titles)
+                .collect::<String>();
+            print_line(&format!(
+                "{other}the recorded run no longer shows its failure, so similar runs were tried"
+            ))?;
+            print_line(&format!("  failure: {failure}\n{}", verification.text()))?;
         } else {
             print_line(&describe(&outcome, &replay))?;
             if let Some(summary) = summary {
@@ -85,37 +118,65 @@ impl Replay {
             print_line(&trace_lines(&outcome, &trace)?)?;
         }
         if let Some(path) = &self.html {
-            let other = run_without_faults(&unit, self.limits)?;
+            let other = run_without_faults(&unit, limits)?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
             let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };
             write_page(path, stories, &replay, text.as_deref(), page)?;
         }
-        let Some((path, finding)) = file else { return Ok(outcome.verdict.exit_code()) };
-        let Some(mut difference) = difference(&finding, &outcome, !source.differs) else {
-            return Ok(outcome.verdict.exit_code());
-        };
-        if let Some(removed) = removed_schedule(&path, &finding) {
-            print_note(format!(
-                "{}: its run was made under the schedule `{removed}`, which this version does not have; under `{}` the seed means \
-                 another run",
-                path.display(),
-                finding.schedule
-            ));
-            return Ok(INTERNAL);
+        match (verification, file) {
+            (Some(verification), _) => Ok(verification.verdict(&outcome).exit_code()),
+            (None, Some((path, finding))) => compare(&path, &finding, &source, &unit, &outcome, limits),
+            (None, None) => Ok(outcome.verdict.exit_code()),
         }
-        let unused = unused_streams(&finding, &mut self.limits.pool(1))?;
-        if !unused.is_empty() {
-            difference.push_str(&format!(
-                ". The file overrides decisions of {}, which the run does not make",
-                unused.join(", ")
-            ));
-        }
-        print_note(difference);
-        if outcome.profile().is_loaded_from_file() && !source.differs && finding.stormglass == build() {
-            print_likely_source(&unit, &outcome, &source, self.limits)?;
-        }
-        Ok(if is_fixed(&finding, &outcome) { outcome.verdict.exit_code() } else { INTERNAL })
     }
+}
+
+/// Returns whether a replay lacks its finding's failure, and a changed program may be the reason.
+fn needs_search(path: &Path, finding: &Finding, source: &Source, outcome: &Outcome) -> bool {
+    // Without a recording, executables may read files whose changes are not known.
+    let may_have_changed = source.manifest.is_none() && finding.profile() != Profile::Linked;
+    (may_have_changed || finding.stormglass != build())
+        && finding.is_of_bug()
+        && !finding.has_failure_of(outcome)
+        && outcome.verdict != Verdict::Broken
+        && removed_schedule(path, finding).is_none()
+}
+
+/// Prints how a replay differs from its finding, and returns the exit code.
+fn compare(
+    path: &Path,
+    finding: &Finding,
+    source: &Source,
+    unit: &Unit,
+    outcome: &Outcome,
+    limits: Limits,
+) -> CommandResult {
+    let Some(mut difference) = difference(finding, outcome, !source.differs) else {
+        return Ok(outcome.verdict.exit_code());
+    };
+    if let Some(removed) = removed_schedule(path, finding) {
+        print_note(format!(
+            "{}: its run was made under the schedule `{removed}`, which this version does not have; under `{}` the seed means \
+                 another run",
+            path.display(),
+            finding.schedule
+        ));
+        return Ok(INTERNAL);
+    }
+    let unused = unused_streams(finding, &mut limits.pool(1))?;
+    if !unused.is_empty() {
+        difference.push_str(&format!(
+            ". The file overrides decisions of {}, which the run does not make",
+            unused.join(", ")
+        ));
+    }
+    print_note(difference);
+    if outcome.profile().is_loaded_from_file() && !source.differs && finding.stormglass == build() {
+        print_likely_source(unit, outcome, source, limits)?;
+    }
+    let has_changed = source.differs || finding.stormglass != build();
+    let is_explained = is_fixed(finding, outcome) || has_changed && outcome.verdict.is_failure();
+    Ok(if is_explained { outcome.verdict.exit_code() } else { INTERNAL })
 }
 
 /// Prints the likely cause when a replay differs from its finding although no input is known to have changed.
@@ -177,11 +238,7 @@ fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> 
     let (what, then, now) = if expected.verdict != outcome.verdict {
         ("verdict", expected.verdict.to_string(), outcome.verdict.to_string())
     } else if !finding.has_failure_of(outcome) {
-        (
-            "failure",
-            expected.portable_signature().unwrap_or_default(),
-            outcome.portable_signature().unwrap_or_default(),
-        )
+        ("failure", titles(expected), titles(outcome))
     } else if finding.overrides.is_empty() && !finding.ends_like(outcome) {
         // A run with overrides only has to fail in the same way, so that its file survives changes of the
         // code.
@@ -195,7 +252,7 @@ fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> 
     };
     let is_same_build = finding.stormglass == build() && has_same_programs;
     if is_fixed(finding, outcome) {
-        let failure = expected.portable_signature().unwrap_or_default();
+        let failure = titles(expected);
         let why = if is_same_build {
             "although this program wrote the file; either the file or a limit was changed, or the run is not deterministic: \
              `determinism` finds out"

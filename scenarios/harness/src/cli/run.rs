@@ -63,6 +63,10 @@ impl Run {
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
         let unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
         let (outcome, trace) = match (&self.trace, &self.html) {
+            // Executables print their lines as they run, and a trace costs several times the run.
+            (None, None) if self.logs && story.profile().is_loaded_from_file() => {
+                (run_one(Unit { shows_logs: true, ..unit.clone() }, self.limits)?, None)
+            }
             (trace, _) if self.logs => {
                 run_with_logs(unit.clone(), story.profile(), self.limits, trace.as_deref())?
             }

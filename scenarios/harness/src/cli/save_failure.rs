@@ -7,7 +7,7 @@ use stormglass_sim::chance::Overrides;
 
 use super::html::{link, page_html, repeat_with_trace};
 use super::shrink::effort;
-use crate::campaign::{Finding, Unit, Workers, write_atomically};
+use crate::campaign::{Baseline, Finding, Unit, Workers, write_atomically};
 use crate::outcome::Outcome;
 use crate::page::Page;
 use crate::run::catalog::Catalog;
@@ -51,17 +51,21 @@ pub fn save_failure(
             outcome = again;
         }
     }
-    let write = |path: &Path, finding: &Finding| {
-        let text = if is_repeatable { finding.text_with_inputs(stories, path) } else { finding.text(None) };
+    let write = |path: &Path, finding: &Finding, baseline| {
+        let text = if is_repeatable {
+            finding.text_with_baseline(stories, path, baseline)
+        } else {
+            finding.text(None)
+        };
         write_atomically(path, &text?)
     };
     let path = folder.join(format!("{name}-{}.json", unit.seed));
-    write(&path, &Finding::new(outcome, Overrides::default()))?;
+    write(&path, &Finding::new(outcome, Overrides::default()), Baseline::default())?;
     if time.is_zero() || !is_repeatable {
         return Ok(Saved { path, reduced: None });
     }
     let effort = Effort { time, ..effort(profile, workers) };
-    let shrunk = match shrink(unit, &effort, &mut |_| {}) {
+    let shrunk = match shrink(unit, &[], &effort, &mut |_| {}) {
         Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
             print_note(format!("{} is not reduced: {why}", path.display()));
             return Ok(Saved { path, reduced: None });
@@ -71,7 +75,7 @@ pub fn save_failure(
     let is_minimal = shrunk.environment_finished;
     let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
     let (html, path) = (path.with_extension("html"), path.with_extension("min.json"));
-    write(&path, &finding)?;
+    write(&path, &finding, shrunk.baseline)?;
     let (outcome, trace) = repeat_with_trace(finding.unit(), workers.limits(), None)?;
     let trace = &trace.unwrap_or_default();
     let page =

@@ -9,12 +9,12 @@ use serde::Serialize;
 use super::CommandResult;
 use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
-use super::subject::Named;
-use crate::campaign::{Finding, Workers};
+use super::subject::{Named, Subject};
+use crate::campaign::{Finding, Workers, build};
 use crate::cli::output::{is_stdout, output_file, output_or, write_output};
-use crate::outcome::Profile;
+use crate::outcome::{Identity, Outcome, Profile};
 use crate::run::catalog::Catalog;
-use crate::shrink::{Effort, shrink};
+use crate::shrink::{Effort, Limit, shrink};
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line};
@@ -34,6 +34,9 @@ pub(crate) struct Shrink {
     /// Real time after which the smallest run so far is taken [default: 1m for a TOML file without --budget]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     time: Option<Duration>,
+    /// The id of the failure to keep, if the run has several [default: all]
+    #[arg(long, value_name = "ID")]
+    failure: Option<String>,
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
@@ -54,6 +57,8 @@ struct Report<'a> {
     /// Whether no single fault or operation can be removed.
     finished_outside: bool,
     signature: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ended_by: Option<Limit>,
 }
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
@@ -65,6 +70,37 @@ pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
         Profile::Cluster => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
         Profile::Linked | Profile::Maelstrom => effort,
     }
+}
+
+/// Returns the ids of the failures that a smaller run must have: the wanted one, or those of the
+/// finding. It is an error if the run does not have them, since another bug would be shrunk.
+fn ids_to_keep(
+    subject: &Subject,
+    wanted: Option<String>,
+    workers: Workers,
+) -> Result<Vec<String>, CommandError> {
+    let ids = |outcome: &Outcome| Vec::from_iter(outcome.identities().iter().map(Identity::id));
+    let finding = subject.file.as_ref().map(|(_, finding)| finding).filter(|it| it.is_of_bug());
+    let has_changed = finding.is_some_and(|it| subject.source.differs || it.stormglass != build());
+    if wanted.is_some() || has_changed {
+        let outcome = workers.one().run_all(vec![subject.unit.clone()])?.remove(0);
+        match wanted {
+            Some(id) if ids(&outcome).contains(&id) => return Ok(vec![id]),
+            Some(id) => {
+                return Err(CommandError::usage(format!(
+                    "--failure {id}: the ids of this run's failures are [{}]",
+                    ids(&outcome).join(", ")
+                )));
+            }
+            None if finding.is_some_and(|it| !it.has_failure_of(&outcome)) => {
+                return Err(CommandError::usage(
+                    "the programs have changed, and the run no longer has the finding's failure; `replay` searches for one that does",
+                ));
+            }
+            None => {}
+        }
+    }
+    Ok(finding.and_then(|it| it.expected.as_ref()).map(ids).unwrap_or_default())
 }
 
 impl Shrink {
@@ -80,13 +116,14 @@ impl Shrink {
             (effort.budget, effort.time) = (budget, Duration::MAX);
         }
         effort.time = self.time.unwrap_or(effort.time);
+        let ids = ids_to_keep(&subject, self.failure, self.workers)?;
         let progress = Progress::searching();
-        let shrunk = shrink(subject.unit, &effort, &mut |size| progress.message(size.to_string()))?;
+        let shrunk = shrink(subject.unit, &ids, &effort, &mut |size| progress.message(size.to_string()))?;
         drop(progress);
 
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
         let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
-        write_output(&path, &finding.text_with_inputs(stories, &path)?)
+        write_output(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline)?)
             .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         if self.json {
             print_json(&Report {
@@ -99,12 +136,16 @@ impl Shrink {
                 finished: shrunk.finished,
                 finished_outside: shrunk.environment_finished,
                 signature: finding.signature.as_deref(),
+                ended_by: shrunk.ended_by,
             })?;
         } else {
             let replay = if is_stdout(&path) { "FILE".to_owned() } else { path.display().to_string() };
             print_line(&report::failure(&outcome, &replay))?;
             print_line(&format!("  before:  {}", shrunk.before))?;
             print_line(&format!("  after:   {}", shrunk.after))?;
+            if effort.costly.is_some() {
+                report::weather(&outcome).lines().try_for_each(print_line)?;
+            }
             let (_, trace) = repeat_with_trace(finding.unit(), self.workers.limits(), None)?;
             print_cause(&outcome, finding.summary.as_deref(), trace.as_deref())?;
             let remaining = match (shrunk.finished, shrunk.environment_finished) {
@@ -121,6 +162,11 @@ impl Shrink {
                 (false, false) => "the budget was too small, try a larger --budget",
             };
             print_line(&format!("  {} runs; {remaining}", shrunk.runs))?;
+            match shrunk.ended_by {
+                Some(Limit::Time) => print_line("  shrinking ran out of time (--time)")?,
+                Some(Limit::Runs) => print_line("  shrinking used up its budget of runs (--budget)")?,
+                None => {}
+            }
         }
         Ok(outcome.verdict.exit_code())
     }

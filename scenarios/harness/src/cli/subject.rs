@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum};
 use stormglass_sim::World;
 
 use super::{args, select};
-use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit};
+use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit, story_near};
 use crate::outcome::{Outcome, Profile, names_story_file};
 use crate::recording::changes::{Changes, listed};
 use crate::recording::{self, FOLDER, Manifest, Store, Trust};
@@ -122,7 +122,7 @@ impl Named {
             changes: manifest.as_ref().map(Changes::since).unwrap_or_default(),
             ..Source::default()
         };
-        let (here, Attachments { programs, inputs }) =
+        let (here, Attachments { programs, inputs, .. }) =
             (story_near(given, &finding.story), Attachments::read(&path));
         if !self.allow_host_commands {
             recording::set_trust(Trust::of_finding(given, Path::new(&here)));
@@ -134,6 +134,11 @@ impl Named {
         match manifest {
             Some(manifest) if wanted.map_or_else(|| !tries_fix(), |it| it == Inputs::Recorded) => {
                 manifest.verify().map_err(damaged)?;
+                if let Some(names) = listed(&source.changes.variables) {
+                    print_note(format!(
+                        "using the recorded values of {names}; `--inputs current` uses those of your shell"
+                    ));
+                }
                 if let Some(paths) = different.or_else(|| wanted.is_none().then(|| changed(&[]))?) {
                     print_note(format!(
                         "using the recorded inputs; `--inputs current` uses this machine's, which differ: {paths}"
@@ -144,7 +149,11 @@ impl Named {
             }
             manifest => {
                 let changed = changed(&[]).or_else(|| listed(source.changes.own()));
-                source.differs = changed.is_some() || different.is_some();
+                let variables = listed(&source.changes.variables);
+                source.differs = changed.is_some() || different.is_some() || variables.is_some();
+                variables.inspect(|names| {
+                    print_note(format!("environment variables with other values now: {names}"))
+                });
                 changed.inspect(|names| print_note(format!("changed since {what} was written: {names}")));
                 if manifest.is_some() {
                     let paths = different.map(|paths| format!(", which differ: {paths}")).unwrap_or_default();
@@ -161,17 +170,6 @@ impl Named {
         }
         Ok(Subject { unit: finding.unit(), file: Some((given.to_owned(), finding)), source })
     }
-}
-
-/// Returns the story of a finding. A story file that is not where the finding says is searched from the folders above
-/// the finding, since the command may run in another folder than the campaign did.
-fn story_near(finding: &Path, story: &str) -> String {
-    if !names_story_file(story) || Path::new(story).is_file() {
-        return story.to_owned();
-    }
-    let finding = std::path::absolute(finding).unwrap_or_default();
-    let found = finding.ancestors().skip(1).map(|folder| folder.join(story)).find(|path| path.is_file());
-    found.and_then(|path| path.to_str().map(str::to_owned)).unwrap_or_else(|| story.to_owned())
 }
 
 impl Subject {

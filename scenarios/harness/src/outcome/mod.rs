@@ -1,6 +1,8 @@
 //! The outcome of a run, and the exit code of each verdict.
 
+mod identity;
 mod kind;
+mod mask;
 mod profile;
 mod tested;
 
@@ -11,6 +13,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
+pub(crate) use identity::{ID_LENGTH, store as store_identities, take as take_identities};
+pub use identity::{Identity, Origin, Symptoms};
 pub use kind::ViolationKind;
 pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
 pub use tested::{Operations, Tested};
@@ -104,7 +108,7 @@ impl Violation {
         Violation { oracle: oracle.into(), claim, witness, node: None, place: None }
     }
 
-    /// Returns the key by which failures of one build are grouped: the [portable
+    /// Returns the text that tells violations of one build apart: the [portable
     /// signature](Self::portable_signature) and the location of a panic, since two assertions may have the
     /// same message.
     pub fn signature(&self) -> String {

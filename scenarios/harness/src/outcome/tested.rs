@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::activity::{Activity, Phase};
 
-use super::{EventCounts, Profile};
+use super::{EventCounts, Identity, Profile, identity};
 
 /// Begins the keys under which [`Outcome::seen`](super::Outcome::seen) holds these counts. Programs may build an outcome from
 /// its fields, so it cannot get another one.
@@ -183,15 +183,24 @@ struct Keys {
     tested: Tested,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     profile: Option<Profile>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    identities: Vec<Identity>,
 }
 
 pub(super) fn serialize<S: Serializer>(events: &EventCounts, to: S) -> Result<S::Ok, S::Error> {
     let mut seen = events.clone();
-    Keys { tested: Tested::take(&mut seen), profile: Profile::take(&mut seen), seen }.serialize(to)
+    Keys {
+        tested: Tested::take(&mut seen),
+        profile: Profile::take(&mut seen),
+        identities: identity::take(&mut seen),
+        seen,
+    }
+    .serialize(to)
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventCounts, D::Error> {
-    let Keys { mut seen, tested, profile } = Keys::deserialize(from)?;
+    let Keys { mut seen, tested, profile, identities } = Keys::deserialize(from)?;
+    identity::store(&identities, &mut seen);
     tested.store(&mut seen);
     profile.unwrap_or_default().store(&mut seen);
     Ok(seen)

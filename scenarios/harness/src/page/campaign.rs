@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::html;
 use crate::campaign::{CampaignResult, FailureReport, StoryTally};
+use crate::outcome::Identity;
 use crate::report;
 use crate::story::Story;
 use crate::support::units::{pace, span};
@@ -96,7 +97,10 @@ impl CampaignPage<'_> {
 
     fn story<'a>(&'a self, tally: &'a StoryTally) -> StoryData<'a> {
         let failure = |failure: FailureReport<'a>| FailureData {
-            headline: report::headline(failure.outcome),
+            headline: match failure.identity {
+                Identity::Check { .. } => report::headline(failure.outcome),
+                _ => report::title(&failure.identity, failure.outcome),
+            },
             witness: failure.outcome.fall.as_ref().map(report::witness).unwrap_or_default().join("\n"),
             page: (self.page_of)(&failure.replay),
             replay: report::command(&format!("replay {}", failure.replay)),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use stormglass_sim::inputs::{self, Answer, Kind, Noted, Query};
 
 use super::store::{Manifest, has_hash, machine};
+use crate::support::inputs::hash_text;
 use crate::support::terminal::printable;
 
 /// The most paths that a message names.
@@ -19,6 +20,8 @@ pub(crate) struct Changes {
     pub(crate) missing: BTreeSet<PathBuf>,
     /// The paths with another type, mode or target, and those that have appeared or disappeared.
     others: BTreeSet<PathBuf>,
+    /// The environment variables of a Compose file that have another value.
+    pub(crate) variables: Vec<String>,
 }
 
 /// Returns whether a path belongs to the packages of the system. A change there is not taken for a fix.
@@ -48,6 +51,22 @@ pub(crate) fn read_here(story: &str, is_meant: impl Fn(&Noted) -> bool) -> Optio
     listed(read.map(|(query, _)| query.path()))
 }
 
+/// Returns whether a query is for an environment variable that configures a story. Those that
+/// locate files differ from host to host, and the files themselves are compared.
+fn is_setting(query: &Query) -> bool {
+    query.kind == Kind::Variable && !["PATH", "HOME", "PWD"].contains(&&*query.name)
+}
+
+/// Returns a hash of the environment variables that these loaded stories use, if they use any.
+pub(crate) fn hash_of_variables(stories: &[String]) -> Option<String> {
+    let noted = stories.iter().flat_map(|story| inputs::noted(super::key(story)));
+    let settings = Vec::from_iter(
+        noted.filter(|(query, _)| is_setting(query)).map(|(query, it)| (query.name, it.answer)),
+    );
+    let text = serde_json::to_vec(&settings).ok().filter(|_| !settings.is_empty())?;
+    Some(hash_text(&text[..]))
+}
+
 impl Manifest {
     /// Names both machines, if this one is of another kind.
     pub(crate) fn other_machine(&self) -> Option<String> {
@@ -63,6 +82,9 @@ impl Changes {
         let of_files =
             manifest.answers.iter().filter(|(it, _)| !matches!(it.kind, Kind::Variable | Kind::Value));
         of_files.for_each(|(query, then)| changes.compare(query, then));
+        let variables =
+            manifest.answers.iter().filter(|(query, then)| is_setting(query) && query.ask() != **then);
+        changes.variables = variables.map(|(query, _)| query.name.clone()).collect();
         changes.others.retain(|path| !manifest.path().starts_with(path));
         changes
     }

@@ -30,6 +30,9 @@ use crate::support::terminal::{print_note, printable};
 const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
 const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
 
+/// The environment variable with the only story whose host commands a worker may run.
+const TRUSTED: &str = "STORMGLASS_WORKER_TRUSTED";
+
 /// Begins the name of the value that [`mark_variable`] records.
 const VARIABLE_MARK: &str = "environment variable ";
 
@@ -43,6 +46,8 @@ struct State {
     /// The latest copy of each file, which later findings share.
     copies: BTreeMap<Query, Copied>,
     trust: Trust,
+    /// Whether workers load a story that the command has not checked against `trust`.
+    is_unchecked: bool,
     /// The environment variables that the user has been told about.
     announced: BTreeSet<String>,
 }
@@ -119,6 +124,23 @@ pub(crate) fn replay_with(manifest: Manifest, unpacked: Option<TempDir>) -> io::
     state.start(Some(manifest))
 }
 
+/// Makes the workers that `work` starts use a recording. What they read does not reach the
+/// command's own journal.
+pub(crate) fn with_recorded<T>(manifest: Manifest, work: impl FnOnce() -> T) -> io::Result<T> {
+    let trust = state().trust.clone();
+    let recorded = State {
+        journal: Some(tempfile::tempfile()?),
+        trust,
+        is_unchecked: true,
+        replayed: Some(manifest),
+        ..State::default()
+    };
+    let own = std::mem::replace(&mut *state(), recorded);
+    let result = work();
+    *state() = own;
+    Ok(result)
+}
+
 /// Returns whether the command runs the story of a bundle, which may come from anywhere.
 pub fn is_of_bundle() -> bool {
     state().unpacked.is_some()
@@ -156,10 +178,19 @@ pub(crate) fn pass_to(worker: &mut Command) {
     let state = state();
     worker.envs(state.journal.as_ref().map(|journal| (JOURNAL, path_of(journal))));
     worker.envs(state.replayed.as_ref().map(|manifest| (MANIFEST, manifest.path())));
+    let trusted = match &state.trust {
+        Trust::Any => None,
+        Trust::Local(story) => Some(story.as_path()),
+        Trust::Nothing => Some(Path::new("")),
+    };
+    worker.envs(trusted.filter(|_| state.is_unchecked).map(|story| (TRUSTED, story)));
 }
 
 /// Takes over what the command has passed to this worker.
 pub(crate) fn join() -> io::Result<()> {
+    if let Some(story) = std::env::var_os(TRUSTED) {
+        set_trust(if story.is_empty() { Trust::Nothing } else { Trust::Local(story.into()) });
+    }
     let Some(journal) = std::env::var_os(JOURNAL) else { return Ok(()) };
     let manifest = std::env::var_os(MANIFEST).map(|path| Manifest::read(Path::new(&path))).transpose()?;
     inputs::start(Path::new(&journal), manifest.as_ref().map(Manifest::recording));

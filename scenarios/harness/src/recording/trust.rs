@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 /// The stories that may run commands on the host.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) enum Trust {
     /// The user has named the story, or has given consent.
     #[default]

@@ -88,9 +88,10 @@ fn case(xml: &mut String, tally: &StoryTally, system: &str) {
         );
     }
     if let Some(element) = element(tally) {
-        let signatures = tally.failure_reports().map(|failure| failure.signature());
-        let message = signatures.chain(tally.warnings.clone()).collect::<Vec<_>>().join("; ");
-        let reports = tally.failure_reports().map(|failure| plain_failure(&failure));
+        let unexpected = || tally.failure_reports().filter(|failure| failure.known.is_none());
+        let titles = unexpected().map(|failure| super::title(&failure.identity, failure.outcome));
+        let message = titles.chain(tally.warnings.clone()).collect::<Vec<_>>().join("; ");
+        let reports = unexpected().map(|failure| plain_failure(&failure));
         let content: String =
             reports.chain(tally.warnings.clone()).flat_map(|report| [report, "\n".to_owned()]).collect();
         let (message, kind) = (text(&message), tally.verdict());
@@ -99,6 +100,11 @@ fn case(xml: &mut String, tally: &StoryTally, system: &str) {
             "            <{element} message=\"{message}\" type=\"{kind}\">{}</{element}>",
             text(&content)
         );
+    }
+    let known = tally.failure_reports().filter(|failure| failure.known.is_some());
+    let known = Vec::from_iter(known.map(|failure| plain_failure(&failure)));
+    if !known.is_empty() {
+        _ = writeln!(xml, "            <system-out>{}</system-out>", text(&known.join("\n")));
     }
     xml.push_str("        </testcase>\n");
 }

@@ -1,6 +1,7 @@
 //! The text of results: failures, campaigns, and reports for CI servers.
 
 mod event;
+mod identity;
 mod invocation;
 mod junit;
 mod publish;
@@ -11,6 +12,8 @@ pub(crate) mod values;
 mod witness;
 
 pub(crate) use event::{event, event_at};
+pub use identity::title;
+pub(crate) use identity::titles;
 pub use invocation::command;
 pub(crate) use junit::junit;
 pub(crate) use publish::{annotations, markdown};

@@ -4,14 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use super::summary::{Share, answer, open_parts, shares};
-use super::{headline, invocation::command};
+use super::{headline, invocation::command, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally};
 
 /// Returns the text of a failure without colours.
-pub(super) fn plain_failure(FailureReport { outcome, replay, frequency }: &FailureReport<'_>) -> String {
+pub(super) fn plain_failure(failure: &FailureReport<'_>) -> String {
+    let FailureReport { identity, outcome, replay, frequency, known, .. } = failure;
     let witness = outcome.fall.as_ref().map(super::witness).unwrap_or_default().join("\n");
     let replay = command(&format!("replay {replay}"));
-    format!("{} ({frequency})\n{witness}\nreplay: {replay}", headline(outcome))
+    let known = known.map(|reason| format!("\nknown: {reason}")).unwrap_or_default();
+    let (id, title) = (identity.id(), title(identity, outcome));
+    format!("{} ({frequency})\n{witness}\nreplay: {replay}\nid {id}: {title}{known}", headline(outcome))
 }
 
 /// The number of annotations that GitHub shows for one step.
@@ -22,13 +25,14 @@ const MAX_ANNOTATIONS: usize = 10;
 pub(crate) fn annotations(result: &CampaignResult) -> Vec<String> {
     let (mut lines, mut warnings) = (Vec::new(), Vec::new());
     for tally in &result.stories {
-        for failure in tally.failure_reports() {
+        for failure in tally.failure_reports().filter(|failure| failure.known.is_none()) {
             let title = format!("{}, seed {}", tally.story, failure.outcome.seed);
             lines.push(annotation("error", &title, &plain_failure(&failure)));
         }
         warnings.extend(tally.warnings.iter().map(|warning| annotation("warning", &tally.story, warning)));
     }
     warnings.extend(open_parts(result).iter().map(|part| annotation("warning", "merge", part)));
+    warnings.extend(result.unseen_known.iter().map(|line| annotation("warning", "known failures", line)));
     lines.append(&mut warnings);
     if lines.len() > MAX_ANNOTATIONS {
         let more = lines.len() + 1 - MAX_ANNOTATIONS;
@@ -55,9 +59,10 @@ pub(crate) fn markdown(result: &CampaignResult, limit: usize) -> String {
     let mut sections = vec![table(result)];
     for tally in &result.stories {
         for failure in tally.failure_reports() {
-            let (signature, block) = (failure.signature(), plain_failure(&failure));
-            let (quote, fence) = (ticks(1, &signature), ticks(3, &block));
-            let title = format!("\n## {}: {quote}{signature}{quote}\n", tally.story);
+            let (name, block) = (title(&failure.identity, failure.outcome), plain_failure(&failure));
+            let (quote, fence) = (ticks(1, &name), ticks(3, &block));
+            let space = if name.starts_with('`') || name.ends_with('`') { " " } else { "" };
+            let title = format!("\n## {}: {quote}{space}{name}{space}{quote}\n", tally.story);
             sections.push(format!("{title}\n{fence}text\n{block}\n{fence}\n"));
         }
         sections.extend(tally.warnings.iter().map(|warning| format!("\n**{}**: {warning}\n", tally.story)));
@@ -186,6 +191,8 @@ pub(super) mod tests {
         let plan = Plan {
             stormglass: "0".into(),
             programs: None,
+            variables: None,
+            cpu_budget_ms: None,
             stories: Vec::new(),
             from: 0,
             seeds: Some(1),

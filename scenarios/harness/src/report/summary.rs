@@ -1,21 +1,25 @@
 //! The table at the end of a campaign, with one line per story.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use owo_colors::OwoColorize;
 use stormglass_sim::Schedule;
 
 use super::tested::{coverage_lines, tested_lines};
-use crate::campaign::{CampaignResult, Plan, Shard, StoryTally};
+use super::{title, titles};
+use crate::campaign::{CampaignResult, FailureReport, Plan, Shard, StoryTally};
 use crate::outcome::{Tested, Verdict};
+use crate::support::terminal::printable;
 use crate::support::units::{pace, span};
 
 /// The most stories of which each gets its own lines about what it has tested.
 const MAX_DETAILED: usize = 5;
 
-/// Returns the table: stories, runs, distinct failures and warnings.
-pub(crate) fn summary(result: &CampaignResult, took: Option<Duration>) -> String {
+/// Returns the table: stories, runs, distinct failures and warnings. `folder` has the findings.
+pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Duration>) -> String {
     let tallies = &result.stories[..];
     let width = tallies.iter().map(|tally| tally.story.len()).max().unwrap_or(0);
     let mut text = String::new();
@@ -40,18 +44,11 @@ pub(crate) fn summary(result: &CampaignResult, took: Option<Duration>) -> String
             text.push_str(&tested_lines(&tally.tested));
         }
         for (replay, outcome) in &tally.corpus_failures {
-            let signature = outcome.signature().unwrap_or_default();
-            text.push_str(&format!("  still fails: {signature}  ({replay})\n"));
+            text.push_str(&format!("  still fails: {}  ({})\n", titles(outcome), printable(replay)));
         }
-        for (signature, failure) in &tally.failures {
-            let seeds: Vec<String> = failure.seeds.iter().take(5).map(u64::to_string).collect();
-            let more = if failure.count > 5 { ", …" } else { "" };
-            text.push_str(&format!(
-                "  {} × {signature}  (seeds {}{more})\n",
-                failure.count,
-                seeds.join(", ")
-            ));
-        }
+        let mut failures = Vec::from_iter(tally.failure_reports());
+        failures.sort_by_key(|failure| (failure.known.is_some(), Reverse(failure.runs.map(|it| it.count))));
+        text.extend(failures.iter().map(|failure| failure_lines(failure, tally.runs, folder)));
         for warning in &tally.warnings {
             text.push_str(&format!("  {warning}\n"));
         }
@@ -65,6 +62,7 @@ pub(crate) fn summary(result: &CampaignResult, took: Option<Duration>) -> String
     for place in &result.unreached {
         text.push_str(&format!("no run reached: {place}\n"));
     }
+    text.extend(result.unseen_known.iter().map(|line| printable(line) + "\n"));
     open_parts(result).iter().for_each(|part| text.push_str(&format!("{part}\n")));
     let runs: u64 = tallies.iter().map(|tally| tally.runs).sum();
     if tallies.iter().all(StoryTally::is_untried) {
@@ -76,6 +74,30 @@ pub(crate) fn summary(result: &CampaignResult, took: Option<Duration>) -> String
         format!(" in {}, {}", span(took), pace(rate))
     });
     text.push_str(&format!("{runs} runs{pace}; {}\n", standing(tallies, took)));
+    text
+}
+
+/// Returns the lines about one distinct failure: its headline, id, rate and best finding.
+fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> String {
+    let title = title(&failure.identity, failure.outcome);
+    let id = failure.identity.id();
+    let mut text = match failure.runs {
+        None => format!("  in the corpus: {title}\n      id {id}\n"),
+        Some(runs) => {
+            let seeds = Vec::from_iter(runs.seeds.iter().take(5).map(u64::to_string)).join(", ");
+            let more = if runs.count > 5 { ", …" } else { "" };
+            let count = runs.count;
+            let best = runs
+                .findings
+                .first()
+                .map(|best| format!(", best finding {}", folder.join(&best.file).display()));
+            let best = printable(&best.unwrap_or_default());
+            format!(
+                "  {count} × {title}  (seeds {seeds}{more})\n      id {id}, {count} of {all_runs} runs{best}\n"
+            )
+        }
+    };
+    text.extend(failure.known.map(|reason| format!("      known: {}\n", printable(reason))));
     text
 }
 
@@ -96,7 +118,11 @@ pub(crate) fn open_parts(result: &CampaignResult) -> Vec<String> {
 
 /// Returns the verdict on a story, or "not run".
 pub(super) fn answer(tally: &StoryTally) -> String {
-    if tally.is_untried() { "not run".to_owned() } else { tally.verdict().to_string() }
+    match tally.verdict() {
+        _ if tally.is_untried() => "not run".to_owned(),
+        Verdict::Holds if !tally.known.is_empty() => "only known failures".to_owned(),
+        verdict => verdict.to_string(),
+    }
 }
 
 /// Describes the progress of a campaign: virtual time, also per second of real time, and failures.

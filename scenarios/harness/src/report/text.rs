@@ -47,7 +47,7 @@ pub fn details(outcome: &Outcome) -> String {
 
 /// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would
 /// read like the opposite.
-fn event(outcome: &Outcome) -> Option<&str> {
+pub(super) fn event(outcome: &Outcome) -> Option<&str> {
     let violation = outcome.fall.as_ref()?;
     let is_built_in = outcome.profile().has_built_in_claims();
     let is_told = matches!(violation.kind(), Kind::Claim | Kind::History | Kind::Untested);

@@ -28,9 +28,10 @@ use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, p
 
 use self::start::Course;
 use self::way::{Attempt, Way};
-use crate::outcome::{Outcome, Verdict, Violation};
+use crate::outcome::{Outcome, Verdict, Violation, store_identities};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
+use crate::support::streams::SHIFT;
 use crate::verdict::{self, Conclusion, Extent, Objection, RunRecord};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
@@ -204,6 +205,9 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, start.is_some())));
+    let shift = SHIFT.to_string();
+    record.borrow_mut().shifts_faults =
+        unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
     let config = Config {
         schedule: start.unwrap_or(own).schedule,
         overrides: unit.overrides.clone(),
@@ -254,6 +258,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     conclusion.tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
 
     let mut outcome = outcome_of(story.name(), course.seed, unit.bug.clone(), &ran, conclusion);
+
     outcome.schedule = course.schedule;
     // The world notices the cut-off only at its next event, which is later.
     outcome.at_ns = outcome.at_ns.min(unit.until_ns.unwrap_or(u64::MAX));
@@ -324,9 +329,10 @@ fn outcome_of<T>(
     ran: &stormglass_sim::Outcome<T>,
     conclusion: Conclusion,
 ) -> Outcome {
-    let Conclusion { verdict, violation, inconclusive, tested } = conclusion;
+    let Conclusion { verdict, identities, violation, inconclusive, tested } = conclusion;
     let mut seen = ran.properties.iter().map(|(name, counts)| (name.clone(), counts.held)).collect();
     tested.store(&mut seen);
+    store_identities(&identities, &mut seen);
     Outcome {
         story: story.into(),
         seed,

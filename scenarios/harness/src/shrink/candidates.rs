@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use stormglass_sim::chance::{Decision, Overrides};
 
-use super::{Effort, Locate, Moment};
-use crate::campaign::{Finding, Pool, Unit};
-use crate::outcome::{Outcome, Profile, Verdict};
+use super::{Effort, Limit, Locate, Moment};
+use crate::campaign::{Baseline, Finding, Pool, Unit, measure};
+use crate::outcome::{Identity, Outcome, Profile, Verdict};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
@@ -63,20 +63,31 @@ pub(super) trait Candidates {
 #[derive(Clone)]
 pub(crate) struct Failure {
     verdict: Verdict,
-    signature: String,
+    /// The keys of the identities that are kept.
+    keys: Vec<String>,
 }
 
 impl Failure {
     /// Returns the failure of a run, or an error if it did not fail.
     pub(crate) fn of(outcome: &Outcome) -> Result<Failure, CommandError> {
+        Failure::among(outcome, &[])
+    }
+
+    /// Does the same, but keeps only the identities with these ids if the run has one of them.
+    fn among(outcome: &Outcome, ids: &[String]) -> Result<Failure, CommandError> {
         let verdict = outcome.verdict;
-        match outcome.signature().filter(|_| verdict.is_failure()) {
-            Some(signature) => Ok(Failure { verdict, signature }),
-            None => Err(CommandError::usage(format!(
+        let mut identities = outcome.identities();
+        if identities.is_empty() || !verdict.is_failure() {
+            return Err(CommandError::usage(format!(
                 "{}: {verdict}, there is no failure to explain or to shrink",
                 outcome.reference()
-            ))),
+            )));
         }
+        if identities.iter().any(|identity| ids.contains(&identity.id())) {
+            identities.retain(|identity| ids.contains(&identity.id()));
+        }
+
+        Ok(Failure { verdict, keys: identities.iter().map(Identity::key).collect() })
     }
 
     /// Returns whether a run had this failure before its event limit. A history that was cut off at the limit
@@ -89,7 +100,7 @@ impl Failure {
 
     /// Returns whether a run had this failure.
     pub(crate) fn matches(&self, outcome: &Outcome) -> bool {
-        outcome.verdict == self.verdict && outcome.signature().as_deref() == Some(&self.signature)
+        outcome.verdict == self.verdict && self.keys.iter().all(|key| outcome.has_identity(key))
     }
 }
 
@@ -110,8 +121,8 @@ pub(super) struct WorkerCandidates {
     time: Duration,
     began: Stopwatch,
     locate: Option<Locate>,
-    /// The latest record of a costly run, which is not made twice.
-    latest: Option<Record>,
+    /// The latest record. It is not made twice if runs are costly or the time is over.
+    latest: Record,
 }
 
 /// A run with its decisions.
@@ -123,7 +134,11 @@ struct Record {
 }
 
 impl Record {
-    fn make(pool: &mut Pool, unit: Unit, locate: Locate) -> Result<Record, CommandError> {
+    fn make(pool: &mut Pool, unit: Unit, locate: Option<Locate>) -> Result<Record, CommandError> {
+        let Some(locate) = locate else {
+            let (outcome, decisions) = pool.record(unit.clone())?;
+            return Ok(Record { unit, outcome, decisions, violation: None });
+        };
         let folder = tempfile::tempdir()?;
         let file = folder.path().join("trace.jsonl");
         let (outcome, decisions) = pool.record(Unit { trace: Some(file.clone()), ..unit.clone() })?;
@@ -135,15 +150,17 @@ impl Record {
 
 impl WorkerCandidates {
     /// Runs the original unit. Returns an error if it does not fail.
-    pub(super) fn new(mut unit: Unit, effort: &Effort) -> Result<WorkerCandidates, CommandError> {
+    pub(super) fn new(
+        mut unit: Unit,
+        ids: &[String],
+        effort: &Effort,
+    ) -> Result<WorkerCandidates, CommandError> {
         let Effort { workers, budget, time, costly: locate } = *effort;
         let mut pool = workers.pool();
-        let latest = locate.map(|locate| Record::make(&mut pool, unit.clone(), locate)).transpose()?;
-        let outcome = match &latest {
-            Some(record) => record.outcome.clone(),
-            None => pool.run_all(vec![unit.clone()])?.remove(0),
-        };
-        let failure = Failure::of(&outcome)?;
+        let began = Stopwatch::start();
+        let latest = Record::make(&mut pool, unit.clone(), locate)?;
+        let outcome = latest.outcome.clone();
+        let failure = Failure::among(&outcome, ids)?;
         let max_events = event_limit(&outcome);
         unit.max_events = max_events;
         Ok(WorkerCandidates {
@@ -157,7 +174,7 @@ impl WorkerCandidates {
             reserved: 0,
             runs: 1,
             time,
-            began: Stopwatch::start(),
+            began,
             locate,
             latest,
         })
@@ -175,21 +192,40 @@ impl WorkerCandidates {
         Ok(())
     }
 
+    /// Makes the result a finding of only the failures that were kept.
+    pub(super) fn narrow(&self, finding: &mut Finding) {
+        finding.expected.iter_mut().for_each(|outcome| outcome.retain_identities(&self.failure.keys));
+    }
+
+    /// Measures the result with the runs that are left, until `time` has passed since the beginning.
+    pub(super) fn measure(&mut self, finding: &Finding, time: Duration) -> Result<Baseline, CommandError> {
+        measure(
+            finding,
+            &mut self.pool,
+            self.left.saturating_sub(1),
+            time.saturating_sub(self.began.elapsed()),
+        )
+    }
+
+    /// Returns the limit that has been reached, if any.
+    pub(super) fn reached_limit(&self) -> Option<Limit> {
+        self.is_exhausted().then_some(if self.left == 0 { Limit::Runs } else { Limit::Time })
+    }
+
     fn unit(&self, overrides: &Overrides) -> Unit {
         Unit { overrides: overrides.clone(), may_branch: self.locate.is_some(), ..self.unit.clone() }
     }
 
     /// Runs a unit with a record of its decisions, unless that has just been done.
     fn recorded(&mut self, unit: Unit) -> Result<(Outcome, Vec<Decision>), CommandError> {
-        let is_same =
-            |known: &&Record| known.unit.overrides == unit.overrides && known.unit.until_ns == unit.until_ns;
-        if let Some(known) = self.latest.as_ref().filter(is_same) {
-            return Ok((known.outcome.clone(), known.decisions.clone()));
+        let known = &self.latest.unit;
+        let is_same = known.overrides == unit.overrides && known.until_ns == unit.until_ns;
+        // Repeating a cheap run shows whether the code under test is deterministic.
+        if !is_same || self.locate.is_none() && self.began.elapsed() < self.time {
+            self.count_runs(1);
+            self.latest = Record::make(&mut self.pool, unit, self.locate)?;
         }
-        self.count_runs(1);
-        let Some(locate) = self.locate else { return self.pool.record(unit) };
-        let record = self.latest.insert(Record::make(&mut self.pool, unit, locate)?);
-        Ok((record.outcome.clone(), record.decisions.clone()))
+        Ok((self.latest.outcome.clone(), self.latest.decisions.clone()))
     }
 
     fn has_failure(&self, outcome: &Outcome) -> bool {
@@ -259,7 +295,7 @@ impl Candidates for WorkerCandidates {
     }
 
     fn violation(&self) -> Option<Moment> {
-        self.latest.as_ref()?.violation
+        self.latest.violation
     }
 
     fn limit_events(&mut self, events: Option<u64>) {

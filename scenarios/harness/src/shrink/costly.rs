@@ -14,6 +14,7 @@ use super::part::{Part, Size, is_fault};
 use super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Search, Shrunk, ddmin};
 use crate::support::error::CommandError;
+use crate::support::streams::{RandomStream, WeatherFault};
 
 /// The number of attempts at each removal of faults, the first without other changes.
 const CONTINUATIONS: usize = 3;
@@ -42,6 +43,7 @@ pub(super) fn search(
     search.replace_redraws()?;
     let before = Size::of(&search.decisions);
     progress(&before);
+    search.forbid_new_faults();
     search.cut_after_violation()?;
     // Faults of single messages and blocks are too many to begin with one by one.
     let is_small_fault =
@@ -68,13 +70,23 @@ pub(super) fn search(
         search.remove(is_timing, 1, progress)?;
     }
     let finished = is_worthwhile && !search.candidates.is_exhausted();
-    Ok(Shrunk { faults_finished, ..search.finish(before, finished, environment_finished)? })
+    search.finish(before, finished, environment_finished, faults_finished)
 }
 
 impl Search<'_> {
     /// Returns the decisions of the current run that are wanted and not calm.
     pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
         self.decisions.iter().filter(|it| it.value != it.calm && is_wanted(it)).cloned().collect()
+    }
+
+    /// Calms the kinds of faults that the run has not reached, which leaves the run as it is. A
+    /// candidate that fails later would otherwise meet them.
+    fn forbid_new_faults(&mut self) {
+        for stream in WeatherFault::ALL.map(|fault| RandomStream::Happens(fault).to_string()) {
+            if self.decisions.iter().all(|decision| decision.stream != stream) {
+                self.overrides.calm(stream);
+            }
+        }
     }
 
     /// Ends the run soon after its violation, and removes the faults in between.
@@ -108,6 +120,9 @@ impl Search<'_> {
         attempts: usize,
         progress: &mut dyn FnMut(&Size),
     ) -> Result<(), CommandError> {
+        if self.candidates.is_exhausted() {
+            return Ok(());
+        }
         let all = self.select(&is_wanted);
         let Some(begins) = all.first().map(|first| first.cause) else { return Ok(()) };
         let others = self.select(|decision| !is_wanted(decision));

@@ -12,7 +12,7 @@
 //! Single faults come after the whole streams of the system, since the result then depends on fewer decisions
 //! and still replays after more changes of the code.
 //!
-//! A candidate is accepted only if it fails with the same verdict and signature. Overrides name a decision by
+//! A candidate is accepted only if it fails with the same verdict and identity. Overrides name a decision by
 //! its stream and index, so they stay valid when other streams have more or fewer decisions. An eighth of the
 //! budget is reserved for the environment: if the system uses up the rest, every fault and operation that can
 //! be removed is still removed.
@@ -40,7 +40,7 @@ pub(crate) use costly::Moment;
 use part::{Part, is_independent};
 pub(crate) use part::{Size, without_faults};
 
-use crate::campaign::{Finding, Unit, Workers};
+use crate::campaign::{Baseline, Finding, Unit, Workers};
 use crate::outcome::{Outcome, Verdict};
 use crate::support::error::CommandError;
 use crate::support::streams::{EPISODES, STYLE};
@@ -59,6 +59,14 @@ pub(crate) struct Effort {
 /// Finds the violation of a run in its trace.
 pub(crate) type Locate = fn(&str, &Outcome) -> Option<Moment>;
 
+/// A limit of an [`Effort`].
+#[derive(Clone, Copy, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Limit {
+    Runs,
+    Time,
+}
+
 /// The result of a search.
 pub(crate) struct Shrunk {
     /// The smallest run that was found.
@@ -75,6 +83,10 @@ pub(crate) struct Shrunk {
     pub(crate) environment_finished: bool,
     /// Whether no single fault can be removed.
     pub(crate) faults_finished: bool,
+    /// The limit that has ended the search, if one has.
+    pub(crate) ended_by: Option<Limit>,
+    /// How often runs like the smallest one fail. It is measured with what the search has left over.
+    pub(crate) baseline: Baseline,
 }
 
 impl Shrunk {
@@ -84,25 +96,31 @@ impl Shrunk {
     }
 }
 
-/// Reduces the failing run `unit`. Calls `progress` with the size after each step.
+/// Reduces the failing run `unit`. Calls `progress` with the size after each step. If the run has
+/// several failures, `ids` may name those to keep.
 ///
 /// # Errors
 /// If the run does not fail, does not repeat its failure, or a worker cannot be started.
 pub(crate) fn shrink(
     unit: Unit,
+    ids: &[String],
     effort: &Effort,
     progress: &mut dyn FnMut(&Size),
 ) -> Result<Shrunk, CommandError> {
     let overrides = unit.overrides.clone();
     let until_ns = unit.until_ns;
-    let mut candidates = WorkerCandidates::new(unit, effort)?;
+    // A sixth of the time is reserved for the baseline.
+    let mut candidates = WorkerCandidates::new(unit, ids, &Effort { time: effort.time / 6 * 5, ..*effort })?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
     let search = if effort.costly.is_some() { costly::search } else { search };
     let mut shrunk = search(&mut candidates, overrides, &mut |size| progress(&named(size)))?;
     (shrunk.before, shrunk.after) = (named(&shrunk.before), named(&shrunk.after));
     shrunk.finding.until_ns = shrunk.finding.until_ns.or(until_ns);
+    shrunk.ended_by = candidates.reached_limit().filter(|_| !shrunk.finished);
     candidates.add_aftermath(&mut shrunk.finding)?;
+    candidates.narrow(&mut shrunk.finding);
+    shrunk.baseline = candidates.measure(&shrunk.finding, effort.time)?;
     Ok(shrunk)
 }
 
@@ -133,7 +151,7 @@ fn search(
     let finished = !search.candidates.is_exhausted();
     search.candidates.reserve(0);
     let environment_finished = finished || search.calm_environment(progress)?;
-    search.finish(before, finished, environment_finished)
+    search.finish(before, finished, environment_finished, environment_finished)
 }
 
 /// The smallest failing run so far.
@@ -152,6 +170,15 @@ struct Search<'a> {
     /// Whether every decision has an override, after redraws were replaced. Then single decisions of all
     /// parts are calmed, so that no unnecessary override is left.
     all_overridden: bool,
+    /// The latest of the runs with the fewest faults. Without one fault a run may fail later, and
+    /// meet more of the others until then.
+    mildest: Option<Checkpoint>,
+}
+
+/// A failing run to which the search can return.
+struct Checkpoint {
+    finding: Finding,
+    size: Size,
 }
 
 /// The number of intervals into which the search for an earlier end divides a run.
@@ -171,6 +198,7 @@ impl<'a> Search<'a> {
             events: None,
             until_ns: None,
             all_overridden: false,
+            mildest: None,
         }
     }
 
@@ -179,18 +207,32 @@ impl<'a> Search<'a> {
         before: Size,
         finished: bool,
         environment_finished: bool,
+        faults_finished: bool,
     ) -> Result<Shrunk, CommandError> {
         self.remove_unused_overrides();
         let (outcome, decisions) = self.candidates.record(&self.overrides)?;
+        let last = self.checkpoint(outcome, &decisions);
+        // A minimal run is easier to read than an earlier one, even if it has a fault more.
+        let is_acceptable = environment_finished && last.size.faults() <= before.faults();
+        let milder = self.mildest.filter(|it| !is_acceptable && it.size.faults() < last.size.faults());
+        let is_last = milder.is_none();
+        let Checkpoint { finding, size } = milder.unwrap_or(last);
         Ok(Shrunk {
-            after: Size::of(&decisions),
+            after: size,
             before,
             runs: self.candidates.runs(),
-            finished,
-            environment_finished,
-            faults_finished: environment_finished,
-            finding: Finding { until_ns: self.until_ns, ..Finding::new(outcome, self.overrides) },
+            finished: finished && is_last,
+            environment_finished: environment_finished && is_last,
+            faults_finished: faults_finished && is_last,
+            ended_by: None,
+            baseline: Baseline::default(),
+            finding,
         })
+    }
+
+    fn checkpoint(&self, outcome: Outcome, decisions: &[Decision]) -> Checkpoint {
+        let finding = Finding { until_ns: self.until_ns, ..Finding::new(outcome, self.overrides.clone()) };
+        Checkpoint { finding, size: Size::of(decisions) }
     }
 
     /// Runs the current overrides again and records the decisions.
@@ -199,6 +241,10 @@ impl<'a> Search<'a> {
         (self.at_ns, self.decisions) = (outcome.at_ns, decisions);
         let is_safety = outcome.verdict == Verdict::Safety && outcome.digest.is_some();
         self.events = is_safety.then_some(outcome.events);
+        let current = self.checkpoint(outcome, &self.decisions);
+        if self.mildest.as_ref().is_none_or(|mildest| current.size.faults() <= mildest.size.faults()) {
+            self.mildest = Some(current);
+        }
         Ok(())
     }
 
@@ -257,6 +303,9 @@ impl<'a> Search<'a> {
 
     /// Keeps a storm without episodes from getting some, as it would once its own kinds of faults are removed.
     fn keep_rhythms(&mut self) -> Result<(), CommandError> {
+        if self.candidates.is_exhausted() {
+            return Ok(());
+        }
         let has = |stream: String| self.decisions.iter().any(|decision| decision.stream == stream);
         if has(STYLE.to_string()) && !has(EPISODES.to_string()) && self.overrides.redraws.is_empty() {
             // The run stays the same.
@@ -314,7 +363,7 @@ impl<'a> Search<'a> {
             .filter(|stream| Part::of(stream) == part && !self.is_calm(stream))
             .map(str::to_owned)
             .collect();
-        if streams.is_empty() {
+        if streams.is_empty() || self.candidates.is_exhausted() {
             return Ok(());
         }
         let keep_only = |kept: &[String], base: &Overrides| {
@@ -349,7 +398,7 @@ impl<'a> Search<'a> {
             .filter(|decision| decision.value != decision.calm)
             .cloned()
             .collect();
-        if remaining.is_empty() {
+        if remaining.is_empty() || self.candidates.is_exhausted() {
             return Ok(());
         }
         let keep_only = |kept: &[Decision], base: &Overrides| costly::keep_only(base, &remaining, kept);

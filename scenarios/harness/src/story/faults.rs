@@ -13,7 +13,11 @@ impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
     /// running.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
-        self.follow(FaultPlan::for_servers(&weather, self.world(), servers), servers, clients).await;
+        let mut plan = FaultPlan::for_servers(&weather, self.world(), servers);
+        if self.record.borrow().shifts_faults {
+            plan.shift(self.world());
+        }
+        self.follow(plan, servers, clients).await;
     }
 
     /// Runs a storm of exactly these faults, as a regression test does. It ends with the last of them.

@@ -5,6 +5,7 @@ pub(crate) mod error;
 pub(crate) mod file_kind;
 pub(crate) mod hash;
 pub(crate) mod inputs;
+pub(crate) mod log_line;
 pub(crate) mod prefix;
 pub(crate) mod shell;
 pub(crate) mod streams;

@@ -30,7 +30,7 @@ pub(crate) enum WeatherFault {
 }
 
 impl WeatherFault {
-    const ALL: [WeatherFault; 19] = [
+    pub(crate) const ALL: [WeatherFault; 19] = [
         WeatherFault::Partition,
         WeatherFault::Crash,
         WeatherFault::PowerLoss,
@@ -121,6 +121,9 @@ pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("ea
 
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
+
+/// The stream that moves all episodes in time. Only a run whose overrides name it draws from it.
+pub(crate) const SHIFT: RandomStream<'static> = RandomStream::Weather("shift");
 
 /// A random stream. Findings name streams by their text form, so that never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

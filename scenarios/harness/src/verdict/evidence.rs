@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_sim::activity::{Activity, Phase};
 
 use super::{Gap, Process, exits};
-use crate::outcome::Tested;
+use crate::outcome::{Identity, Tested, Violation};
 
 /// How far a story has run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +28,7 @@ pub struct Evidence {
     /// For each check that the story has requested, whether it ran.
     checks: BTreeMap<String, bool>,
     gaps: Vec<Gap>,
+    identified: Vec<Identified>,
     notes: BTreeSet<String>,
     /// What the clients' operations can show, if the story records them.
     pub answers: Option<Answers>,
@@ -37,6 +38,13 @@ pub struct Evidence {
     pub clients_finished_at: Option<Duration>,
     /// The last lines of the programs, each after a line break. They explain an undecided run.
     pub last_output: String,
+}
+
+/// A violation that a front end has reported, with its identities.
+#[derive(Debug)]
+struct Identified {
+    violation: Violation,
+    identities: Vec<Identity>,
 }
 
 /// What the answers to the clients' operations can show.
@@ -65,6 +73,18 @@ impl Evidence {
     /// Records that a check has examined the run.
     pub fn check_ran(&mut self, check: &str) {
         self.checks.insert(check.to_owned(), true);
+    }
+
+    /// Says which failures a violation consists of, in case it becomes the verdict of the run.
+    pub fn identify(&mut self, violation: &Violation, identities: Vec<Identity>) {
+        self.identified.push(Identified { violation: violation.clone(), identities });
+    }
+
+    pub(super) fn identities_of(&self, violation: &Violation) -> Vec<Identity> {
+        let told =
+            self.identified.iter().find(|it| it.violation == *violation).map(|it| it.identities.clone());
+        told.or_else(|| self.processes.iter().find_map(|process| exits::identities(process, violation)))
+            .unwrap_or_default()
     }
 
     /// Records a lack of evidence that only the front end can see.

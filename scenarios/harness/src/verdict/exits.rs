@@ -4,7 +4,7 @@ use stormglass_sim::process::Exit;
 
 use super::process::Start;
 use super::{End, Evidence, Expectation, Process, Subject, Touch, recovery};
-use crate::outcome::Violation;
+use crate::outcome::{Identity, Violation};
 
 /// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose and leave the rest to
 /// its supervisor, but these signals are bugs.
@@ -55,6 +55,22 @@ pub(super) fn violation(process: &Process, end: &End) -> Violation {
         claim,
         format!("{} {how} with {}{}", process.title(&process.name), end.exit, end.output),
     )
+}
+
+/// Returns the identities of a violation, if it is about an exit of this process.
+pub(super) fn identities(process: &Process, reported: &Violation) -> Option<Vec<Identity>> {
+    let end = process
+        .starts
+        .iter()
+        .rev()
+        .filter_map(Start::own_end)
+        .find(|end| violation(process, end) == *reported)?;
+    let mut symptoms = end.symptoms.clone();
+    // The log of a server may have lines that look like the report of a test.
+    if matches!(process.expectation, Expectation::Server | Expectation::Resident) {
+        symptoms.tests.clear();
+    }
+    Some(symptoms.identities(&process.role, end.exit))
 }
 
 /// Describes each exit of a process that was tolerated, with the reason.

@@ -24,7 +24,7 @@ pub(crate) use recovery::{has_failed_node, is_recovering};
 
 use stormglass_sim::activity::Activity;
 
-use crate::outcome::{Tested, UNTESTED, Verdict, Violation};
+use crate::outcome::{Identity, Tested, UNTESTED, Verdict, Violation};
 
 /// A reason why a run does not pass.
 pub(crate) struct Objection {
@@ -54,6 +54,7 @@ pub(crate) struct RunRecord {
 pub(crate) struct Conclusion {
     pub(crate) verdict: Verdict,
     pub(crate) violation: Option<Violation>,
+    pub(crate) identities: Vec<Identity>,
     pub(crate) inconclusive: Option<String>,
     pub(crate) tested: Tested,
 }
@@ -80,8 +81,13 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
         Extent::CutOff => {}
     }
 
-    let mut conclusion =
-        Conclusion { verdict: Verdict::Undecided, violation: None, inconclusive: None, tested };
+    let mut conclusion = Conclusion {
+        verdict: Verdict::Undecided,
+        violation: None,
+        identities: Vec::new(),
+        inconclusive: None,
+        tested,
+    };
     // On a tie the first one counts, because later ones are often its consequences.
     let worst = objections.into_iter().rev().max_by_key(|objection| objection.verdict);
     let gap = gaps.into_iter().rev().max_by_key(Gap::weight);
@@ -89,7 +95,8 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
         return Conclusion { verdict: Verdict::Excused, inconclusive, ..conclusion };
     }
     if let Some(Objection { verdict, violation }) = worst {
-        return Conclusion { verdict, violation: Some(violation), ..conclusion };
+        let identities = if verdict.is_failure() { evidence.identities_of(&violation) } else { Vec::new() };
+        return Conclusion { verdict, identities, violation: Some(violation), ..conclusion };
     }
     if let Some(gap) = gap {
         let text = gap.text();

@@ -5,6 +5,8 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
+use crate::outcome::Symptoms;
+
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expectation {
@@ -61,12 +63,14 @@ pub struct End {
     pub is_supervised: bool,
     /// Its last lines, each after a line break.
     pub output: String,
+    /// What tells this end from others with the same exit status.
+    pub symptoms: Symptoms,
 }
 
 impl End {
     /// Creates an end that was not requested and that no supervisor handles.
     pub fn new(exit: Exit, output: String) -> End {
-        End { exit, stop_signal: None, is_supervised: false, output }
+        End { exit, stop_signal: None, is_supervised: false, output, symptoms: Symptoms::default() }
     }
 
     /// Returns whether a fault stopped the process, or it stopped properly when it was asked to.

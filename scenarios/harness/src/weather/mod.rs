@@ -18,6 +18,7 @@ mod kind;
 mod partition;
 mod profile;
 mod rare_syncs;
+mod shift;
 mod storm;
 mod strike;
 #[cfg(test)]
@@ -29,6 +30,7 @@ pub use fault_plan::FaultPlan;
 pub(crate) use inject::Shared;
 pub use kind::Kind;
 pub use profile::Profile;
+pub(crate) use shift::SHIFTS;
 pub use strike::{Strike, Target};
 
 /// See [`FaultPlan`].

@@ -239,7 +239,7 @@ impl Member {
         let mut program = Program::new(path)
             .args(&command.arguments)
             .current_dir(WORKING_DIRECTORY)
-            .locate_with(crate::exec::stack::locate)
+            .locate_with(crate::stack::locate)
             .processors(self.processors);
         // A crash could tear a cache of bytecode, which is no state of the system under test.
         program = program.env("PYTHONDONTWRITEBYTECODE", "1");

@@ -1,6 +1,7 @@
 //! The check of the history when the run is over.
 
 use stormglass_checker::workloads::Kind;
+use stormglass_harness::internal::Identity;
 use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
@@ -33,10 +34,11 @@ pub(super) fn check(
     if let Some(counterexample) = report.counterexample.take() {
         stage.keep_counterexample(&stormglass_checker::Verdict::NotLinearizable(counterexample));
     }
-    objection(check, report).filter(|(verdict, _)| is_complete || *verdict == Verdict::Safety)
+    objection(stage, check, report).filter(|(verdict, _)| is_complete || *verdict == Verdict::Safety)
 }
 
-fn objection(check: &CheckSpec, report: Report) -> Option<(Verdict, Violation)> {
+fn objection(stage: &Stage, check: &CheckSpec, report: Report) -> Option<(Verdict, Violation)> {
+    let mut identities = Vec::new();
     let (verdict, mut violation) = match report.conclusion {
         Conclusion::NoViolation => return None,
         Conclusion::Undecided { why } => {
@@ -44,11 +46,23 @@ fn objection(check: &CheckSpec, report: Report) -> Option<(Verdict, Violation)> 
             (Verdict::Undecided, Violation::new(ViolationKind::History.name(), check.claim(), witness))
         }
         Conclusion::Violated { class, explanation } => {
+            identities.extend(identity(class));
             (Verdict::Safety, violation(check, class, &explanation))
         }
     };
     violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
+    stage.evidence(|evidence| evidence.identify(&violation, identities));
     Some((verdict, violation))
+}
+
+/// Returns the identity of an anomaly, unless the violation says all that is known.
+fn identity(class: AnomalyClass) -> Option<Identity> {
+    let class = match class {
+        AnomalyClass::Level(_) => return None,
+        AnomalyClass::Isolation(kind) => kind.name().to_owned(),
+        AnomalyClass::Workload(kind) | AnomalyClass::ReadBack(kind) => kind.to_string(),
+    };
+    Some(Identity::Anomaly { class })
 }
 
 fn violation(check: &CheckSpec, class: AnomalyClass, explanation: &str) -> Violation {

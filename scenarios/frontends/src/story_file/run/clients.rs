@@ -63,9 +63,9 @@ impl Client {
         ));
         server.inspect(|server| log.runs_on(*server));
         let (run, stopped) = (run.clone(), was_stopped.clone());
-        let program = output::on_end(program, move |exit, lines| {
-            stopped.set(exit == Exit::Stopped);
-            log.ended(End::new(exit, lines + run.advice()));
+        let program = output::on_end(program, move |end| {
+            stopped.set(end.exit == Exit::Stopped);
+            log.ended(End { output: end.output + run.advice(), ..end });
         });
         match server {
             Some(server) => client(server, world.run_on(server, program).wait().map(drop).boxed_local()),

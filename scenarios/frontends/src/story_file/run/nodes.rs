@@ -236,14 +236,12 @@ impl Node {
     async fn run_started(self: &Rc<Node>) {
         while let Some(command) = self.member.started.as_ref().filter(|_| self.is_set_up.get()) {
             let me = Rc::downgrade(self);
-            let program = output::on_end(
-                heard_by(me.clone(), self.run.program(self.member, command)),
-                move |exit, lines| {
+            let program =
+                output::on_end(heard_by(me.clone(), self.run.program(self.member, command)), move |end| {
                     if let Some(node) = me.upgrade().filter(|node| node.logs.is_started_running.take()) {
-                        node.logs.started.iter().for_each(|log| log.ended(node.end(exit, &lines)));
+                        node.logs.started.iter().for_each(|log| log.ended(node.end(end.clone())));
                     }
-                },
-            );
+                });
             self.logs.is_started_running.set(true);
             let job = self.run.world.run_on(self.id, program);
             self.observe();
@@ -281,19 +279,20 @@ impl Node {
     }
 
     /// Describes the end of one of its processes.
-    fn end(&self, exit: Exit, lines: &str) -> End {
+    fn end(&self, end: End) -> End {
         let was_asked = matches!(self.run.stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
         let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);
         End {
-            exit,
             stop_signal: was_asked.then_some(signal),
-            is_supervised: self.restarts_after(exit) && self.is_set_up.get(),
-            output: format!("{lines}{}", self.run.advice()),
+            is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
+            output: end.output + self.run.advice(),
+            ..end
         }
     }
 
-    fn ended(&self, exit: Exit, lines: &str) {
-        let end = self.end(exit, lines);
+    fn ended(&self, end: End) {
+        let exit = end.exit;
+        let end = self.end(end);
         // After a graceful stop the storm starts it again, however it has ended.
         let has_quit = exit != Exit::Stopped && end.stop_signal.is_none();
         self.has_quit.set(has_quit);
@@ -398,8 +397,8 @@ fn main_program(run: &Run, position: usize, command: &Command, node: Weak<Node>)
     let program = others
         .chain(guests)
         .fold(run.program(member, command), |program, other| program.with_files_of(&other));
-    output::on_end(heard_by(node.clone(), program), move |exit, lines| {
-        _ = node.upgrade().inspect(|node| node.ended(exit, &lines))
+    output::on_end(heard_by(node.clone(), program), move |end| {
+        _ = node.upgrade().inspect(|node| node.ended(end))
     })
 }
 

@@ -282,6 +282,8 @@ impl Worker {
                 }
                 None => (Verdict::Safety, exit_status::ended(status, &output)),
             };
+            // The process can no longer report its CPU time, and a budget must still run out.
+            self.cpu_seconds.update(|sum| sum + self.waited.as_secs_f64());
             let outcome = unit.lost(verdict, violation);
             (unit, Cause::Run(Box::new(outcome)))
         });

@@ -1,25 +1,19 @@
 //! The tally of a campaign, one story at a time: counts, distinct failures, and warnings.
 
+mod failures;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
+use self::failures::{Counted, Failure, MAX_FAILURES};
+pub(crate) use self::failures::{FILES_PER_FAILURE, FailureReport};
 use super::schedules::read_counts;
-use crate::outcome::{EventCounts, Outcome, Profile, Tested, Verdict, ViolationKind};
+use crate::outcome::{EventCounts, Outcome, Profile, Tested, Verdict, ViolationKind, take_identities};
 use crate::story::Story;
 use crate::support::terminal::printable;
 use crate::verdict::is_mostly_untested;
-
-/// The number of seeds that are listed for one failure.
-const SEEDS_PER_FAILURE: usize = 20;
-
-/// The number of distinct failures that are kept for one story in each part of a campaign. More occur if the
-/// claims contain text that differs from run to run.
-const MAX_FAILURES: usize = 1000;
-
-/// The number of findings that are saved for one failure, those with the lowest seeds.
-pub(crate) const FILES_PER_FAILURE: usize = 3;
 
 /// The percentage of inconclusive runs above which a story gets a warning.
 const MAX_INCONCLUSIVE_PERCENT: u64 = 2;
@@ -54,7 +48,7 @@ pub(crate) struct StoryTally {
     pub(crate) seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     pub(crate) tested: Tested,
-    /// The distinct failures by their signatures.
+    /// The distinct failures by the keys of their identities.
     pub(crate) failures: BTreeMap<String, Failure>,
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
     #[serde(default, rename = "further")]
@@ -63,6 +57,9 @@ pub(crate) struct StoryTally {
     /// above.
     #[serde(default, rename = "again", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) corpus_failures: BTreeMap<String, Outcome>,
+    /// The reason for each known failure that occurred, by the key of its identity.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) known: BTreeMap<String, String>,
     /// The reasons why the story is undecided although no run failed.
     #[serde(rename = "reproaches")]
     pub(crate) warnings: Vec<String>,
@@ -74,57 +71,6 @@ pub(crate) struct StoryTally {
     /// The profile of the runs. It is absent for linked stories and in files of earlier versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     profile: Option<Profile>,
-}
-
-/// One distinct failure: all runs with the same signature.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Failure {
-    pub(crate) count: u64,
-    /// The number of them under each schedule.
-    #[serde(deserialize_with = "read_counts")]
-    pub(crate) schedules: BTreeMap<Schedule, u64>,
-    /// The lowest seeds that failed.
-    pub(crate) seeds: Vec<u64>,
-    /// The run with the lowest seed.
-    pub(crate) first: Outcome,
-}
-
-/// What a run added to a tally.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counted {
-    /// Whether no earlier run had this failure.
-    pub(crate) is_new: bool,
-    /// Whether the run must be saved as a finding.
-    pub(crate) needs_file: bool,
-}
-
-/// A distinct failure, for reports.
-pub(crate) struct FailureReport<'a> {
-    /// The run with the lowest seed.
-    pub(crate) outcome: &'a Outcome,
-    /// The arguments of `replay`.
-    pub(crate) replay: String,
-    /// A phrase that says how often it happened.
-    pub(crate) frequency: String,
-}
-
-impl FailureReport<'_> {
-    pub(crate) fn signature(&self) -> String {
-        self.outcome.signature().unwrap_or_default()
-    }
-}
-
-impl Failure {
-    fn merge(&mut self, other: &Failure) {
-        self.count += other.count;
-        add(&mut self.schedules, &other.schedules);
-        self.seeds.extend(&other.seeds);
-        self.seeds.sort_unstable();
-        self.seeds.truncate(SEEDS_PER_FAILURE);
-        if other.first.seed < self.first.seed {
-            self.first = other.first.clone();
-        }
-    }
 }
 
 impl StoryTally {
@@ -147,6 +93,7 @@ impl StoryTally {
             failures: BTreeMap::new(),
             uncounted_failures: 0,
             corpus_failures: BTreeMap::new(),
+            known: BTreeMap::new(),
             warnings: Vec::new(),
             expected: story.expected().iter().map(|event| (*event).to_owned()).collect(),
             min_runs: story.seeds_needed(),
@@ -175,28 +122,18 @@ impl StoryTally {
         add(&mut self.seen, &other.seen);
         self.tested.add(&other.tested);
         add(&mut self.schedules, &other.schedules);
-        for (signature, failure) in &other.failures {
-            match self.failures.get_mut(signature) {
-                Some(known) => known.merge(failure),
-                None => drop(self.failures.insert(signature.clone(), failure.clone())),
-            }
+        // A failure stays known only if every shard that had it has accepted it.
+        let rejected = self.failure_reports().chain(other.failure_reports()).filter(|it| it.known.is_none());
+        let rejected = Vec::from_iter(rejected.map(|failure| failure.identity.key()));
+        self.known.extend(other.known.clone());
+        self.known.retain(|key, _| !rejected.contains(key));
+        for (key, failure) in &other.failures {
+            self.failures
+                .entry(key.clone())
+                .and_modify(|own| own.merge(failure))
+                .or_insert_with(|| failure.clone());
         }
         self.corpus_failures.extend(other.corpus_failures.clone());
-    }
-
-    /// Returns every distinct failure, those of the corpus first.
-    pub(crate) fn failure_reports(&self) -> impl Iterator<Item = FailureReport<'_>> {
-        let corpus = self.corpus_failures.iter().map(|(replay, outcome)| FailureReport {
-            outcome,
-            replay: replay.clone(),
-            frequency: "a finding of the corpus that still fails".into(),
-        });
-        let failures = self.failures.values().map(|Failure { count, first, .. }| FailureReport {
-            outcome: first,
-            replay: first.reference(),
-            frequency: format!("{count} of the story's runs"),
-        });
-        corpus.chain(failures)
     }
 
     /// Counts a run.
@@ -209,6 +146,7 @@ impl StoryTally {
         let tested = Tested::take(&mut seen);
         self.tested.add(&tested);
         self.profile = Profile::take(&mut seen).or(self.profile);
+        take_identities(&mut seen);
         add(&mut self.seen, &seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
@@ -224,21 +162,7 @@ impl StoryTally {
             Verdict::Safety => &mut self.safety_violated,
             Verdict::Broken => &mut self.broken,
         } += 1;
-        let Some(signature) = outcome.signature() else { return Counted::default() };
-        if self.failures.len() >= MAX_FAILURES && !self.failures.contains_key(&signature) {
-            self.uncounted_failures += 1;
-            return Counted::default();
-        }
-        let mut is_new = false;
-        let failure = self.failures.entry(signature).or_insert_with(|| {
-            is_new = true;
-            Failure { count: 0, schedules: BTreeMap::new(), seeds: Vec::new(), first: outcome.clone() }
-        });
-        let (seeds, first) = (vec![outcome.seed], outcome.clone());
-        failure.merge(&Failure { count: 1, schedules: schedule, seeds, first });
-        // Files are kept even if a lower seed fails later. That is rare, since seeds finish nearly in order.
-        let lower = failure.seeds.iter().filter(|seed| **seed <= outcome.seed).count();
-        Counted { is_new, needs_file: lower <= FILES_PER_FAILURE }
+        self.count_failures(outcome)
     }
 
     /// Returns whether there are no runs.
@@ -249,6 +173,7 @@ impl StoryTally {
     /// Determines the warnings. With a planted bug, a story is not expected to reach everything.
     pub(crate) fn add_warnings(&mut self, has_bug: bool) {
         self.warnings.clear();
+        self.warn_of_shared_ids();
         if self.uncounted_failures > 0 {
             self.warnings.push(format!(
                 "{} more runs failed, with other signatures than the first {MAX_FAILURES}: a claim should not contain text that \
@@ -298,17 +223,21 @@ impl StoryTally {
         }
     }
 
-    /// Returns the most severe verdict of all runs; with a warning, at least undecided.
+    /// Returns the most severe verdict of all runs, except those of known failures. With a warning it
+    /// is at least undecided.
     pub(crate) fn verdict(&self) -> Verdict {
+        let has_known = !self.known.is_empty() && self.uncounted_failures == 0;
+        let unless_known = |count| if has_known { 0 } else { count };
+        let unexpected = self.failure_reports().filter(|failure| failure.known.is_none());
         let counts = [
             (self.broken, Verdict::Broken),
-            (self.safety_violated, Verdict::Safety),
-            (self.liveness_violated, Verdict::Liveness),
+            (unless_known(self.safety_violated), Verdict::Safety),
+            (unless_known(self.liveness_violated), Verdict::Liveness),
             (self.undecided + self.warnings.len() as u64, Verdict::Undecided),
         ];
         let runs = counts.into_iter().find(|(count, _)| *count > 0).map(|(_, verdict)| verdict);
         runs.into_iter()
-            .chain(self.corpus_failures.values().map(|outcome| outcome.verdict))
+            .chain(unexpected.map(|failure| failure.outcome.verdict))
             .max()
             .unwrap_or(Verdict::Holds)
     }

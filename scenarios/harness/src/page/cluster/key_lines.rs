@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::log_line::Level;
 use super::logs::Entry;
+use crate::support::log_line::Level;
 
 const MOST: usize = 6;
 const LEAST_SCORE: f64 = 3.0;

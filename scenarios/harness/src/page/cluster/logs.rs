@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::log_line::{Level, Line};
 use crate::page::trace::{Kind, Trace};
 use crate::report::values::cut;
+use crate::support::log_line::{Level, Line};
 
 /// The most characters of a line.
 const LONGEST: usize = 2000;

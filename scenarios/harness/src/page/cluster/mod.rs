@@ -3,7 +3,6 @@
 //! Their messages are many and mostly binary, so the story is told by faults, the clients' results and logs.
 
 mod key_lines;
-mod log_line;
 mod logs;
 
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::seeds::Kept;
 use super::{Settings, StoryTest};
-use crate::campaign::{Finding, Unit, Workers, write_atomically};
+use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
 use crate::cli::link;
 use crate::outcome::Outcome;
 use crate::page::Page;
@@ -13,7 +13,7 @@ use crate::run::way;
 use crate::shrink::{Effort, shrink};
 use crate::support::error::CommandError;
 use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::terminal::{print_note, printable};
 use crate::testing::seeds::VARIABLE;
 
 /// The most runs for reducing a failure, as in the command `shrink`.
@@ -36,11 +36,15 @@ impl Failure {
         if way::needs_fork(&self.outcome) && !settings.has_threads() {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         } else if !test.should_panic {
-            let (replay, kept) = match &self.kept {
+            let is_plain_seed = self.kept.is_none()
+                && self.unit.overrides.is_empty()
+                && self.unit.schedule == settings.schedules.of(self.unit.seed);
+            let kept = if self.kept.is_none() { self.reduce_and_keep(settings, &mut lines) } else { None };
+            let replay = match self.kept.as_ref().filter(|_| !is_plain_seed) {
                 Some(kept) => {
-                    (report::command(&format!("replay {}", shell_word(&kept.path.to_string_lossy()))), None)
+                    report::command(&format!("replay {}", shell_word(&kept.path.to_string_lossy())))
                 }
-                None => (by_seed.clone(), self.reduce_and_keep(settings, &mut lines)),
+                None => by_seed,
             };
             lines.extend(self.explain(settings, &replay)?);
             lines.push(format!("replay:  {replay}"));
@@ -62,18 +66,29 @@ impl Failure {
     fn reduce_and_keep(&mut self, settings: &Settings, lines: &mut Vec<String>) -> Option<String> {
         let mut finding = Finding::new(self.outcome.clone(), self.unit.overrides.clone());
         let path = settings.corpus.join(finding.file_name());
+        let save = |finding: &Finding, baseline| {
+            write_atomically(&path, &finding.text(Some(Attachments::of(baseline)))?)
+        };
+        let mut saved = save(&finding, Baseline::default());
         if self.outcome.verdict.is_failure() {
+            // The test runner may kill the test while it shrinks, and would lose its captured output.
+            let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
+            print_note(format!(
+                "{} fails with seed {}{place}; shrinking it",
+                self.unit.story, self.unit.seed
+            ));
             let effort = Effort {
                 workers: Workers::with(settings.limits),
                 budget: BUDGET,
                 time: settings.shrink,
                 costly: None,
             };
-            match shrink(self.unit.clone(), &effort, &mut |_| {}) {
+            match shrink(self.unit.clone(), &[], &effort, &mut |_| {}) {
                 Ok(shrunk) => {
                     let rest = if shrunk.environment_finished { "" } else { ", as far as time allowed" };
                     finding = Finding { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };
-                    self.outcome = finding.expected.clone()?;
+                    saved = save(&finding, shrunk.baseline);
+self.outcome = finding.expected.clone()?;
                     self.unit = finding.unit();
                 }
                 Err(_) => lines.push(format!(
@@ -83,7 +98,7 @@ impl Failure {
                 )),
             }
         }
-        let saved = finding.text(None).and_then(|text| write_atomically(&path, &text));
+
         let line = match saved {
             Ok(()) => format!("kept:    {}, which runs first from now on", path.display()),
             Err(error) => format!("not kept in {}: {error}", path.display()),

@@ -76,12 +76,17 @@ pub(super) fn run_command(test: &StoryTest) {
     std::process::exit(cli::report_error(run()).into());
 }
 
+/// Returns the tests of this program.
+pub(super) fn tests() -> impl Iterator<Item = &'static StoryTest> {
+    let last = *LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    std::iter::successors(last, |test| test.next.get().copied())
+}
+
 /// Returns the stories of this program by name. Only a worker has those that are expected to fail, and leaves the report of wrong
 /// settings to their tests.
 fn stories(is_worker: bool) -> Result<Vec<Story>, CommandError> {
-    let last = *LAST.lock().unwrap_or_else(PoisonError::into_inner);
     let mut stories = Vec::new();
-    for test in std::iter::successors(last, |test| test.next.get().copied()) {
+    for test in tests() {
         let settings = (test.settings)(Settings::default());
         if !is_worker && !test.should_panic {
             settings

@@ -3,14 +3,19 @@
 use std::cell::RefCell;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use super::Settings;
 use super::failure::Failure;
-use crate::campaign::{Finding, Pool, StoryTally, Unit, cores};
+use super::{Settings, registry, story_name};
+use crate::campaign::{Answer, Attachments, Finding, Pool, SEARCH_TIME, StoryTally, Unit, cores, verify};
 use crate::outcome::{Outcome, Verdict};
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::terminal::{print_note, printable};
 use crate::testing::seeds::{Seeds, VARIABLE};
+
+/// Whether a test of this program has named the kept files that no test runs.
+static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
 
 /// The result of all runs.
 pub(super) enum End {
@@ -47,6 +52,20 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     if let Some(failure) = first_failure(&mut pool, units, &mut |outcome| _ = tally.count(outcome))? {
         return Ok(End::Fails(failure));
     }
+    // With other code both are other runs, which may miss a bug that is still there.
+    for Kept { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
+        let answer = verify(finding, &Attachments::read(path).reproduction, None, &mut pool, SEARCH_TIME)?;
+        if !matches!(answer, Answer::NotSeen { .. }) {
+            print_note(format!("{}: {answer}", path.display()));
+        }
+        if let Some(fresh @ Finding { expected: Some(outcome), .. }) = answer.finding() {
+            return Ok(End::Fails(Box::new(Failure {
+                unit: fresh.unit(),
+                outcome: outcome.clone(),
+                kept: None,
+            })));
+        }
+    }
     tally.add_warnings(false);
     Ok(if tally.warnings.is_empty() { End::Holds } else { End::Undecided(tally.warnings.join("; ")) })
 }
@@ -80,6 +99,7 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> 
     };
     let own = format!("{}-", story.name().replace('/', "."));
     let mut corpus = Vec::new();
+    let mut notes = Vec::new();
     for entry in entries {
         let path = entry.map_err(unreadable)?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -91,9 +111,28 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> 
                 corpus.push(Kept { path, finding: Finding { story: story.name().into(), ..finding } });
             }
             Some(Err(why)) if is_own => return Err(CommandError::Usage(why)),
+            Some(Ok(finding)) if is_orphan(&name, &finding, story) => notes.push(format!(
+                "{}: not run: there is no test `{}`; if it was renamed, change `story` in this file",
+                path.display(),
+                finding.story
+            )),
+            Some(Err(why)) => notes.push(why),
             _ => {}
         }
     }
+    if !notes.is_empty() && !HAS_REPORTED_FILES.swap(true, Relaxed) {
+        notes.sort();
+        notes.iter().for_each(|note| print_note(printable(note)));
+    }
     corpus.sort_by(|one, other| one.path.cmp(&other.path));
     Ok(corpus)
+}
+
+/// Returns whether a kept finding is of the same test program as `story`, but of none of its tests.
+fn is_orphan(file_name: &str, finding: &Finding, story: &Story) -> bool {
+    let is_its_test = |name: String| {
+        name == finding.story || file_name.starts_with(&format!("{}-", name.replace('/', ".")))
+    };
+    finding.story.split('/').next() == story.name().split('/').next()
+        && !registry::tests().any(|test| is_its_test(story_name(test.program.path)))
 }

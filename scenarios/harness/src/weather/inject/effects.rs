@@ -25,7 +25,7 @@ impl Injector<'_> {
         if links.is_empty() {
             return;
         }
-        self.report(due.strike, &Vec::from_iter(cuts.iter().map(|cut| cut.describe(self.world))).join("; "));
+        self.report(due, &Vec::from_iter(cuts.iter().map(|cut| cut.describe(self.world))).join("; "));
         cuts.iter().for_each(|cut| cut.apply(self.world));
         links.iter().for_each(|link| *self.cuts.borrow_mut().entry(*link).or_default() += 1);
         self.until(due.strike.end()).await;
@@ -69,7 +69,7 @@ impl Injector<'_> {
         if kind == Kind::Commands {
             return self.command(due, node);
         }
-        self.report(due.strike, &world.name(node));
+        self.report(due, &world.name(node));
         let end = self.until(due.strike.end());
         match kind {
             Kind::Pauses | Kind::ClientPauses => {
@@ -249,7 +249,7 @@ impl Injector<'_> {
             .unwrap_or_default();
         let command = commands.get(&name).expect("a story with commands calls `Stage::add_command` for each");
         if self.world.is_up(node) {
-            self.report(due.strike, &format!("{name} on {}", self.world.name(node)));
+            self.report(due, &format!("{name} on {}", self.world.name(node)));
             self.record(due, node, &format!("it runs the command {name}"));
             self.shared.borrow_mut().has_run_command = true;
             command(node);

@@ -2,7 +2,7 @@
 
 mod effects;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::rc::Rc;
@@ -65,6 +65,15 @@ struct Due<'a> {
     ranking: Vec<NodeId>,
     /// The source of its details, such as the bit that flips.
     random: u64,
+    /// Whether its target has just begun a sync.
+    meets_sync: bool,
+}
+
+/// An answer of the story to the question who leads.
+#[derive(Clone, Copy)]
+struct Leader {
+    node: NodeId,
+    at: Duration,
 }
 
 struct Injector<'a> {
@@ -75,6 +84,8 @@ struct Injector<'a> {
     began: Duration,
     /// The ranking of each [`Roles`] so far, by its random number.
     rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
+    /// The latest leader that the story has named. A guess from the traffic is not reported.
+    leader: Cell<Option<Leader>>,
     /// The number of partitions that cut each link.
     cuts: RefCell<BTreeMap<[NodeId; 2], usize>>,
 }
@@ -92,6 +103,7 @@ pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, strikes: &[
         traffic: Traffic::new(targets),
         began: world.now(),
         rankings: RefCell::default(),
+        leader: Cell::default(),
         cuts: RefCell::default(),
     };
     // One after the other, so that the decisions about them keep their order whichever `shrink` removes.
@@ -137,15 +149,22 @@ impl Injector<'_> {
             None if is_named => self.targets.servers.to_vec(),
             None => self.ranking(Roles { random: strike.at.as_nanos() as u64, is_aimed: true }).await,
         };
-        let due =
-            Due { strike, ranking, random: stream(self.world, RandomStream::Weather("details")).next_u64() };
+        let mut due = Due {
+            strike,
+            meets_sync: false,
+            ranking,
+            random: stream(self.world, RandomStream::Weather("details")).next_u64(),
+        };
         if strike.drawn.is_some_and(|drawn| drawn.waits_for_sync)
             && let [node] = due.nodes(&strike.targets)[..]
         {
             // It delays neither a later strike nor the end of the storm, and leaves a pause half of its length.
             let next = all.iter().map(|other| other.at).find(|at| *at > strike.at).unwrap_or(strike.end());
             let most = if strike.kind == Kind::Pauses { SYNC_WAIT.min(strike.lasts / 2) } else { SYNC_WAIT };
-            select(pin!(self.world.next_sync(node)), pin!(self.until(next.min(strike.at + most)))).await;
+            let sync = pin!(self.world.next_sync(node));
+            let timeout = pin!(self.until(next.min(strike.at + most)));
+            due.meets_sync =
+                matches!(select(sync, timeout).await, future::Either::Left(_)) && self.world.is_up(node);
         }
         happens(self.world, fault).then_some(due)
     }
@@ -166,8 +185,9 @@ impl Injector<'_> {
             let told = futures::future::OptionFuture::from(find.map(|find| find())).await.flatten();
             let available =
                 Vec::from_iter(servers.iter().copied().filter(|server| self.is_available(*server)));
-            let leader =
-                told.filter(|leader| available.contains(leader)).or_else(|| self.traffic.busiest(&available));
+            let told = told.filter(|leader| available.contains(leader));
+            self.leader.set(told.map(|node| Leader { node, at: self.world.now() }));
+            let leader = told.or_else(|| self.traffic.busiest(&available));
             servers.sort_by_key(|server| Some(*server) != leader);
         }
         self.rankings.borrow_mut().insert(roles.random, servers.clone());
@@ -230,13 +250,23 @@ impl Injector<'_> {
     }
 
     /// Adds a line about a strike to the outcome.
-    fn report(&self, strike: &Strike, whom: &str) {
+    fn report(&self, due: &Due<'_>, whom: &str) {
+        let strike = due.strike;
+        let event = if due.meets_sync { ", as it began a sync" } else { "" };
+        let role =
+            self.leader.get().map_or_else(String::new, |Leader { node, at }| match at == self.world.now() {
+                true => format!(" ({} is the leader)", self.world.name(node)),
+                false => format!(" ({} was the leader at {})", self.world.name(node), span(at)),
+            });
         let noun = strike.kind.fault().map_or("fault", |fault| fault.noun());
         let lasts = match strike.kind {
             Kind::Resets | Kind::Commands => String::new(),
             _ if self.left(strike).is_zero() => String::new(),
             _ => format!(" for {}", span(self.left(strike))),
         };
-        self.shared.borrow_mut().struck.push(format!("at {}{lasts}: {noun}: {whom}", span(self.world.now())));
+        self.shared
+            .borrow_mut()
+            .struck
+            .push(format!("at {}{lasts}: {noun}: {whom}{event}{role}", span(self.world.now())));
     }
 }

@@ -36,8 +36,7 @@ pub(super) struct FailedTests {
 }
 
 impl FailedTests {
-    pub(super) fn read(&mut self, line: &[u8]) {
-        let line = without_colors(&String::from_utf8_lossy(line));
+    pub(super) fn read(&mut self, line: &str) {
         if let Some(name) = name_in(line.trim_end()).map(|name| format!("{name:.200}"))
             && !self.names.contains(&name)
             && self.names.len() < MOST
@@ -45,12 +44,6 @@ impl FailedTests {
             self.names.push(name);
         }
     }
-}
-
-fn without_colors(line: &str) -> String {
-    let mut parts = line.split("\x1b[");
-    let first = parts.next();
-    first.into_iter().chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest))).collect()
 }
 
 fn name_in(line: &str) -> Option<&str> {
@@ -75,6 +68,7 @@ fn name_in(line: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::FailedTests;
+    use crate::output::symptoms::without_colors;
 
     #[test]
     fn each_test_is_named_once_and_no_summary_is() {
@@ -83,7 +77,7 @@ mod tests {
             [  FAILED  ] S.f (0 ms)\n[  FAILED  ] 1 test, listed below:\nnot ok 3 - g h\r\nnot ok 4 - i # todo\n\
             [\x1b[1;31mERROR\x1b[m] j(T)  Time elapsed: 0.1 s  <<< FAILURE!\n[ERROR] Tests run: 1, Time elapsed: 1 s";
         let mut failed = FailedTests::default();
-        output.split('\n').for_each(|line| failed.read(line.as_bytes()));
+        output.split('\n').for_each(|line| failed.read(&without_colors(line)));
         assert_eq!(failed.names, ["TestA", "b::c", "t.py::d", "test_e (m.T)", "S.f", "g h", "j(T)"]);
     }
 }

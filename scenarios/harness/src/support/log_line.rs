@@ -5,7 +5,8 @@ use serde_json::{Map, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Level {
+#[doc(hidden)]
+pub enum Level {
     Debug,
     Info,
     Warning,
@@ -14,7 +15,7 @@ pub(super) enum Level {
 }
 
 impl Level {
-    pub(super) fn named(word: &str) -> Option<Level> {
+    pub(crate) fn named(word: &str) -> Option<Level> {
         Some(match &*word.trim_matches(|c: char| !c.is_alphanumeric()).to_ascii_lowercase() {
             "trace" | "trc" | "debug" | "dbg" | "d" => Level::Debug,
             "info" | "inf" | "notice" | "note" | "log" | "i" => Level::Info,
@@ -27,10 +28,11 @@ impl Level {
 }
 
 #[derive(Debug, PartialEq)]
-pub(super) struct Line {
-    pub(super) level: Option<Level>,
+#[doc(hidden)]
+pub struct Line {
+    pub level: Option<Level>,
     /// The line without its date, process and level.
-    pub(super) message: String,
+    pub message: String,
 }
 
 /// The most words before the level.
@@ -39,7 +41,8 @@ const PREFIX: usize = 6;
 const MONTHS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec";
 
 impl Line {
-    pub(super) fn parse(text: &str) -> Line {
+    /// Splits a line. One in an unknown format has no level.
+    pub fn parse(text: &str) -> Line {
         let plain = || Line { level: None, message: text.trim().to_owned() };
         json(text).or_else(|| logfmt(text)).or_else(|| prefixed(text)).unwrap_or_else(plain)
     }

@@ -1,13 +1,20 @@
 //! What programs print: the last lines for a witness, and all of them for a person.
 
+mod failed_tests;
+mod last_error;
+mod symptoms;
+
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::rc::Rc;
 
 use stormglass_harness::internal::printable;
+use stormglass_harness::internal::verdict::End;
 use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::{World, guard};
+
+use self::symptoms::SymptomReader;
 
 /// The number of lines in a witness, and the most bytes of each.
 const LINES: usize = 20;
@@ -48,13 +55,16 @@ impl Tail {
     }
 }
 
-/// Calls `observer` with each end of a program and its last lines.
-pub(crate) fn on_end(program: Program, observer: impl Fn(Exit, String) + 'static) -> Program {
+/// Calls `observer` with each end of a program, with its last lines and its symptoms.
+pub(crate) fn on_end(program: Program, observer: impl Fn(End) + 'static) -> Program {
     let tail = Rc::new(RefCell::new(Tail::default()));
     let filled = tail.clone();
-    program
-        .on_line(move |_, line| filled.borrow_mut().push(line))
-        .on_exit(move |exit| observer(exit, tail.take().into_text()))
+    let reader = Rc::default();
+    SymptomReader::attach(&reader, program).on_line(move |_, line| filled.borrow_mut().push(line)).on_exit(
+        move |exit| {
+            observer(End { symptoms: reader.take().finish(exit), ..End::new(exit, tail.take().into_text()) })
+        },
+    )
 }
 
 /// The last different lines of the programs of one node, over all their starts.

@@ -1,0 +1,10 @@
+# Counts in a file. The bug: the file is empty while the next number is being computed.
+n=0
+if [ -e count ]; then
+  read n <count || { echo "fatal: the count is gone" >&2; exit 1; }
+fi
+echo counting
+while sleep 0.8; do
+  n=$((n + 1))
+  { sleep 0.2; echo $n; } >count
+done

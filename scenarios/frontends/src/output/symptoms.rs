@@ -1,0 +1,88 @@
+//! Tells the failures of a program apart, by its failed tests, its last error and its stack.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use stormglass_harness::internal::{Origin, Symptoms};
+use stormglass_sim::process::{Exit, Program, Stream};
+
+use super::failed_tests::FailedTests;
+use super::last_error::LastError;
+use crate::stack::top_functions;
+
+const SIGABRT: i32 = 6;
+
+/// The signals that a thread causes itself, so that its stack says why: SIGILL, SIGTRAP, SIGABRT,
+/// SIGBUS, SIGFPE and SIGSEGV.
+const CRASHES: [i32; 6] = [4, 5, SIGABRT, 7, 8, 11];
+
+/// The number of bytes of a line that are read.
+const MAX_LINE: usize = 2000;
+
+/// A reader of one start of a program.
+#[derive(Default)]
+pub(super) struct SymptomReader {
+    tests: FailedTests,
+    error: LastError,
+    crash: Option<Crash>,
+}
+
+/// The latest crash of a process on the node.
+struct Crash {
+    signal: i32,
+    frames: Vec<String>,
+}
+
+impl SymptomReader {
+    /// Makes a program feed a reader, which the caller takes at each end of the program.
+    pub(super) fn attach(reader: &Rc<RefCell<SymptomReader>>, program: Program) -> Program {
+        let of_lines = reader.clone();
+        let of_signals = reader.clone();
+        program.on_line(move |stream, line| of_lines.borrow_mut().read(stream, line)).on_fatal_signal(
+            move |signal, thread| {
+                if CRASHES.contains(&signal) {
+                    of_signals.borrow_mut().crash = Some(Crash { signal, frames: top_functions(thread) });
+                }
+            },
+        )
+    }
+
+    fn read(&mut self, stream: Stream, line: &[u8]) {
+        // These are operations and messages, which are most of what some programs print.
+        if stream == Stream::Stdout
+            && line.starts_with(b"{")
+            && memchr::memmem::find(line, b"level\"").is_none()
+        {
+            return;
+        }
+        let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(MAX_LINE)]));
+        self.tests.read(&line);
+        self.error.read(stream, &line);
+    }
+
+    pub(super) fn finish(self, exit: Exit) -> Symptoms {
+        Symptoms { origin: self.origin(exit), tests: self.tests.names }
+    }
+
+    fn origin(&self, exit: Exit) -> Origin {
+        // A shell passes on the signal of its child as an exit code.
+        let is_cause = |it: &&Crash| exit == Exit::Signal(it.signal) || exit == Exit::Code(128 + it.signal);
+        let crash = self.crash.as_ref().filter(is_cause);
+        let frames = crash.map(|crash| crash.frames.clone()).unwrap_or_default();
+        let is_deliberate = match crash {
+            Some(crash) => crash.signal == SIGABRT,
+            None => matches!(exit, Exit::Code(1..) | Exit::Signal(SIGABRT)),
+        };
+        // Only a program that chooses to end says why.
+        if !is_deliberate {
+            return Origin { message: None, frames };
+        }
+        self.error.report().unwrap_or_else(|| Origin { message: self.error.last_line(), frames })
+    }
+}
+
+pub(super) fn without_colors(line: &str) -> String {
+    let mut parts = line.split("\x1b[");
+    let first = parts.next();
+    first.into_iter().chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest))).collect()
+}

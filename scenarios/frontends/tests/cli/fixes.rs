@@ -1,0 +1,152 @@
+//! Whether a changed program still has the failure of a finding.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::Test;
+use crate::executables::story;
+use crate::shell::{AS_COMMAND, call, finish};
+
+pub(crate) const TESTS: &[Test] = &[
+    ("fixes::the_guide_leads_to_a_verified_fix", the_guide_leads_to_a_verified_fix),
+    ("fixes::an_edit_does_not_hide_a_bug", an_edit_does_not_hide_a_bug),
+    ("fixes::a_pass_needs_a_rate_and_enough_tries", a_pass_needs_a_rate_and_enough_tries),
+    ("fixes::another_symptom_is_no_fix", another_symptom_is_no_fix),
+    ("fixes::a_rust_finding_has_its_rate", a_rust_finding_has_its_rate),
+    ("fixes::measuring_runs_no_recorded_host_command", measuring_runs_no_recorded_host_command),
+];
+
+const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
+const REPLAY: &str = "replay findings/f.json";
+
+/// Returns a script that fails if a random number is even, or if it is odd.
+fn script(remainder: u8, code: u8) -> String {
+    format!("[ $(($(od -An -N1 -tu1 /dev/urandom) % 2)) != {remainder} ] || exit {code}")
+}
+
+/// Runs a campaign, and keeps only its best finding, as `findings/f.json`.
+fn find(folder: &Path, arguments: &str) {
+    let ran = call(folder, &format!("fuzz {arguments} --from 1 --jobs 1 --fail-fast")).code(1);
+    let best = ran.out.split_once("best finding ").unwrap().1.lines().next().unwrap();
+    let finding = fs::read(folder.join(best)).unwrap();
+    let all = fs::read_dir(folder.join("findings")).unwrap().map(|entry| entry.unwrap().path());
+    all.filter(|path| path.is_file()).for_each(|path| fs::remove_file(path).unwrap());
+    fs::write(folder.join("findings/f.json"), finding).unwrap();
+}
+
+/// Returns a folder with a finding, whose script has since been replaced.
+fn edited_to(new: &str) -> Option<TempDir> {
+    let folder = story(CLIENT, &script(0, 3))?;
+    find(folder.path(), "s.toml");
+    fs::write(folder.path().join("c.sh"), new).unwrap();
+    Some(folder)
+}
+
+fn edit_finding(folder: &Path, change: impl FnOnce(&mut Value)) {
+    let path = folder.join("findings/f.json");
+    let mut finding = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    change(&mut finding);
+    fs::write(path, finding.to_string()).unwrap();
+}
+
+/// Runs each command of the guide's first section. Its comment has its exit code and its output.
+fn the_guide_leads_to_a_verified_fix() {
+    let Some(folder) = story("", "") else { return };
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    for file in ["story.toml", "counter.sh"] {
+        fs::copy(docs.join("examples/counter").join(file), folder.path().join(file)).unwrap();
+    }
+    let guide = fs::read_to_string(docs.join("guides/debugging.md")).unwrap();
+    let blocks = guide.split("\n## ").nth(1).unwrap().split("```sh\n").skip(1);
+    let lines = Vec::from_iter(blocks.flat_map(|block| block.split_once("```").unwrap().0.lines()));
+    assert!(lines.len() >= 7, "{lines:?}");
+    for line in lines {
+        let comment = line.split_once("# ").map_or("0: ", |(_, comment)| comment);
+        let (code, output) = comment.split_once(": ").unwrap();
+        let mut shell = Command::new("sh");
+        shell
+            .arg("-c")
+            .arg(format!("stormglass() {{ \"$0\" \"$@\"; }}; {line}"))
+            .arg(std::env::current_exe().unwrap());
+        finish(shell.env(AS_COMMAND, "1").current_dir(&folder)).code(code.parse().unwrap()).stdout(output);
+    }
+}
+
+fn an_edit_does_not_hide_a_bug() {
+    let Some(folder) = edited_to(&script(1, 3)) else { return };
+    let folder = folder.path();
+    call(folder, &format!("{REPLAY} --tries 0")).code(0);
+    call(folder, "fuzz ./s.toml --seeds 0 --corpus findings --findings new")
+        .code(1)
+        .stdout("1 findings run, 1 still fail");
+    let replay = |jobs| call(folder, &format!("{REPLAY} --json --jobs {jobs}")).code(1).out;
+    let report = replay(1);
+    assert_eq!(report, replay(3));
+    let verification = &serde_json::from_str::<Value>(&report).unwrap()["verification"];
+    assert_eq!(verification["answer"], "still_fails");
+    let fresh = call(folder, &format!("replay {}", verification["file"].as_str().unwrap()));
+    assert_eq!(fresh.code(1).stdout("exit code 3").stdout("as recorded").err, "");
+}
+
+fn a_pass_needs_a_rate_and_enough_tries() {
+    let Some(folder) = edited_to("true") else { return };
+    let folder = folder.path();
+    call(folder, REPLAY).code(0).stdout(" tries; it failed in 8 of ");
+    fs::remove_dir_all(folder.join("findings/stormglass-inputs")).unwrap();
+    call(folder, REPLAY).code(3).stdout("undecided: 60 tries have passed");
+    call(folder, &format!("{REPLAY} --tries 5")).code(0).stdout("not seen in 5 tries");
+
+    let with = |rate| edit_finding(folder, |finding| finding["reproduction"] = rate);
+    with(json!({"failed": 8, "tries": 8}));
+    call(folder, REPLAY).code(0).stdout("not seen in 18 tries; it failed in 8 of 8 before");
+    call(folder, &format!("{REPLAY} --time 1ms")).code(3).stdout("of the necessary 18");
+    with(json!({"failed": 9, "tries": 8}));
+    call(folder, REPLAY).code(64).stderr("f.json: its `reproduction` is damaged");
+    with(json!({"failed": 1}));
+    call(folder, "fuzz s.toml --corpus findings").code(64).stderr("f.json: ").stderr("missing field `tries`");
+}
+
+fn another_symptom_is_no_fix() {
+    let Some(folder) = edited_to(&script(1, 4)) else { return };
+    call(folder.path(), &format!("{REPLAY} --tries 12"))
+        .code(3)
+        .stdout("there is another one")
+        .stdout("exit code 4");
+    fs::write(folder.path().join("c.sh"), script(0, 4)).unwrap();
+    call(folder.path(), &format!("{REPLAY} --tries 1")).code(1).stdout("exit code 4");
+    call(folder.path(), "shrink findings/f.json").code(64).stderr("no longer has the finding's failure");
+}
+
+fn a_rust_finding_has_its_rate() {
+    let folder = tempfile::tempdir().unwrap();
+    find(folder.path(), "rough/goes_on");
+    call(folder.path(), "shrink findings/f.json -o min.json").code(1);
+    fs::rename(folder.path().join("min.json"), folder.path().join("findings/f.json")).unwrap();
+    edit_finding(folder.path(), |finding| {
+        assert_eq!(finding["reproduction"]["failed"], 8);
+        // As if the failure came later in this build than in the one that wrote the file.
+        finding["stormglass"] = "0.2.0+0".into();
+        finding["until_ns"] = 1.into();
+    });
+    call(folder.path(), REPLAY).code(1).stdout("still fails").stdout("NOT LINEARIZABLE");
+}
+
+/// The recorded story may come from anyone, and the user has asked to run their own.
+fn measuring_runs_no_recorded_host_command() {
+    let toml = format!("{CLIENT}[check]\nmodel-program = 'touch ran'");
+    let operation = r#"echo '{"op":"get","key":"x"}'; echo '{"output":1}'"#;
+    let Some(folder) = story(&toml, &format!("{operation}; {}", script(0, 3))) else { return };
+    let folder = folder.path();
+    let ran = call(folder, "fuzz s.toml --from 1 --seeds 12 --jobs 1");
+    let (_, rest) = ran.out.split_once("× c ended").unwrap();
+    let finding = rest.split_once("best finding ").unwrap().1.lines().next().unwrap();
+    fs::remove_file(folder.join("ran")).unwrap();
+    fs::write(folder.join("s.toml"), CLIENT).unwrap();
+    fs::write(folder.join("c.sh"), "true").unwrap();
+    call(folder, &format!("replay {finding}")).code(3);
+    assert!(!folder.join("ran").exists());
+}

@@ -1,0 +1,168 @@
+//! Which runs count as the same failure, and known failures.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::Test;
+use crate::executables::story;
+use crate::shell::{Finished, call};
+
+pub(crate) const TESTS: &[Test] = &[
+    ("identities::crashes_differ_by_cause_but_not_by_values", crashes_differ_by_cause_but_not_by_values),
+    ("identities::signals_differ_by_their_stacks", signals_differ_by_their_stacks),
+    ("identities::each_failed_test_is_a_failure", each_failed_test_is_a_failure),
+    ("identities::assertions_and_anomalies_have_their_own", assertions_and_anomalies_have_their_own),
+    ("identities::shrinking_keeps_the_failure", shrinking_keeps_the_failure),
+    ("identities::only_known_failures_are_accepted", only_known_failures_are_accepted),
+    ("identities::a_damaged_file_accepts_nothing", a_damaged_file_accepts_nothing),
+    ("identities::a_campaign_can_end_early", a_campaign_can_end_early),
+];
+
+const NODE: &str = "[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\n";
+const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
+const DRAW: &str = "n=$(($(od -An -N2 -tu2 /dev/urandom)))\n";
+const FUZZ: &str = "fuzz s.toml --from 1 --seeds 24 --jobs 1";
+
+/// One test always fails, and another one sometimes.
+const TWO_TESTS: &str =
+    "echo 'FAILED t.py::test_1'; [ $((n % 2)) = 0 ] && echo 'FAILED t.py::test_2'; exit 1";
+
+/// A file of format 1. Users commit these ids, so they must never change.
+const KNOWN: &str =
+    "\u{feff}format 1\r\n# Open bugs\r\n\r\n33ef381070 ./s.toml: rounding: see the tracker\r\n";
+const ID_OF_TEST_2: &str = "e72ca1579f";
+
+fn json(folder: &Path, file: &str) -> Value {
+    serde_json::from_slice(&fs::read(folder.join(file)).unwrap()).unwrap()
+}
+
+/// Returns the best finding of the failure with this headline.
+fn best_finding<'a>(ran: &'a Finished, headline: &str) -> &'a str {
+    let (_, rest) = ran.out.split_once(&format!("× {headline}")).expect(&ran.out);
+    rest.split_once("best finding ").unwrap().1.lines().next().unwrap()
+}
+
+fn crashes_differ_by_cause_but_not_by_values() {
+    let script = "case $((n % 3)) in
+        0) echo \"panic: entry $n of $(hostname) is lost\" >&2; exit 2;;
+        1) echo \"12:00:$n FATAL no lock\"; echo bye; exit 2;;
+        2) echo served $n | tr 0-9 a-j; kill -SEGV $$;;
+    esac";
+    let Some(folder) = story(&format!("{NODE}count = 2"), &format!("{DRAW}{script}")) else { return };
+    let ran = call(folder.path(), FUZZ).code(1).stdout("; 3 distinct failures").stdout(" of 24 runs");
+    for headline in ["exit code 2: panic: entry ", "exit code 2: no lock", "signal 11"] {
+        let finding = best_finding(&ran, &format!("db ended with {headline}"));
+        call(folder.path(), &format!("replay {finding}"))
+            .code(1)
+            .stdout(headline.rsplit(": ").next().unwrap());
+    }
+}
+
+fn signals_differ_by_their_stacks() {
+    let Some(folder) = story("[[node]]\nname = 'db'\nrun = ['./db']", "") else { return };
+    let source = "#include <unistd.h>
+        void append(int *p) { *p = 1; }
+        void compact(int *p) { *p = 2; }
+        int main(void) { char n; getentropy(&n, 1); (n & 1 ? append : compact)(0); }";
+    fs::write(folder.path().join("db.c"), source).unwrap();
+    assert!(Command::new("cc").args(["db.c", "-o", "db"]).current_dir(&folder).status().unwrap().success());
+    call(folder.path(), FUZZ)
+        .code(1)
+        .stdout("(SIGSEGV) in append < main ")
+        .stdout("(SIGSEGV) in compact < main ")
+        .stdout("; 2 distinct failures");
+}
+
+fn each_failed_test_is_a_failure() {
+    let Some(folder) = story(CLIENT, &format!("{DRAW}{TWO_TESTS}")) else { return };
+    let folder = folder.path();
+    let ran = call(folder, &format!("{FUZZ} --json all.json --junit all.xml"))
+        .code(1)
+        .stdout("24 × c: t.py::test_1 failed");
+    let xml = fs::read_to_string(folder.join("all.xml")).unwrap();
+    assert!(xml.contains("message=\"c: t.py::test_1 failed; c: t.py::test_2 failed\""), "{xml}");
+    for shard in 1..=2 {
+        call(folder, &format!("{FUZZ} --shard {shard}/2 --json {shard}.json")).code(1);
+    }
+    call(folder, "merge 1.json 2.json --json merged.json").code(1).stdout("; 2 distinct failures");
+    assert_eq!(json(folder, "merged.json")["stories"], json(folder, "all.json")["stories"]);
+
+    let shrink = format!("shrink {} --budget 3 -o min.json --failure", best_finding(&ran, "c: t.py::test_2"));
+    call(folder, &format!("{shrink} 0")).code(64).stderr(ID_OF_TEST_2);
+    call(folder, &format!("{shrink} {ID_OF_TEST_2}")).code(1);
+    assert_eq!(json(folder, "min.json")["expected"]["identities"][0]["name"], "t.py::test_2");
+}
+
+fn assertions_and_anomalies_have_their_own() {
+    let script = r#"txn() { echo '{"op":"txn","value":['$1']}'; echo '{"output":['$2']}'; }
+        txn '["append","x",1]' '["append","x",1]'
+        case $((n % 4)) in
+        0) txn '["r","x",null]' '["r","x",[1,1]]';;
+        1) txn '["r","x",null]' '["r","x",[1,7]]';;
+        *) echo '{"antithesis_assert":{"assert_type":"always","message":"rule '$((n % 4))'","condition":false}}' >&2;;
+        esac"#;
+    let toml = format!("{CLIENT}[check]\nmodel = 'list-append'\nlevel = 'serializable'");
+    let Some(folder) = story(&toml, &format!("{DRAW}{script}")) else { return };
+    call(folder.path(), FUZZ)
+        .code(1)
+        .stdout("× assertion failed: rule 2")
+        .stdout("× assertion failed: rule 3")
+        .stdout("× the history has the anomaly duplicate")
+        .stdout("× the history has the anomaly garbage");
+}
+
+fn shrinking_keeps_the_failure() {
+    let toml = format!("{NODE}[faults]\nkinds = ['crashes']\nafter = '1s'\nstorm = '10s'");
+    let Some(folder) = story(&toml, "[ -e seen ] && exit 3; : >seen; sleep 9; exit 4") else { return };
+    let shrink = "shrink s.toml:1 --jobs 1 -o min.json";
+    call(folder.path(), shrink).code(1).stdout("exit code 3").stdout("after:   one crash");
+    call(folder.path(), &format!("{shrink} --time 1ms")).code(1).stdout("ran out of time");
+    call(folder.path(), &format!("{shrink} --budget 1 --json")).code(1).stdout("\"runs\"\n");
+}
+
+fn only_known_failures_are_accepted() {
+    let Some(folder) = story(CLIENT, &format!("{DRAW}{TWO_TESTS}")) else { return };
+    let folder = folder.path();
+    let fuzz = |more: &str, options: &str| {
+        fs::write(folder.join("known"), format!("{KNOWN}{more}")).unwrap();
+        call(folder, &format!("fuzz s.toml --from 1 --seeds 10 --jobs 1 --known known {options}"))
+    };
+    fuzz(&format!("{ID_OF_TEST_2} other.toml: of another story"), "--json one.json")
+        .code(1)
+        .stdout("known: rounding: see the tracker");
+    let both = format!("{ID_OF_TEST_2} s.toml: a race\n0123456789 s.toml: long gone");
+    fuzz(&both, "--fail-fast --corpus findings --junit r.xml --json both.json")
+        .code(0)
+        .stdout("10 runs  only known failures")
+        .stdout("known:6: the known failure 0123456789 (long gone) did not occur");
+    let xml = fs::read_to_string(folder.join("r.xml")).unwrap();
+    assert!(!xml.contains("<failure") && xml.contains("known: a race"), "{xml}");
+    call(folder, "merge both.json").code(0);
+    call(folder, "merge one.json").code(1);
+    call(folder, "merge one.json --known known").code(0);
+}
+
+fn a_damaged_file_accepts_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let fuzz = || call(folder.path(), "fuzz rough/panics --from 0 --seeds 10 --known known").code(64);
+    fuzz().stderr("--known known: No such file");
+    for (line, why) in [
+        ("<<<<<<< HEAD", "`<<<<<<<` is not the id"),
+        ("0123456789 rough/panics:", "an entry needs a story and a reason"),
+        ("format 2", "format 2, this version reads format 1"),
+    ] {
+        fs::write(folder.path().join("known"), format!("# Open bugs\n{line}\n")).unwrap();
+        fuzz().stderr(&format!("known:2: {why}"));
+    }
+}
+
+fn a_campaign_can_end_early() {
+    let folder = tempfile::tempdir().unwrap();
+    call(folder.path(), "fuzz rough/panics --from 0 --jobs 1 --fail-fast --json r.json").code(1);
+    assert!(json(folder.path(), "r.json")["stories"][0]["runs"].as_u64() < Some(10));
+    call(folder.path(), "fuzz rough/holds --from 0 --cpu 50ms --json r.json").code(0);
+    assert!(json(folder.path(), "r.json")["cpu_ms"].as_u64() >= Some(50));
+}

@@ -1,0 +1,175 @@
+//! The distinct failures of a story in a campaign.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::Schedule;
+
+use super::{StoryTally, add};
+use crate::campaign::schedules::read_counts;
+use crate::campaign::{Known, Unit};
+use crate::outcome::{Identity, Outcome};
+
+/// The number of seeds that are listed for one failure.
+pub(super) const SEEDS_PER_FAILURE: usize = 20;
+
+/// The number of distinct failures that are kept for one story in each shard. More occur if the
+/// claims contain text that differs from run to run.
+pub(super) const MAX_FAILURES: usize = 1000;
+
+/// The number of findings that are saved for one failure, those with the lowest seeds.
+pub(crate) const FILES_PER_FAILURE: usize = 3;
+
+/// One distinct failure: all runs that have one identity.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    pub(crate) count: u64,
+    /// The number of them under each schedule.
+    #[serde(deserialize_with = "read_counts")]
+    pub(crate) schedules: BTreeMap<Schedule, u64>,
+    /// The lowest seeds that failed.
+    pub(crate) seeds: Vec<u64>,
+    /// The run with the lowest seed.
+    pub(crate) first: Outcome,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) findings: Vec<Sample>,
+}
+
+/// A run that is saved as a finding. The least in the order of the fields is the easiest to debug.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Sample {
+    /// The number of other failures of the run.
+    others: usize,
+    faults: u64,
+    events: u64,
+    seed: u64,
+    /// The name of the file in the folder of findings.
+    pub(crate) file: String,
+}
+
+/// What a run added to a tally.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Counted {
+    /// Whether the run has a failure that no earlier run had.
+    pub(crate) is_new: bool,
+    /// Whether the run must be saved as a finding.
+    pub(crate) needs_file: bool,
+}
+
+/// A distinct failure, for reports.
+pub(crate) struct FailureReport<'a> {
+    pub(crate) identity: Identity,
+    /// The run with the lowest seed, or else one of the corpus.
+    pub(crate) outcome: &'a Outcome,
+    /// The arguments of `replay`.
+    pub(crate) replay: String,
+    /// A phrase that says how often it happened.
+    pub(crate) frequency: String,
+    /// The seeds that have it; `None` if only the corpus does.
+    pub(crate) runs: Option<&'a Failure>,
+    /// Its reason in the file of known failures.
+    pub(crate) known: Option<&'a String>,
+}
+
+impl Failure {
+    pub(super) fn merge(&mut self, other: &Failure) {
+        self.count += other.count;
+        add(&mut self.schedules, &other.schedules);
+        self.seeds.extend(&other.seeds);
+        self.seeds.sort_unstable();
+        self.seeds.truncate(SEEDS_PER_FAILURE);
+        // Files stay on disk if a lower seed fails later. That is rare: seeds finish nearly in order.
+        let saved = &self.seeds[..self.seeds.len().min(FILES_PER_FAILURE)];
+        self.findings.extend_from_slice(&other.findings);
+        self.findings.retain(|sample| saved.contains(&sample.seed));
+        self.findings.sort();
+        if other.first.seed < self.first.seed {
+            self.first = other.first.clone();
+        }
+    }
+}
+
+impl StoryTally {
+    /// Counts a run once for each of its identities.
+    pub(super) fn count_failures(&mut self, outcome: &Outcome) -> Counted {
+        let mut counted = Counted::default();
+        let identities = outcome.identities();
+        let Some(others) = identities.len().checked_sub(1) else { return counted };
+        let Outcome { seed, schedule, events, .. } = *outcome;
+        let file = Unit::new(&outcome.story, seed, outcome.bug.as_deref()).under(schedule).name() + ".json";
+        let faults = outcome.tested().faults.values().sum();
+        let run = Failure {
+            count: 1,
+            schedules: BTreeMap::from([(schedule, 1)]),
+            seeds: vec![seed],
+            first: outcome.clone(),
+            findings: vec![Sample { others, faults, events, seed, file }],
+        };
+        let mut is_uncounted = false;
+        for key in identities.iter().map(Identity::key) {
+            if let Some(failure) = self.failures.get_mut(&key) {
+                failure.merge(&run);
+                counted.needs_file |= failure.findings.iter().any(|sample| sample.seed == seed);
+            } else if self.failures.len() < MAX_FAILURES {
+                self.failures.insert(key, run.clone());
+                counted = Counted { is_new: true, needs_file: true };
+            } else {
+                is_uncounted = true;
+            }
+        }
+        self.uncounted_failures += u64::from(is_uncounted);
+        counted
+    }
+
+    /// Returns each distinct failure once, those that only the corpus has first.
+    pub(crate) fn failure_reports(&self) -> impl Iterator<Item = FailureReport<'_>> {
+        let mut of_corpus = BTreeMap::new();
+        for (replay, outcome) in &self.corpus_failures {
+            for identity in outcome.identities() {
+                of_corpus.entry(identity.key()).or_insert_with_key(|key| FailureReport {
+                    identity,
+                    outcome,
+                    replay: replay.clone(),
+                    frequency: "a finding of the corpus that still fails".into(),
+                    runs: None,
+                    known: self.known.get(key),
+                });
+            }
+        }
+        of_corpus.retain(|key, _| !self.failures.contains_key(key));
+        let of_seeds = self.failures.iter().filter_map(|(key, failure)| {
+            // A result of an earlier version may have another key for its only identity.
+            let identity = failure.first.identities().into_iter().min_by_key(|it| it.key() != *key)?;
+            Some(FailureReport {
+                known: self.known.get(&identity.key()),
+                identity,
+                outcome: &failure.first,
+                replay: failure.first.reference(),
+                frequency: format!("{} of the story's runs", failure.count),
+                runs: Some(failure),
+            })
+        });
+        of_corpus.into_values().chain(of_seeds)
+    }
+
+    /// Marks exactly the listed failures as known.
+    pub(crate) fn accept(&mut self, known: &Known) {
+        let listed = self.failure_reports().filter_map(|failure| {
+            Some((failure.identity.key(), known.reason(&failure.identity, failure.outcome)?.to_owned()))
+        });
+        self.known = listed.collect();
+    }
+
+    /// Warns if one entry accepts several failures, since one of them may be new.
+    pub(super) fn warn_of_shared_ids(&mut self) {
+        let mut counts = BTreeMap::<String, u64>::new();
+        for failure in self.failure_reports().filter(|failure| failure.known.is_some()) {
+            *counts.entry(failure.identity.id()).or_default() += 1;
+        }
+        for (id, count) in counts.into_iter().filter(|(_, count)| *count > 1) {
+            self.warnings.push(format!(
+                "the known failure {id} matches {count} panics in one file: give each its own message"
+            ));
+        }
+    }
+}

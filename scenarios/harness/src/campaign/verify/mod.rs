@@ -1,0 +1,189 @@
+//! Decides whether the failure of a finding is fixed.
+//!
+//! After any edit of a program a seed means another run, so one passing replay proves nothing.
+//! [`verify`] therefore searches around the finding. [`measure`] runs the same search on the
+//! program that had the failure, and its rate says how many passing tries are enough.
+
+mod baseline;
+mod recipe;
+mod saved;
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use serde::Serialize;
+
+pub(crate) use self::baseline::Baseline;
+use self::recipe::Recipe;
+use super::{Finding, Pool, Unit};
+use crate::outcome::{Identity, Outcome, Verdict};
+use crate::support::error::CommandError;
+use crate::support::wall::Stopwatch;
+
+/// A measurement ends after this many failures, or after [`MAX_MEASURED`] tries.
+const ENOUGH_FAILURES: u64 = 8;
+const MAX_MEASURED: u64 = 200;
+
+/// The number of tries for a finding whose rate is unknown.
+const BLIND_TRIES: u64 = 60;
+
+/// A search gives up if fewer than one in this many tries reach a verdict.
+const MAX_WASTE: u64 = 4;
+
+/// The answer to the question whether a failure is fixed.
+#[derive(Serialize)]
+#[serde(tag = "answer", rename_all = "snake_case")]
+pub(crate) enum Answer {
+    /// A try has the same failure.
+    StillFails {
+        #[serde(skip)]
+        finding: Box<Finding>,
+        tries: u64,
+    },
+    /// No try has it, but one has a failure that the original program is not known to have. It may
+    /// be the same bug with another symptom.
+    FailsDifferently {
+        #[serde(skip)]
+        finding: Box<Finding>,
+        tries: u64,
+    },
+    /// Enough tries have passed.
+    NotSeen { passed: u64, baseline: Baseline },
+    /// Too few tries have passed, or it is unknown how many are enough.
+    Undecided { passed: u64, needed: Option<u64> },
+}
+
+impl Answer {
+    /// Returns the try that has failed, if one has.
+    pub(crate) fn finding(&self) -> Option<&Finding> {
+        match self {
+            Answer::StillFails { finding, .. } | Answer::FailsDifferently { finding, .. } => Some(finding),
+            Answer::NotSeen { .. } | Answer::Undecided { .. } => None,
+        }
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Answer::StillFails { tries, .. } => write!(f, "still fails: try {tries} has the same failure"),
+            Answer::FailsDifferently { tries, .. } => {
+                write!(f, "undecided: none of {tries} tries has this failure, but there is another one")
+            }
+            Answer::NotSeen { passed, baseline: Baseline { tries: 0, .. } } => {
+                write!(f, "not seen in {passed} tries; its rate before is unknown")
+            }
+            Answer::NotSeen { passed, baseline: Baseline { failed, tries, .. } } => {
+                write!(f, "not seen in {passed} tries; it failed in {failed} of {tries} before")
+            }
+            Answer::Undecided { passed, needed: Some(needed) } => {
+                write!(f, "undecided: only {passed} of the necessary {needed} tries have passed")
+            }
+            Answer::Undecided { passed, needed: None } => write!(
+                f,
+                "undecided: {passed} tries have passed, but such tries are not known to fail on the original program"
+            ),
+        }
+    }
+}
+
+/// Measures how often the search reproduces a failure. `pool` must run the original program.
+pub(crate) fn measure(
+    finding: &Finding,
+    pool: &mut Pool,
+    max_tries: u64,
+    time: Duration,
+) -> Result<Baseline, CommandError> {
+    let mut baseline = Baseline::default();
+    // Every reproduction of a hang would take the whole timeout.
+    let hangs = |it: &Outcome| it.is_cut_short() || it.digest.is_none() && it.verdict == Verdict::Liveness;
+    if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
+        return Ok(baseline);
+    }
+    search(finding, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
+        baseline.tries += 1;
+        if finding.recurs_in(&outcome) {
+            baseline.failed += 1;
+        } else if outcome.verdict.is_failure() {
+            baseline.others.extend(outcome.identities().iter().map(Identity::id));
+        }
+        if baseline.failed < ENOUGH_FAILURES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    Ok(baseline)
+}
+
+/// Searches for the failure of a finding. `wanted` replaces the number of passing tries that
+/// follows from the baseline.
+pub(crate) fn verify(
+    finding: &Finding,
+    baseline: &Baseline,
+    wanted: Option<u64>,
+    pool: &mut Pool,
+    time: Duration,
+) -> Result<Answer, CommandError> {
+    let needed = wanted.or(baseline.needed_tries());
+    let goal = needed.unwrap_or(BLIND_TRIES);
+    // A run that no fault has challenged says nothing about a failure that had faults.
+    let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested().faults.is_empty());
+    let mut tries = 0;
+    let mut passed = 0;
+    let mut same = None;
+    let mut other = None;
+    search(finding, pool, goal.saturating_mul(MAX_WASTE), time, &mut |unit, outcome| {
+        tries += 1;
+        let is_new = |identity: &Identity| !baseline.others.contains(&identity.id());
+        if finding.recurs_in(&outcome) {
+            same = Some(Box::new(Finding::new(outcome, unit.overrides)));
+        } else if outcome.verdict == Verdict::Holds {
+            passed += u64::from(!had_faults || outcome.tested().nothing.is_empty());
+        } else if other.is_none() && outcome.verdict.is_failure() && outcome.identities().iter().any(is_new) {
+            other = Some(Box::new(Finding::new(outcome, unit.overrides)));
+        }
+        let is_over = same.is_some() || passed >= goal || other.is_some() && tries >= goal;
+        if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
+    Ok(match (same, other) {
+        (Some(finding), _) => Answer::StillFails { finding, tries },
+        (None, Some(finding)) => Answer::FailsDifferently { finding, tries },
+        _ if needed == Some(passed) => Answer::NotSeen { passed, baseline: baseline.clone() },
+        _ => Answer::Undecided { passed, needed },
+    })
+}
+
+/// Runs tries until `visit` has seen enough or a limit is reached. It sees them in their order, so
+/// the result does not depend on the number of workers.
+fn search(
+    finding: &Finding,
+    pool: &mut Pool,
+    max_tries: u64,
+    time: Duration,
+    visit: &mut dyn FnMut(Unit, Outcome) -> ControlFlow<()>,
+) -> Result<(), CommandError> {
+    if max_tries == 0 || time.is_zero() {
+        return Ok(());
+    }
+    let began = Stopwatch::start();
+    let (_, decisions) = pool.record(finding.unit())?;
+    let recipe = Recipe::new(finding.unit(), &decisions);
+    let is_over = Cell::new(false);
+    let mut indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
+    let mut next = || {
+        let index = indices.next().filter(|_| !is_over.get() && began.elapsed() < time)?;
+        Some(recipe.nth(index))
+    };
+    let mut waiting = BTreeMap::new();
+    let mut visited = 0;
+    pool.drive(&mut next, &mut |unit, outcome| {
+        waiting.insert(unit.tag, outcome);
+        while !is_over.get()
+            && let Some(outcome) = waiting.remove(&visited)
+        {
+            is_over.set(visit(recipe.nth(visited), outcome).is_break());
+            visited += 1;
+        }
+    })?;
+    Ok(())
+}

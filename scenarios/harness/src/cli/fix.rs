@@ -1,0 +1,127 @@
+//! The part of `stormglass replay` that asks whether a changed program still has a failure.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use serde::Serialize;
+
+use super::progress::Progress;
+use super::subject::{Source, manifest_of};
+use crate::campaign::{Answer, Attachments, Baseline, Finding, Workers, measure, verify, write_atomically};
+use crate::outcome::{Outcome, Verdict};
+use crate::run::catalog::Catalog;
+use crate::support::error::CommandError;
+use crate::support::shell::shell_word;
+use crate::support::terminal::print_note;
+use crate::support::units::duration;
+use crate::support::wall::Stopwatch;
+use crate::{recording, report};
+
+/// A stored rate that rests on fewer failures is measured again, if that is possible.
+const FEW_FAILURES: u64 = 3;
+
+/// The options of the search around a finding.
+#[derive(Args)]
+pub(super) struct FixSearch {
+    /// If the programs have changed: the number of similar runs that must pass; 0 only replays
+    /// [default: follows from how often they failed before]
+    #[arg(long, value_name = "N")]
+    tries: Option<u64>,
+    /// Real time for these runs, after which the answer is undecided
+    #[arg(long, value_name = "DURATION", default_value = "3m", value_parser = duration)]
+    time: Duration,
+}
+
+/// The result of the search, which is the key `verification` of `replay --json`.
+#[derive(Serialize)]
+pub(super) struct Verification {
+    #[serde(flatten)]
+    answer: Answer,
+    /// The finding of the try that has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<PathBuf>,
+}
+
+impl FixSearch {
+    pub(super) fn is_wanted(&self) -> bool {
+        self.tries != Some(0)
+    }
+
+    /// Searches around the finding at `path`, and saves the try that fails.
+    pub(super) fn run(
+        &self,
+        stories: &Catalog,
+        path: &Path,
+        finding: &Finding,
+        source: &Source,
+        workers: Workers,
+    ) -> Result<Verification, CommandError> {
+        let began = Stopwatch::start();
+        let left = || self.time.saturating_sub(began.elapsed());
+        let progress = Progress::searching();
+        let mut baseline = Attachments::read(path).reproduction;
+        if baseline.failed < FEW_FAILURES && self.tries.is_none() && source.manifest.is_none() {
+            progress.message("measuring how often the recorded programs fail".to_owned());
+            let measured = measure_recorded(path, workers, self.time / 3)?;
+            baseline = measured.filter(|it| it.tries > baseline.tries).unwrap_or(baseline);
+        }
+        progress.message("searching around the finding".to_owned());
+        let pool = &mut workers.pool();
+        let answer = verify(finding, &baseline, self.tries, pool, left())?;
+        let Some(fresh) = answer.finding() else { return Ok(Verification { answer, file: None }) };
+        // A finding with recorded programs can be measured later.
+        let time = if fresh.profile().is_loaded_from_file() { Duration::ZERO } else { left() / 10 };
+        let baseline = measure(fresh, pool, u64::MAX, time)?;
+        let file = Path::new("findings").join(fresh.file_name());
+        let saved = fresh
+            .text_with_baseline(stories, &file, baseline)
+            .and_then(|text| write_atomically(&file, &text));
+        // The answer matters more than the file.
+        let saved =
+            saved.inspect_err(|error| print_note(format!("{} is not saved: {error}", file.display())));
+        Ok(Verification { answer, file: saved.ok().map(|()| file) })
+    }
+}
+
+/// Measures a finding on its recorded programs, if it has an intact recording.
+fn measure_recorded(path: &Path, workers: Workers, time: Duration) -> Result<Option<Baseline>, CommandError> {
+    let Some(manifest) = manifest_of(path).ok().flatten().filter(|it| it.verify().is_ok()) else {
+        return Ok(None);
+    };
+    let original = Finding::load(path).map_err(CommandError::Usage)?;
+    recording::with_recorded(manifest, || measure(&original, &mut workers.pool(), u64::MAX, time))?.map(Some)
+}
+
+impl Verification {
+    /// Returns the verdict of the command. A replay that has failed in another way is never a pass.
+    pub(super) fn verdict(&self, replayed: &Outcome) -> Verdict {
+        let verdict = match &self.answer {
+            Answer::StillFails { finding, .. } => {
+                finding.expected.as_ref().map_or(Verdict::Safety, |it| it.verdict)
+            }
+            Answer::NotSeen { .. } => Verdict::Holds,
+            Answer::FailsDifferently { .. } | Answer::Undecided { .. } => Verdict::Undecided,
+        };
+        if replayed.verdict.is_failure() { verdict.max(replayed.verdict) } else { verdict }
+    }
+
+    pub(super) fn text(&self) -> String {
+        let answer = &self.answer;
+        if let Some(outcome) = answer.finding().and_then(|fresh| fresh.expected.as_ref()) {
+            return match &self.file {
+                Some(file) => {
+                    format!("{answer}\n{}", report::failure(outcome, &shell_word(&file.to_string_lossy())))
+                }
+                None => format!("{answer}\n  {}", report::titles(outcome)),
+            };
+        }
+        match answer {
+            Answer::Undecided { needed: None, .. } => format!("{answer}; --tries N accepts N passing tries"),
+            Answer::Undecided { .. } => {
+                format!("{answer}; the others had no verdict or other failures, or --time was too short")
+            }
+            _ => answer.to_string(),
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! The identity of a failure, which decides whether two runs failed in the same way.
+//!
+//! A front end that knows the symptom attaches identities to its violation. Any other violation
+//! has one identity, which consists of its check and its claim.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::process::Exit;
+
+use super::mask::without_values;
+use super::{EventCounts, Outcome, Verdict, Violation, ViolationKind};
+use crate::support::inputs::hash_text;
+
+/// The prefix of the keys under which [`Outcome::seen`] holds identities; the values are their
+/// positions. Programs may build an outcome from its fields, so it cannot get another field.
+const PREFIX: &str = "stormglass/identity/";
+
+/// The number of hexadecimal digits of [`Identity::id`].
+pub(crate) const ID_LENGTH: usize = 10;
+
+/// One way in which a run failed. A role is the name of a group of nodes, such as `db` for `db2`.
+///
+/// Messages are stored as the program printed them, so compare identities by [`key`](Self::key).
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[doc(hidden)]
+pub enum Identity {
+    /// A program exited when it should not have, or with an error.
+    Exit {
+        role: String,
+        code: i32,
+        #[serde(flatten)]
+        origin: Origin,
+    },
+    /// A signal ended a program.
+    Signal {
+        role: String,
+        signal: i32,
+        #[serde(flatten)]
+        origin: Origin,
+    },
+    /// A test runner reported a failed test.
+    Test { role: String, name: String },
+    /// An assertion of a program was false. Its message is a constant, so numbers in it count.
+    Assertion { message: String },
+    /// The history has an anomaly of this class.
+    Anomaly { class: String },
+    /// Any other violation.
+    Check { verdict: Verdict, violation: Violation },
+}
+
+/// What is known about the cause of a program's end.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Origin {
+    /// Its panic, exception, failed assertion or last error.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// The functions at the top of its stack, the innermost first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub frames: Vec<String>,
+}
+
+impl Origin {
+    fn key(&self) -> String {
+        let frames = self.frames.iter().map(|function| format!(" < {function}"));
+        let message = self.message.iter().map(|message| format!(": {}", without_values(message)));
+        frames.chain(message).collect()
+    }
+}
+
+/// What a program has shown of the reason for its end.
+#[derive(Clone, Debug, Default)]
+pub struct Symptoms {
+    /// The tests that it has reported as failed.
+    pub tests: Vec<String>,
+    /// Its last error and its stack.
+    pub origin: Origin,
+}
+
+impl Symptoms {
+    /// Returns the ways in which a program failed, given that its exit is a failure.
+    pub fn identities(self, role: &str, exit: Exit) -> Vec<Identity> {
+        let Symptoms { tests, origin } = self;
+        let role = role.to_owned();
+        let mut identities =
+            Vec::from_iter(tests.into_iter().map(|name| Identity::Test { role: role.clone(), name }));
+        // Failed tests explain an exit code, but not a signal.
+        match exit {
+            Exit::Code(code) if identities.is_empty() => {
+                identities.push(Identity::Exit { role, code, origin })
+            }
+            Exit::Signal(signal) => identities.push(Identity::Signal { role, signal, origin }),
+            _ => {}
+        }
+        identities
+    }
+}
+
+impl Identity {
+    /// Returns the text that all occurrences of this failure in one build have in common.
+    ///
+    /// Campaign results store keys, and users commit hashes of them, so the format must not change.
+    pub fn key(&self) -> String {
+        match self {
+            Identity::Exit { role, code, origin } => format!("exit {code}: {role}{}", origin.key()),
+            Identity::Signal { role, signal, origin } => format!("signal {signal}: {role}{}", origin.key()),
+            // A script may print `FAIL: order 17 is lost`, which looks like the report of a test.
+            Identity::Test { role, name }
+                if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
+            {
+                format!("test: {role}: {}", without_values(name))
+            }
+            Identity::Test { role, name } => format!("test: {role}: {name}"),
+            Identity::Assertion { message } => format!("claim: {message}"),
+            Identity::Anomaly { class } => format!("anomaly: {class}"),
+            Identity::Check { verdict, violation } => match (verdict, violation.kind()) {
+                // These checks have the same claim whether they fail or run out of their budget.
+                (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
+                    format!("{} (undecided)", violation.signature())
+                }
+                _ => violation.signature(),
+            },
+        }
+    }
+
+    /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
+    /// same when a Rust panic moves to another line of its file.
+    pub fn id(&self) -> String {
+        let portable = match self {
+            Identity::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
+                let path = place.rsplitn(3, ':').last().unwrap_or_default();
+                // The folder of a dependency differs from host to host.
+                let file = path.rsplit_once("/src/").filter(|_| path.starts_with('/'));
+                format!("{} at {}", violation.portable_signature(), file.map_or(path, |(_, file)| file))
+            }
+            _ => self.key(),
+        };
+        format!("{:.ID_LENGTH$}", hash_text(portable.as_bytes()))
+    }
+}
+
+impl Outcome {
+    /// Returns the ways in which the run failed, the main one first. The list is empty only if
+    /// there is no violation.
+    #[doc(hidden)]
+    pub fn identities(&self) -> Vec<Identity> {
+        let Some(violation) = &self.fall else { return Vec::new() };
+        let attached = take(&mut self.seen.clone());
+        if attached.is_empty() {
+            return vec![Identity::Check { verdict: self.verdict, violation: violation.clone() }];
+        }
+        attached
+    }
+
+    /// Returns whether one of the run's identities has this key.
+    pub(crate) fn has_identity(&self, key: &str) -> bool {
+        self.identities().iter().any(|identity| identity.key() == key)
+    }
+
+    /// Forgets the attached identities that have none of these keys.
+    pub(crate) fn retain_identities(&mut self, keys: &[String]) {
+        let mut identities = take(&mut self.seen);
+        identities.retain(|identity| keys.contains(&identity.key()));
+        store(&identities, &mut self.seen);
+    }
+}
+
+/// Stores identities among the events of an outcome, each of them once.
+pub(crate) fn store(identities: &[Identity], seen: &mut EventCounts) {
+    let mut keys = BTreeSet::new();
+    let distinct = identities.iter().filter(|identity| keys.insert(identity.key()));
+    let texts = distinct.filter_map(|identity| serde_json::to_string(identity).ok());
+    seen.extend(texts.map(|json| format!("{PREFIX}{json}")).zip(1..));
+}
+
+/// Takes the identities out of the events of an outcome.
+pub(crate) fn take(seen: &mut EventCounts) -> Vec<Identity> {
+    let mut by_position = BTreeMap::new();
+    seen.retain(|key, position| {
+        let identity = key.strip_prefix(PREFIX).and_then(|json| serde_json::from_str(json).ok());
+        identity.map(|identity| by_position.insert(*position, identity)).is_none()
+    });
+    by_position.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn panic_at(place: &str) -> Identity {
+        let violation = Violation { place: Some(place.into()), ..Violation::new("panic", "lost 3", "") };
+        Identity::Check { verdict: Verdict::Safety, violation }
+    }
+
+    #[test]
+    fn the_id_of_a_panic_survives_a_moved_line_and_another_host() {
+        assert_ne!(panic_at("src/a.rs:3:5").key(), panic_at("src/a.rs:9:5").key());
+        assert_eq!(panic_at("src/a.rs:3:5").id(), panic_at("src/a.rs:9:1").id());
+        assert_ne!(panic_at("src/a.rs:3:5").id(), panic_at("src/b.rs:3:5").id());
+        assert_eq!(panic_at("/me/dep/src/a.rs:3:5").id(), panic_at("/ci/dep/src/a.rs:3:5").id());
+    }
+
+    #[test]
+    fn identities_keep_their_order_in_json_and_are_no_events() {
+        let mut outcome = Outcome::lost("s", 1, None, Verdict::Safety, Violation::new("history", "c", "w"));
+        store(&["G2", "G2", "G0"].map(|class| Identity::Anomaly { class: class.into() }), &mut outcome.seen);
+        let json = serde_json::to_value(&outcome).unwrap();
+        assert_eq!(json["identities"][1], serde_json::json!({"kind": "anomaly", "class": "G0"}));
+        assert!(json.get("seen").is_none());
+        assert_eq!(serde_json::from_value::<Outcome>(json).unwrap(), outcome);
+    }
+}

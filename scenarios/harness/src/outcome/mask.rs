@@ -1,0 +1,80 @@
+//! Removes the parts of a program's error message that differ from run to run.
+
+/// The number of characters of a message that count.
+const MAX_LENGTH: usize = 160;
+
+/// Returns a message with `#` in place of its values: words with a digit, temporary paths, quoted
+/// words, and whatever is in square or curly brackets. A list of values becomes a single `#`.
+pub(super) fn without_values(message: &str) -> String {
+    let mut masked = String::new();
+    let mut rest = message.trim();
+    while let Some(first) = rest.chars().next() {
+        let length = match value_length(rest) {
+            Some(length) => {
+                let before = masked.trim_end_matches([' ', ',', '.', ':', '-', '/']);
+                match before.ends_with('#') {
+                    true => masked.truncate(before.len()),
+                    false => masked.push('#'),
+                }
+                length
+            }
+            None => {
+                let length = word(rest).len().max(first.len_utf8());
+                masked.push_str(&rest[..length]);
+                length
+            }
+        };
+        rest = &rest[length..];
+    }
+    masked.chars().take(MAX_LENGTH).collect()
+}
+
+fn word(text: &str) -> &str {
+    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_' && c != '-').next().unwrap_or_default()
+}
+
+/// Returns the length in bytes of the value with which a text begins, if it begins with one.
+fn value_length(text: &str) -> Option<usize> {
+    match text.chars().next()? {
+        // A quoted sentence is usually the message of an inner error.
+        quote @ ('"' | '\'') => {
+            let (quoted, _) = text[1..].split_once(quote)?;
+            (!quoted.contains(' ')).then_some(quoted.len() + 2)
+        }
+        '[' | '{' => {
+            let mut depth = 0;
+            let end = text.find(|c| {
+                depth += i32::from(matches!(c, '[' | '{')) - i32::from(matches!(c, ']' | '}'));
+                depth == 0
+            });
+            let length = end.map_or(text.len(), |end| end + 1);
+            // Rust prints the fields of an error between spaces.
+            (!text.starts_with("{ ")).then_some(length)
+        }
+        '/' if text.starts_with("/tmp/") => text.split([' ', ':']).next().map(str::len),
+        _ => {
+            let word = word(text);
+            let is_hash = word.len() >= 8 && word.chars().all(|c| c.is_ascii_hexdigit());
+            (is_hash || word.contains(|c: char| c.is_ascii_digit())).then_some(word.len())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_masked_and_words_stay() {
+        for (message, masked) in [
+            ("db2 at 10.0.0.2:80 lost 3, 4, -5", "# at # lost #"),
+            ("key \"x\" isn't in ['a', ['b']] any more", "key # isn't in # any more"),
+            ("open /tmp/qWzx/log: no space", "open #: no space"),
+            ("order 3f2a9c1e-abcd-4d6c at 0xffe0", "order # at #"),
+            ("Err value: Io { why: \"log is gone\" }", "Err value: Io { why: \"log is gone\" }"),
+            ("größe 7 ≠ [1, 2", "größe # ≠ #"),
+        ] {
+            assert_eq!(without_values(message), masked);
+        }
+    }
+}

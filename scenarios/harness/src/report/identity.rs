@@ -1,0 +1,58 @@
+//! The headline of a distinct failure.
+
+use stormglass_sim::process::Exit;
+
+use super::text::event;
+use super::values::{cut, without_runs};
+use crate::outcome::{Identity, Origin, Outcome, Verdict, Violation, ViolationKind};
+use crate::support::terminal::printable;
+
+/// The maximum number of characters of a headline.
+const MAX_LENGTH: usize = 240;
+
+/// Says in one line what went wrong in a run that has this identity.
+pub fn title(identity: &Identity, outcome: &Outcome) -> String {
+    let text = match identity {
+        Identity::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
+        Identity::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
+        Identity::Test { role, name } => format!("{role}: {name} failed"),
+        Identity::Assertion { message } => format!("assertion failed: {message}"),
+        Identity::Anomaly { class } => format!("the history has the anomaly {class}"),
+        Identity::Check { verdict, violation } => {
+            event(outcome).map_or_else(|| of_check(*verdict, violation), str::to_owned)
+        }
+    };
+    printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
+}
+
+/// Returns the titles of all failures of a run.
+pub(crate) fn titles(outcome: &Outcome) -> String {
+    Vec::from_iter(outcome.identities().iter().map(|identity| title(identity, outcome))).join("; ")
+}
+
+fn ended(role: &str, exit: Exit, origin: &Origin) -> String {
+    let mut text = format!("{role} ended with {exit}");
+    if !origin.frames.is_empty() {
+        text += &format!(" in {}", origin.frames.join(" < "));
+    }
+    text.extend(origin.message.iter().map(|message| format!(": {message}")));
+    text
+}
+
+/// A claim says what should have held, so it is never shown without its negation.
+fn of_check(verdict: Verdict, violation: &Violation) -> String {
+    use ViolationKind::*;
+    let Violation { oracle, claim, witness, place, .. } = violation;
+    match violation.kind() {
+        _ if verdict == Verdict::Undecided => format!("undecided ({oracle}) whether {claim}"),
+        Linearizable => "the history is not linearizable".to_owned(),
+        Panic => match place {
+            Some(place) => format!("panic: {claim} at {place}"),
+            None => format!("panic: {claim}"),
+        },
+        Always | Invariant | Claim | History => format!("violated: {claim}"),
+        Unreachable => format!("reached: {claim}"),
+        Converges => format!("timed out waiting until {claim}"),
+        _ => format!("{oracle}: {}", witness.lines().next().unwrap_or_default()),
+    }
+}
