@@ -5,13 +5,13 @@ mod image;
 mod mounts;
 mod process;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use crate::base::{Base, Named, Services};
 use compose::{Project, Service, VolumeKind};
-use image::Image;
+use image::{Image, Origin};
 use mounts::Sharing;
 
 /// The images of a story, each read once.
@@ -20,19 +20,22 @@ pub(crate) struct Images {
     /// Where images are, by their names.
     places: BTreeMap<String, String>,
     known: BTreeMap<String, Rc<Image>>,
+    /// The images that services of the Compose file build.
+    built: BTreeSet<String>,
 }
 
 impl Images {
     pub(crate) fn new(folder: &Path, places: BTreeMap<String, String>) -> Images {
-        Images { folder: folder.to_owned(), places, known: BTreeMap::new() }
+        Images { folder: folder.to_owned(), places, known: BTreeMap::new(), built: BTreeSet::new() }
     }
 
     fn of(&mut self, service: &Service) -> Result<Rc<Image>, String> {
         let name = service.image.clone().unwrap_or_default();
         let place = self.places.get(&name).unwrap_or(&name);
         if !self.known.contains_key(place) {
-            let image =
-                Image::read(place, &self.folder).map_err(|error| format!("image `{place}`: {error}"))?;
+            let origin = if self.built.contains(place) { Origin::LocalBuild } else { Origin::Anywhere };
+            let image = Image::read(place, &self.folder, origin)
+                .map_err(|error| format!("image `{place}`: {error}"))?;
             self.known.insert(place.clone(), image.into());
         }
         Ok(self.known[place].clone())
@@ -65,6 +68,13 @@ impl Images {
     /// Reads a Compose file and its images. The services in `wanted` are active whatever their profiles.
     pub(crate) fn services(&mut self, path: &Path, wanted: &[&str]) -> Result<Services, String> {
         let project = Project::read(path, wanted)?;
+        self.built.extend(
+            project
+                .services
+                .values()
+                .filter(|service| service.is_built)
+                .filter_map(|service| service.image.clone()),
+        );
         let active = || project.services.iter().filter(|(_, service)| service.scale != Some(0));
         let at = |name: &str, why| {
             format!("{}:{}: service `{name}`: {why}", path.display(), project.services[name].line)

@@ -14,6 +14,9 @@ use crate::base::Base;
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_HEALTH_TIMEOUT: Duration = Duration::from_secs(86_400);
+/// The real-time signals, as glibc and Docker number them.
+const SIGRTMIN: i32 = 34;
+const SIGRTMAX: i32 = 64;
 
 struct Login {
     account: Account,
@@ -59,7 +62,14 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
         memory: service.mem_limit,
         keeps_stdin_open: service.stdin_open,
         health: health(
-            service.healthcheck.test.as_deref().or_else(|| check?.test.as_deref()).unwrap_or_default(),
+            service
+                .healthcheck
+                .test
+                .as_deref()
+                .filter(|test| !test.is_empty())
+                .or_else(|| check?.test.as_deref())
+                .unwrap_or_default(),
+            config.shell.as_deref().unwrap_or_default(),
         )?,
         inherits_health: service.healthcheck.test.is_none(),
         health_timeout: timeout.filter(|it| !it.is_zero()).unwrap_or(HEALTH_TIMEOUT).min(MAX_HEALTH_TIMEOUT),
@@ -95,22 +105,33 @@ fn environment(service: &Service, image: &Image, home: String) -> BTreeMap<Strin
     all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
 
-fn health(test: &[String]) -> Result<Option<Vec<String>>, String> {
+fn health(test: &[String], shell: &[String]) -> Result<Option<Vec<String>>, String> {
     match test.split_first().map(|(kind, rest)| (kind.as_str(), rest)) {
         None | Some(("NONE", _)) => Ok(None),
         Some(("CMD", words @ [_, ..])) => Ok(Some(words.to_vec())),
         Some(("CMD-SHELL", words @ [_, ..])) => {
-            Ok(Some([&["/bin/sh", "-c"].map(str::to_owned), words].concat()))
+            let default = ["/bin/sh", "-c"].map(str::to_owned);
+            Ok(Some([if shell.is_empty() { &default } else { shell }, words].concat()))
         }
         _ => Err("`healthcheck`: a test is NONE, or CMD or CMD-SHELL with a command".to_owned()),
     }
 }
 
 fn signal(name: &str) -> Result<i32, String> {
-    let wanted = format!("(SIG{})", name.to_uppercase().trim_start_matches("SIG"));
-    let is_meant =
-        |number: &i32| number.to_string() == name || Exit::Signal(*number).to_string().ends_with(&wanted);
-    (1..=64).find(is_meant).ok_or_else(|| format!("the stop signal `{name}` is not supported"))
+    let upper = name.to_uppercase();
+    let bare = upper.trim_start_matches("SIG");
+    let relative = |prefix, base: i32| match bare.strip_prefix(prefix)? {
+        "" => Some(base),
+        offset => base.checked_add(offset.parse().ok()?),
+    };
+    let number = relative("RTMIN", SIGRTMIN)
+        .or(relative("RTMAX", SIGRTMAX))
+        .filter(|number| *number >= SIGRTMIN)
+        .or(name.parse().ok());
+    let is_meant = |signal: &i32| {
+        number == Some(*signal) || Exit::Signal(*signal).to_string().ends_with(&format!("(SIG{bare})"))
+    };
+    (1..=SIGRTMAX).find(is_meant).ok_or_else(|| format!("the stop signal `{name}` is not supported"))
 }
 
 /// Looks up `USER` or `USER:GROUP`, each a name or a number, and the `added` groups in the files of the image.
@@ -126,7 +147,11 @@ fn login(given: &str, added: &[String], image: &Image) -> Result<Login, String> 
     let (users, groups) = (image.text("/etc/passwd"), image.text("/etc/group"));
     let (name, given_group) = given.split_once(':').unwrap_or((given, ""));
     let user = number(if name.is_empty() { "0" } else { name }, "user", &users)?;
-    let row = rows(&users).find(|row| row[2].parse() == Ok(user)).unwrap_or_default();
+    // Several names may share a number.
+    let row = rows(&users)
+        .find(|row| row[0] == name)
+        .or_else(|| rows(&users).find(|row| row[2].parse() == Ok(user)))
+        .unwrap_or_default();
     let group = number(
         if given_group.is_empty() { row.get(3).unwrap_or(&"0") } else { given_group },
         "group",

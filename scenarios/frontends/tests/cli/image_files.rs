@@ -118,7 +118,8 @@ impl Project {
 
         let files = Vec::from_iter([&config].into_iter().chain(layers()));
         let names = Vec::from_iter(files.iter().map(|it| name(it)));
-        let saved = json!([{ "Config": names[0], "Layers": names[1..], "RepoTags": null }]).to_string();
+        let saved =
+            json!([{ "Config": names[0], "Layers": names[1..], "RepoTags": ["box:latest"] }]).to_string();
         let members = names.iter().zip(files).map(|(name, file)| (name.as_str(), file.as_slice()));
         self.write("box.tar", archive(&Vec::from_iter(members.chain([("manifest.json", saved.as_bytes())]))));
         digest(&config)

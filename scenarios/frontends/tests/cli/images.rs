@@ -10,6 +10,10 @@ use crate::Test;
 use crate::image_files::{Project, archive, digits, header};
 
 pub(crate) const TESTS: &[Test] = &[
+    ("images::settings_mean_what_they_mean_to_docker", settings_mean_what_they_mean_to_docker),
+    ("images::an_unbuilt_service_is_not_pulled", an_unbuilt_service_is_not_pulled),
+    ("images::only_used_variables_are_recorded", only_used_variables_are_recorded),
+    ("images::all_obstacles_are_named", all_obstacles_are_named),
     ("images::it_runs_as_its_configuration_says", it_runs_as_its_configuration_says),
     ("images::layers_are_stacked", layers_are_stacked),
     ("images::the_first_process_is_init", the_first_process_is_init),
@@ -118,4 +122,58 @@ fn a_damaged_cache_is_no_failure_of_the_program() {
     project.run().code(0);
     project.write(&format!("cache/layers-1/{}/0", digits(&layer)), "");
     project.run().code(70).stdout("/f is damaged or missing in the cache");
+}
+
+fn settings_mean_what_they_mean_to_docker() {
+    let toml =
+        "deadline = '3s'\n[[node]]\nname = 'db'\nimage = 'docker-archive:box.tar:box'\nrun = ['sleep', '99']";
+    let Some(project) = Project::new(toml, "") else { return };
+    let config = json!({
+        "Shell": ["/bin/sh", "-c", "test $0 = probe"],
+        "Healthcheck": { "Test": ["CMD-SHELL", "probe"] },
+        "StopSignal": "SIGRTMIN+3",
+    });
+    project.build("amd64", &config, &[]);
+    project.write("cache/layers-1/.tmpkilled/new/0", "");
+    project.run().code(0);
+    assert!(!project.path().join("cache/layers-1/.tmpkilled").exists());
+}
+
+fn an_unbuilt_service_is_not_pulled() {
+    let Some(project) = Project::new("", "") else { return };
+    project.write("mocks/skopeo", "#!/bin/sh\necho >pulled");
+    fs::set_permissions(project.path().join("mocks/skopeo"), fs::Permissions::from_mode(0o755)).unwrap();
+    for services in ["a: {build: .}", "a: {image: shop}, b: {image: shop, build: .}"] {
+        project.write("compose.yaml", format!("services: {{{services}}}"));
+        project.call("run compose.yaml").code(64).stderr("docker compose build");
+    }
+    assert!(!project.path().join("pulled").exists());
+}
+
+fn only_used_variables_are_recorded() {
+    let Some(project) = Project::new("", "") else { return };
+    let compose = "services:\n a: {image: 'oci:box', command: 'sh -c \"exit $CODE$UNSET\"', build: {args: [$B]}}\n \
+                   off: {image: $C, profiles: [other]}";
+    project.write("compose.yaml", compose);
+    project.write(".env", "CODE=7\nA=DUMMY-VALUE\nB=$A\nC=$A");
+    project
+        .call("fuzz compose.yaml --from 1 --seeds 1 --schedule random")
+        .code(1)
+        .stderr("environment variables (CODE)");
+    for entry in fs::read_dir(project.path().join("findings/stormglass-inputs")).unwrap() {
+        assert!(memchr::memmem::find(&fs::read(entry.unwrap().path()).unwrap(), b"DUMMY-VALUE").is_none());
+    }
+    project.write(".env", "CODE=0\nUNSET=0");
+    project.call("replay findings/compose.yaml-1.json --inputs recorded").code(1).stdout("exit code 7");
+}
+
+fn all_obstacles_are_named() {
+    let Some(project) = Project::new("", "") else { return };
+    let compose = "include: [x]\nservices:\n a: {image: i, pid: host, ipc: host, platform: '${NO:-}'}\n \
+                   b: {user: '${NO:?set it}'}\nnetworks: {n: {driver: macvlan}}";
+    project.write("compose.yaml", compose);
+    let errors = project.call("compose compose.yaml").code(64).err;
+    let expected = ["`include`", "`ipc`", "`pid`", "set it", "missing key `image`", "`macvlan`"];
+    assert_eq!(errors.lines().count(), expected.len(), "{errors}");
+    assert!(errors.lines().zip(expected).all(|(line, word)| line.contains(word)), "{errors}");
 }

@@ -1,5 +1,6 @@
 //! Reads a Compose file (compose-spec.io). Each key has its meaning, is known to have no effect in a world, or is refused.
 
+mod dotenv;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -14,9 +15,10 @@ use std::path::{Component, Path, PathBuf};
 use serde::Serialize;
 use stormglass_sim::inputs;
 
+use dotenv::DotEnv;
 pub(super) use service::Service;
 pub(super) use volumes::{Volume, VolumeKind};
-use yaml::{Node, Result};
+use yaml::{Mistake, Node, Result};
 
 const MAX_SERVICES: usize = 200;
 
@@ -64,22 +66,28 @@ impl Project {
         let text = read_text(path)?;
         let folder = inputs::canonicalize(path.with_file_name("."))
             .map_err(|error| format!("{}: {error}", path.display()))?;
-        let (mut defaults, dotenv) = (BTreeMap::new(), folder.join(".env"));
+        let dotenv = DotEnv::read(&folder)?;
         let mut files = vec![folder.join(path.file_name().unwrap_or_default())];
-        if inputs::metadata(&dotenv).is_ok_and(|found| found.is_file()) {
-            read_variables(&dotenv, &variable, &mut defaults)?;
-            files.push(dotenv);
-        }
-        let lookup = |name: &str| variable(name).or_else(|| defaults.get(name).cloned());
+        files.extend(dotenv.as_ref().map(|dotenv| dotenv.path.clone()));
+        let lookup = |name: &str| variable(name).or_else(|| dotenv.as_ref()?.get(name));
+        let located = |mistake: &Mistake| format!("{}:{}: {}", path.display(), mistake.line, mistake.text);
         Project::parse(&text, &folder, &lookup, wanted)
             .map(|project| Project { files, ..project })
-            .map_err(|it| format!("{}:{}: {}", path.display(), it.line, it.text))
+            .map_err(|mistakes| Vec::from_iter(mistakes.iter().map(located)).join("\n"))
     }
 
-    fn parse(text: &str, folder: &Path, outer: text::Lookup<'_>, wanted: &[&str]) -> Result<Project> {
+    /// Returns the project, or all that is wrong with it in the order of the lines.
+    fn parse(
+        text: &str,
+        folder: &Path,
+        outer: text::Lookup<'_>,
+        wanted: &[&str],
+    ) -> std::result::Result<Project, Vec<Mistake>> {
         const NAME: &str = "COMPOSE_PROJECT_NAME";
         let mut document = yaml::parse(text)?;
-        document.only(&["version", "name", "services", "networks", "volumes", "configs", "secrets"])?;
+        let mut mistakes = document.unsupported_keys(&[
+            "version", "name", "services", "networks", "volumes", "configs", "secrets",
+        ])?;
         let given = document.get("name").and_then(|it| text::interpolate(it.text().ok()?, outer).ok());
         let name = outer(NAME)
             .or(given)
@@ -88,23 +96,39 @@ impl Project {
             name.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_', "");
         let name = name.trim_start_matches(['-', '_']);
         let lookup = |variable: &str| if variable == NAME { Some(name.to_owned()) } else { outer(variable) };
-        document.replace_texts(&|text| text::interpolate(text, &lookup))?;
+        let interpolate = |text: &str| text::interpolate(text, &lookup);
+        document.retain(|node| !node.key.starts_with("x-"));
+        if let Some(services) = document.get_mut("services") {
+            drop_unused(services, &lookup, wanted, &mut mistakes)?;
+        }
+        document.replace_texts(&interpolate, &mut mistakes);
 
         let context = Context { document: &document, folder, lookup: &lookup };
-        let (listed, mut services) = (document.required("services")?, BTreeMap::new());
-        for node in context.active(listed, wanted)? {
-            let mut service = Service::read(node, &context).map_err(|mut mistake| {
-                mistake.text.insert_str(0, &format!("service `{}`: ", node.key));
-                mistake
-            })?;
+        let listed = match document.required("services") {
+            Ok(listed) => listed,
+            Err(missing) => return Err(mistakes.into_iter().chain([missing]).collect()),
+        };
+        let mut services = BTreeMap::new();
+        for node in listed.entries()? {
+            let mut own = Vec::new();
+            let mut service = Service::read(node, &context, &mut own);
+            mistakes.extend(own.into_iter().map(|Mistake { line, text }| Mistake {
+                line,
+                text: format!("service `{}`: {text}", node.key),
+            }));
             service.image.get_or_insert_with(|| format!("{name}-{}", node.key));
             services.insert(node.key.clone(), service);
         }
         if !(1..=MAX_SERVICES).contains(&services.values().map(|it| it.scale.unwrap_or(1) as usize).sum()) {
-            return Err(listed.mistake(format!("from 1 to {MAX_SERVICES} containers must be active")));
+            mistakes.push(listed.mistake(format!("from 1 to {MAX_SERVICES} containers must be active")));
         }
-        check_dependencies(&mut services).map_err(|why| listed.mistake(why))?;
-        Ok(Project { name: name.to_owned(), services, subnets: context.subnets()?, files: Vec::new() })
+        mistakes.extend(check_dependencies(&mut services).err().map(|why| listed.mistake(why)));
+        let subnets = context.subnets(&mut mistakes);
+        if !mistakes.is_empty() {
+            mistakes.sort_by_key(|mistake| mistake.line);
+            return Err(mistakes);
+        }
+        Ok(Project { name: name.to_owned(), services, subnets, files: Vec::new() })
     }
 }
 
@@ -134,21 +158,39 @@ fn check_dependencies(services: &mut BTreeMap<String, Service>) -> std::result::
     Ok(())
 }
 
-impl Context<'_> {
-    fn active<'a>(&self, services: &'a Node, wanted: &[&str]) -> Result<Vec<&'a Node>> {
-        let profiles = |service: &Node| service.get("profiles").map_or(Ok(Vec::new()), Node::texts);
-        let enabled = (self.lookup)("COMPOSE_PROFILES").unwrap_or_default();
-        let is_enabled = |profile: &String| enabled.split(',').any(|it| it.trim() == profile || it == "*");
-        let mut active = Vec::new();
-        for service in services.entries()? {
-            let own = profiles(service)?;
-            if own.is_empty() || own.iter().any(is_enabled) || wanted.contains(&service.key.as_str()) {
-                active.push(service);
-            }
+/// Drops inactive services and keys without an effect. Their variables are then never looked up,
+/// which keeps values such as the tokens in `build.args` out of findings.
+fn drop_unused(
+    services: &mut Node,
+    lookup: text::Lookup<'_>,
+    wanted: &[&str],
+    mistakes: &mut Vec<Mistake>,
+) -> Result<()> {
+    let enabled = lookup("COMPOSE_PROFILES").unwrap_or_default();
+    let is_enabled = |profile: &String| enabled.split(',').any(|it| it.trim() == profile || it == "*");
+    let mut inactive = BTreeSet::new();
+    for service in services.entries()? {
+        let Some(mut profiles) = service.get("profiles").cloned() else { continue };
+        profiles.replace_texts(&|text| text::interpolate(text, lookup), mistakes);
+        let own = profiles.texts()?;
+        if !(own.is_empty() || own.iter().any(is_enabled) || wanted.contains(&service.key.as_str())) {
+            inactive.insert(service.key.clone());
         }
-        Ok(active)
     }
+    services.retain(|service| {
+        service.retain(|setting| {
+            if service::NO_EFFECT.contains(&setting.key.as_str()) && !setting.is_null() {
+                // It still matters that `build` is there.
+                setting.value = yaml::Value::Text(String::new());
+            }
+            !setting.key.starts_with("x-") && setting.key != "profiles"
+        });
+        !inactive.contains(&service.key)
+    });
+    Ok(())
+}
 
+impl Context<'_> {
     /// Returns the network, volume, config or secret that `user` names.
     fn declared(&self, section: &str, name: &str, user: &Node) -> Result<&Node> {
         let all = self.document.get(section).map_or(Ok(Vec::new()), Node::entries)?;
@@ -168,9 +210,9 @@ impl Context<'_> {
         path
     }
 
-    fn subnets(&self) -> Result<BTreeMap<String, Ipv4Addr>> {
+    fn subnets(&self, mistakes: &mut Vec<Mistake>) -> BTreeMap<String, Ipv4Addr> {
         let mut subnets = BTreeMap::new();
-        for network in self.document.get("networks").map_or(Ok(Vec::new()), Node::entries)? {
+        let mut add = |network: &Node| {
             network.only(&[
                 "name",
                 "driver",
@@ -195,7 +237,12 @@ impl Context<'_> {
                     first.ok_or_else(|| range.mistake("expected a subnet of IPv4, such as 172.20.0.0/16"))?;
                 subnets.entry(network.key.clone()).or_insert(first);
             }
+            Ok(())
+        };
+        match self.document.get("networks").map_or(Ok(Vec::new()), Node::entries) {
+            Ok(networks) => mistakes.extend(networks.into_iter().filter_map(|network| add(network).err())),
+            Err(mistake) => mistakes.push(mistake),
         }
-        Ok(subnets)
+        subnets
     }
 }

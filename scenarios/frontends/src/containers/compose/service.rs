@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Serialize;
+use stormglass_harness::internal::recording;
 use stormglass_sim::inputs;
 use stormglass_sim::process::container::Limit;
 
@@ -61,6 +62,9 @@ pub(crate) struct Service {
     #[serde(skip)]
     pub(crate) line: usize,
     pub(crate) image: Option<String>,
+    /// Whether it has `build`, so that its image is made locally.
+    #[serde(skip)]
+    pub(crate) is_built: bool,
     pub(crate) entrypoint: Option<Vec<String>>,
     pub(crate) command: Option<Vec<String>>,
     /// A variable without a value removes that of the image.
@@ -116,24 +120,28 @@ pub(crate) struct Healthcheck {
 }
 
 impl Service {
-    pub(super) fn read(node: &Node, context: &Context<'_>) -> Result<Service> {
+    /// Reads as much as possible, and adds what is wrong to `mistakes`.
+    pub(super) fn read(node: &Node, context: &Context<'_>, mistakes: &mut Vec<Mistake>) -> Service {
         let mut service = Service { line: node.line, ..Service::default() };
-        host_name(&node.key, node)?;
+        mistakes.extend(host_name(&node.key, node).err());
         // The keys are sorted, so `environment` overrides `env_file`.
-        for setting in node.settings()? {
-            service.set(setting, context)?;
+        match node.settings() {
+            Ok(settings) => mistakes
+                .extend(settings.into_iter().filter_map(|setting| service.set(setting, context).err())),
+            Err(mistake) => mistakes.push(mistake),
         }
         let addresses = service.networks.values().filter(|it| it.ipv4_address.is_some()).count();
-        let text = if service.image.is_none() && node.get("build").is_none() {
+        let text = if service.image.is_none() && !service.is_built {
             "missing key `image`"
         } else if addresses > 1 {
             "a second `ipv4_address` is not supported: a node has one address"
         } else if service.scale > Some(1) && (addresses > 0 || service.container_name.is_some()) {
             "replicas cannot have a `container_name` or an `ipv4_address`"
         } else {
-            return Ok(service);
+            return service;
         };
-        Err(Mistake { line: node.line, text: text.to_owned() })
+        mistakes.push(Mistake { line: node.line, text: text.to_owned() });
+        service
     }
 
     fn set(&mut self, node: &Node, context: &Context<'_>) -> Result<()> {
@@ -177,9 +185,11 @@ impl Service {
             "mem_limit" => self.mem_limit = size(node)?,
             "deploy" => self.deploy(node)?,
             "ulimits" => node.settings()?.into_iter().try_for_each(|it| self.limit(it))?,
+            "build" => self.is_built = true,
+            "platform" if text()?.is_none() => {}
             "platform" => _ = node.one_of(&["linux/amd64", "linux/x86_64", "linux"])?,
             "privileged" if !node.flag()? => {}
-            key if key == "profiles" || NO_EFFECT.contains(&key) => {}
+            key if NO_EFFECT.contains(&key) => {}
             _ => return node.unsupported(),
         }
         Ok(())
@@ -195,6 +205,7 @@ impl Service {
                 self.env_files.push(path);
             }
         }
+        all.keys().for_each(|name| recording::mark_variable(name));
         self.environment.extend(all.into_iter().map(|(name, value)| (name, Some(value))));
         Ok(())
     }

@@ -15,7 +15,7 @@ fn service(keys: &str) -> std::result::Result<Value, String> {
         "x-all: [&one {{user: a, init: true}}, &two {{user: b, hostname: h}}]\nservices:\n s:\n  image: i\n  {keys}"
     );
     let project = Project::parse(&text, Path::new("/p"), &lookup, &[])
-        .map_err(|it| format!("{}: {}", it.line, it.text))?;
+        .map_err(|all| Vec::from_iter(all.iter().map(|it| format!("{}: {}", it.line, it.text))).join("\n"))?;
     Ok(json!(project.services["s"]))
 }
 

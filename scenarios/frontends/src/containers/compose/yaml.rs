@@ -18,6 +18,12 @@ pub(super) struct Mistake {
     pub(super) text: String,
 }
 
+impl From<Mistake> for Vec<Mistake> {
+    fn from(mistake: Mistake) -> Vec<Mistake> {
+        vec![mistake]
+    }
+}
+
 pub(super) type Result<T> = std::result::Result<T, Mistake>;
 pub(super) type Map = BTreeMap<String, Node>;
 
@@ -109,10 +115,25 @@ impl Node {
 
     /// Fails if it has other settings than these.
     pub(super) fn only(&self, keys: &[&str]) -> Result<&Node> {
-        self.settings()?
-            .iter()
-            .find(|it| !keys.contains(&it.key.as_str()))
-            .map_or(Ok(self), |it| it.unsupported())
+        self.unsupported_keys(keys)?.into_iter().next().map_or(Ok(self), Err)
+    }
+
+    /// Returns a mistake for each setting other than these.
+    pub(super) fn unsupported_keys(&self, keys: &[&str]) -> Result<Vec<Mistake>> {
+        let others = self.settings()?.into_iter().filter(|it| !keys.contains(&it.key.as_str()));
+        Ok(others.filter_map(|it| it.unsupported::<()>().err()).collect())
+    }
+
+    /// Keeps the values of a mapping that `keep` accepts.
+    pub(super) fn retain(&mut self, mut keep: impl FnMut(&mut Node) -> bool) {
+        if let Value::Map(map) = &mut self.value {
+            map.retain(|_, node| keep(node));
+        }
+    }
+
+    pub(super) fn get_mut(&mut self, key: &str) -> Option<&mut Node> {
+        let Value::Map(map) = &mut self.value else { return None };
+        map.get_mut(key)
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Node> {
@@ -141,12 +162,16 @@ impl Node {
     pub(super) fn replace_texts(
         &mut self,
         new: &dyn Fn(&str) -> std::result::Result<String, String>,
-    ) -> Result<()> {
+        mistakes: &mut Vec<Mistake>,
+    ) {
         match &mut self.value {
-            Value::Null => Ok(()),
-            Value::Text(text) => new(text).map(|new| *text = new).map_err(|why| self.mistake(why)),
-            Value::List(items) => items.iter_mut().try_for_each(|item| item.replace_texts(new)),
-            Value::Map(map) => map.values_mut().try_for_each(|item| item.replace_texts(new)),
+            Value::Null => {}
+            Value::Text(text) => match new(text) {
+                Ok(new) => *text = new,
+                Err(why) => mistakes.push(self.mistake(why)),
+            },
+            Value::List(items) => items.iter_mut().for_each(|item| item.replace_texts(new, mistakes)),
+            Value::Map(map) => map.values_mut().for_each(|item| item.replace_texts(new, mistakes)),
         }
     }
 

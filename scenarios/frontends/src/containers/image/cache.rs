@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 const VARIABLE: &str = "STORMGLASS_CACHE";
+/// Begins the name of a folder in which an entry is being made.
+const UNFINISHED: &str = ".tmp";
 
 fn folder(kind: &str) -> io::Result<PathBuf> {
     let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
@@ -25,11 +27,28 @@ pub(super) fn provide(
     let folder = folder(kind)?;
     let path = folder.join(name);
     if !path.exists() {
-        let temporary = tempfile::tempdir_in(&folder)?;
+        // Every writer holds a shared lock, so with the exclusive one all unfinished folders are stale.
+        let lock = fs::File::open(&folder)?;
+        if lock.try_lock().is_ok() {
+            remove_unfinished(&folder)?;
+        }
+        // Some file systems have no locks. Nothing is removed there.
+        _ = lock.lock_shared();
+        let temporary = tempfile::TempDir::with_prefix_in(UNFINISHED, &folder)?;
         let new = temporary.path().join("new");
         create(&new)?;
         // Another process may have been faster.
         fs::rename(new, &path).or_else(|error| if path.exists() { Ok(()) } else { Err(error) })?;
     }
     Ok(path)
+}
+
+/// Removes what killed commands have left behind, as far as possible.
+fn remove_unfinished(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)?.flatten() {
+        if entry.file_name().to_string_lossy().starts_with(UNFINISHED) && entry.path().join("new").exists() {
+            _ = fs::remove_dir_all(entry.path());
+        }
+    }
+    Ok(())
 }

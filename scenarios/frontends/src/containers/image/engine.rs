@@ -9,15 +9,23 @@ use stormglass_harness::internal::printable;
 use super::bytes::sha256;
 use super::cache;
 
+/// Where an image may come from.
+#[derive(Clone, Copy, PartialEq)]
+pub(in crate::containers) enum Origin {
+    Anywhere,
+    /// The user builds it. In a registry, the same name may belong to a stranger.
+    LocalBuild,
+}
+
 /// Returns the path of an archive with the image.
-pub(super) fn archive(name: &str) -> io::Result<PathBuf> {
+pub(super) fn archive(name: &str, origin: Origin) -> io::Result<PathBuf> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-/:@".contains(c);
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !name.chars().all(is_allowed) {
         return Err(io::Error::other("expected a name, \"oci:FOLDER:TAG\" or \"docker-archive:FILE\""));
     }
     let exact = &exact_name(name);
     let mut reasons = Vec::new();
-    for program in ["docker", "podman", "skopeo"] {
+    for program in ["docker", "podman"].into_iter().chain((origin == Origin::Anywhere).then_some("skopeo")) {
         match if program == "skopeo" { download(exact) } else { save(program, exact) } {
             Ok(path) => return Ok(path),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -26,8 +34,12 @@ pub(super) fn archive(name: &str) -> io::Result<PathBuf> {
             Err(error) => reasons.push(format!("{program}: {error}")),
         }
     }
+    let advice = match origin {
+        Origin::Anywhere => format!("Build it, or get it with `docker pull {name}`"),
+        Origin::LocalBuild => "Build it with `docker compose build`".to_owned(),
+    };
     Err(io::Error::other(format!(
-        "it was not found ({}). Build it, or get it with `docker pull {name}`; or run `docker save -o image.tar {name}` \
+        "it was not found ({}). {advice}; or run `docker save -o image.tar {name}` \
          elsewhere, and add to a story file: images = {{ \"{name}\" = \"docker-archive:image.tar\" }}",
         reasons.join("; ")
     )))

@@ -62,7 +62,9 @@ fn check_platform(described: &Value) -> io::Result<()> {
 /// Keeps the images that have a tag. Without one, the choice must be clear.
 fn select<T>(mut images: Vec<T>, tag: Option<&str>, tags: fn(&T) -> Vec<String>) -> io::Result<Vec<T>> {
     let known = Vec::from_iter(images.iter().flat_map(tags)).join(", ");
-    let is_meant = |own: &String| tag.is_some_and(|tag| own == tag || own.ends_with(&format!("/{tag}")));
+    let is_named = |own: &str, tag: &str| own == tag || own.ends_with(&format!("/{tag}"));
+    let is_meant =
+        |own: &String| tag.is_some_and(|tag| is_named(own, tag) || is_named(own, &format!("{tag}:latest")));
     images.retain(|image| tag.is_none() || tags(image).iter().any(is_meant));
     let why = match (&images[..], tag) {
         ([], Some(tag)) => format!("it has no tag `{tag}`; its tags: {known}"),

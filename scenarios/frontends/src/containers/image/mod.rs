@@ -17,6 +17,7 @@ use serde_json::Value;
 use stormglass_sim::inputs;
 use stormglass_sim::process::container::{Content, Tree};
 
+pub(super) use engine::Origin;
 use layer::{LIST, List, Room};
 use manifest::Manifest;
 use store::Store;
@@ -37,6 +38,7 @@ pub(super) struct Image {
 pub(super) struct Config {
     pub(super) entrypoint: Option<Vec<String>>,
     pub(super) cmd: Option<Vec<String>>,
+    pub(super) shell: Option<Vec<String>>,
     pub(super) env: Option<Vec<String>>,
     pub(super) user: Option<String>,
     pub(super) working_dir: Option<String>,
@@ -64,9 +66,9 @@ struct Unpacked {
 
 impl Image {
     /// Reads an image. Relative paths begin at `folder`.
-    pub(super) fn read(reference: &str, folder: &Path) -> io::Result<Image> {
+    pub(super) fn read(reference: &str, folder: &Path, origin: Origin) -> io::Result<Image> {
         let recorded = inputs::remember(&format!("image {reference}"), || {
-            Ok(serde_json::to_string(&unpack(reference, folder)?)?)
+            Ok(serde_json::to_string(&unpack(reference, folder, origin)?)?)
         })?;
         let Unpacked { digests, config, layers } = serde_json::from_str(&recorded)?;
         let (mut root, mut room) = (Tree::default(), Room::ALL);
@@ -91,13 +93,17 @@ impl Image {
     }
 }
 
-fn unpack(reference: &str, folder: &Path) -> io::Result<Unpacked> {
+fn unpack(reference: &str, folder: &Path, origin: Origin) -> io::Result<Unpacked> {
     let mut parts = reference.splitn(3, ':');
     let (transport, path, tag) = (parts.next(), parts.next().map(|path| folder.join(path)), parts.next());
     let (store, tag) = match (transport, path) {
         (Some("oci"), Some(path)) => (Store::Folder(path), tag),
         (Some("oci-archive" | "docker-archive"), Some(path)) => (Store::archive(&path)?, tag),
-        _ => (Store::archive(&engine::archive(reference)?)?, None),
+        // A finding may come from anyone, so it must not make this host download anything.
+        _ if inputs::has_recording() => {
+            return Err(io::Error::other("the recorded inputs lack it; try `--inputs current`"));
+        }
+        _ => (Store::archive(&engine::archive(reference, origin)?)?, None),
     };
     let manifest = match transport {
         Some("oci" | "oci-archive") => Manifest::of_layout(&store, tag)?,

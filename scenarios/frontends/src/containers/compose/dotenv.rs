@@ -1,0 +1,36 @@
+//! The `.env` file next to a Compose file. It often holds unrelated secrets, so a finding records
+//! only the values that were looked up, and not the file.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use stormglass_harness::internal::recording;
+use stormglass_sim::inputs;
+
+pub(super) struct DotEnv {
+    pub(super) path: PathBuf,
+    values: BTreeMap<String, String>,
+}
+
+impl DotEnv {
+    /// Reads the file in a folder, if there is one.
+    pub(super) fn read(folder: &Path) -> Result<Option<DotEnv>, String> {
+        let path = folder.join(".env");
+        if !inputs::metadata(&path).is_ok_and(|found| found.is_file()) {
+            return Ok(None);
+        }
+        let mut values = BTreeMap::new();
+        let read = inputs::without_journal(|| super::read_variables(&path, &super::variable, &mut values));
+        // A recording has the values that it needs.
+        if !inputs::has_recording() {
+            read?;
+        }
+        Ok(Some(DotEnv { path, values }))
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<String> {
+        let as_json = || Ok(serde_json::to_string(&self.values.get(name))?);
+        let recorded = inputs::remember(&format!("{name} in .env"), as_json).ok()?;
+        serde_json::from_str::<Option<String>>(&recorded).ok()?.inspect(|_| recording::mark_variable(name))
+    }
+}
