@@ -105,7 +105,12 @@ fn the_story_waits_for_the_setup() {
     let toml = format!("{NODE}[[client]]\nname = 'c'\non = 'n'\nrun = ['test', '-e', 'done']");
     let Some(ran) = run(&toml, &format!("sleep 50; touch done; {done}; sleep 999")) else { return };
     ran.code(0);
-    run(&toml, &format!("sleep 999; {done}")).unwrap().code(2).stdout("n has not sent `antithesis_setup`");
+    let never = format!("touch done; sleep 999; {done}");
+    let declared = toml.replace("[[client]]", "ready = 'antithesis_setup'\n[[client]]");
+    run(&declared, &never).unwrap().code(2).stdout("n has not sent `antithesis_setup`");
+    // A guess does not fail the run, and a comment does not even delay it.
+    run(&toml, &never).unwrap().code(0).stdout("did not send it before the deadline");
+    run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("holds after 10");
 }
 
 fn a_line_that_a_signal_cuts_is_no_error() {

@@ -19,13 +19,14 @@ pub(crate) const TESTS: &[Test] = &[
     ("branches::no_branch_sees_the_memory_of_another", no_branch_sees_the_memory_of_another),
     ("branches::branches_have_their_own_stalls", branches_have_their_own_stalls),
     ("branches::a_block_of_seeds_has_one_start", a_block_of_seeds_has_one_start),
+    ("branches::a_short_campaign_has_several_starts", a_short_campaign_has_several_starts),
     ("branches::overrides_branch_from_the_latest_snapshot", overrides_branch_from_the_latest_snapshot),
     ("branches::a_killed_snapshot_changes_no_outcome", a_killed_snapshot_changes_no_outcome),
     ("branches::no_snapshot_outlives_its_worker", no_snapshot_outlives_its_worker),
     ("branches::most_seeds_prolong_naps_while_a_node_is_idle", most_seeds_prolong_naps_while_a_node_is_idle),
 ];
 
-const STORY: &str = "[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'ready'\n\
+const STORY: &str = "seeds_per_start = 32\n[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'ready'\n\
                      [[client]]\nname = 'c'\nrun = ['sleep', '1']\n[faults]\nkinds = ['pauses']\nstorm = '1s'\n";
 const DICE: &str = "while :; do echo ready $(od -An -N4 -tu4 /dev/urandom); sleep 0.5; done";
 
@@ -130,8 +131,15 @@ work()";
     );
 }
 
+fn a_short_campaign_has_several_starts() {
+    let Some(folder) = story(&STORY.replace("seeds_per_start = 32", ""), DICE) else { return };
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 11 --jobs 1")
+        .stdout("from 8 distinct starts")
+        .stderr("in 3 of the runs");
+}
+
 fn a_block_of_seeds_has_one_start() {
-    let Some(folder) = story(&format!("seeds_per_start = 3\n{STORY}"), DICE) else { return };
+    let Some(folder) = story(&STORY.replace("= 32", "= 3"), DICE) else { return };
     let numbers = |seed: u64| {
         let ran = call(folder.path(), &format!("run s.toml --seed {seed} --logs"));
         Vec::from_iter(

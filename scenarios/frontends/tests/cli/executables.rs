@@ -102,7 +102,8 @@ fn a_program_that_fails_is_a_failure() {
 fn a_node_with_restart_starts_again() {
     let toml = format!("{}restart = '3s'", CLIENT.replace("client", "node"));
     let Some(ran) = run(&toml, "echo x >>starts; wc -l <starts; exit 1") else { return };
-    assert!(!ran.code(3).stderr("c: 4\n").err.contains("c: 5"));
+    // It gets 10 s, and then the deadline of 2 minutes, to stay up.
+    assert!(!ran.code(3).stderr("c: 44\n").err.contains("c: 45"));
 }
 
 fn printed_operations_are_checked() {
@@ -121,17 +122,17 @@ fn printed_operations_are_checked() {
         (&[put, done, get, r#"{"op":"get","key":"x","value":7}"#], 70, "write what it returned as"),
         (&[get, r#"{"op":"get","key":"x","output":7,"return":null}"#], 70, "has not returned"),
         (&[put, done, get, unknown], 3, "UNDECIDED: no read was answered"),
-        (&[put, unknown, &invoked, &read], 0, "holds"),
+        (&[put, unknown, &invoked, &read], 3, "no write was acknowledged"),
         (&[put, failed, &invoked, &read], 1, "NOT LINEARIZABLE"),
         (&[whole, &read], 0, "holds"),
         (&[&read, whole], 1, "NOT LINEARIZABLE"),
-        (&[other, timed_out], 0, "holds"),
+        (&[other, timed_out], 3, "no write was acknowledged"),
         (&[whole, put], 70, "has printed only answers"),
         (&[&format!("{whole}\n{read}")], 70, "flush stdout"),
         (&[r#"{"type":"done"}"#], 70, "expected \"invoke\""),
         (&[put, "a remark", done, get, found], 0, "holds"),
         (&[put, whole, get, found], 0, "holds"),
-        (&[put, get, missing, get, found], 0, "holds"),
+        (&[put, get, missing, get, found], 3, "no write was acknowledged"),
         (&[put, done, get, missing], 1, "NOT LINEARIZABLE"),
         (&[put], 3, "no operation returned"),
         (&[done], 70, "an answer without a call"),

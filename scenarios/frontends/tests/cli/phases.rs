@@ -222,6 +222,12 @@ fn progress_is_demanded_only_of_a_connected_majority() {
         let Some(ran) = run(&toml, &script) else { return };
         assert_eq!(ran.code(code).out.contains("db2, db3 have been up"), code == 2);
     }
+    let check = "[check]\nworkload = 'set'\nprogress = '3s'\n";
+    let client = "[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\n";
+    let job = "[[node]]\nname = 'job'\nrun = ['true']\n";
+    run(&format!("{NODE}{job}{client}{check}"), &script).unwrap().code(2).stdout("db have been up");
+    let cut = "[faults]\nsequence = [{ at = '0s', kind = 'partitions', nodes = ['db3'], for = '8s' }]";
+    run(&format!("{NODE}count = 3\n{client}on = 'db3'\n{check}{cut}"), &script).unwrap().code(0);
 }
 
 fn impossible_combinations_name_their_line() {

@@ -9,6 +9,17 @@ pub(crate) const TESTS: &[Test] = &[
     ("tested::a_campaign_that_tested_nothing_is_undecided", a_campaign_that_tested_nothing_is_undecided),
     ("tested::a_server_must_stay_up", a_server_must_stay_up),
     (
+        "tested::only_a_fault_that_took_effect_explains_an_exit",
+        only_a_fault_that_took_effect_explains_an_exit,
+    ),
+    ("tested::a_second_server_is_checked_like_the_first", a_second_server_is_checked_like_the_first),
+    ("tested::jobs_and_supervised_exits_are_no_false_alarms", jobs_and_supervised_exits_are_no_false_alarms),
+    (
+        "tested::servers_recover_even_if_the_clients_finish_first",
+        servers_recover_even_if_the_clients_finish_first,
+    ),
+    ("tested::a_long_storm_reaches_short_clients", a_long_storm_reaches_short_clients),
+    (
         "tested::a_slow_run_keeps_its_trace_and_names_the_option",
         a_slow_run_keeps_its_trace_and_names_the_option,
     ),
@@ -39,14 +50,15 @@ fn a_result_counts_faults_and_operations() {
 }
 
 fn a_campaign_that_tested_nothing_is_undecided() {
-    let sometimes = "[ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] && exit";
+    let skip_below = |byte: u8| format!("[ $(od -An -N1 -tu1 /dev/urandom) -lt {byte} ] && exit");
     for (script, code, expected) in [
         (format!("{WRITE}; {READ}"), 3, "the clients ended before the storm began"),
         (format!("sleep 4; {WRITE}; {READ}"), 3, "only began to succeed after the storm"),
         (format!("{WRITE}; {READ}; sleep 4"), 3, "no read was answered after the storm began"),
         (format!("{WRITE}; sleep 4"), 3, "nothing was tested: no read was answered"),
         (format!("{WRITE}; sleep 4; {READ}"), 0, "holds"),
-        (format!("{WRITE}; sleep 4; {sometimes}; {READ}"), 0, " tested nothing"),
+        (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(64)), 0, " did not: no read was answered"),
+        (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(200)), 3, " of 8 runs: no read was answered"),
     ] {
         let Some(folder) = story(&format!("{NODE}{CLIENT}{FAULTS}"), &script) else { return };
         call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(code).stdout(expected);
@@ -63,6 +75,68 @@ fn a_server_must_stay_up() {
         .stdout("n never stayed up");
     run(&format!("{node}restart = '1s'"), "[ -e once ] && sleep 99; touch once; exit 1").unwrap().code(0);
     run(&format!("{NODE}{node}"), "echo a job").unwrap().code(0);
+}
+
+const SCRIPT_NODE: &str = "[[node]]\nname = 'n'\nrun = ['sh', 'c.sh']\n";
+
+fn fault(kind: &str) -> String {
+    format!("[faults]\nsequence = [{{ at = '2s', kind = '{kind}', nodes = ['n1'], for = '5s' }}]\n")
+}
+
+fn only_a_fault_that_took_effect_explains_an_exit() {
+    let fails_later = "[ $(date +%S) -ge 2 ] && kill -SEGV $$; sleep 999";
+    let with_data = format!("[ -e data ] || seq 99 >data; {fails_later}");
+    for kind in ["bit-rot", "truncations", "wipes"] {
+        let toml = |count: u32| format!("{SCRIPT_NODE}count = {count}\n{}", fault(kind));
+        let Some(ran) = run(&toml(3), fails_later) else { return };
+        ran.code(1).stdout("n1 ended by itself with signal 11");
+        run(&toml(3), &with_data).unwrap().code(0).stdout("(SIGSEGV) after a fault had destroyed its data");
+        run(&toml(1), &with_data).unwrap().code(3).stdout("n stopped working after faults");
+        let audit = "[[client]]\nname = 'audit'\nphase = 'final'\non = 'n1'\nrun = ['false']";
+        run(&(toml(3) + audit), &with_data).unwrap().code(3).stdout("audit did not run");
+    }
+}
+
+fn a_second_server_is_checked_like_the_first() {
+    let toml = format!("{NODE}started = ['sh', 'c.sh']\n");
+    let once = "[ -e once ] && exec sleep 999; touch once; sleep 3";
+    for (more, script, code, expected) in [
+        ("", format!("{once}; kill -SEGV $$"), 1, "`started` command of db ended with signal 11"),
+        ("", format!("{once}; exit 101"), 1, "`started` command of db ended with exit code 101"),
+        ("restart = '1s'", format!("{once}; exit 101"), 0, "exit code 101 and was restarted"),
+        ("", "[ -e once ] && exit; touch once; sleep 3; exit 1".to_owned(), 0, "holds"),
+    ] {
+        run(&format!("{toml}{more}"), &script).map(|ran| ran.code(code).stdout(expected));
+    }
+}
+
+fn jobs_and_supervised_exits_are_no_false_alarms() {
+    let client = "ready = 'up'\n[[client]]\nname = 'c'\nrun = ['sleep', '3']";
+    for (keys, script, code, expected) in [
+        ("ready = 'up'", "echo up; sleep 3", 2, "give it `job = true`"),
+        ("ready = 'up'\njob = true", "echo up; sleep 30", 0, "holds after 30"),
+        ("job = true", "sleep 999", 2, "n has not finished"),
+        (client, "echo up; sleep 2.9", 0, "holds"),
+        ("restart = '1s'", "sleep 2", 0, "exit code 0 and was restarted"),
+        ("restart = '1s'", "mkdir once && kill -ABRT $$; sleep 999", 0, "(SIGABRT) and was restarted"),
+        ("restart = '5s'", "[ $(date +%S) -ge 30 ] && sleep 999", 0, "(6 times)"),
+    ] {
+        run(&format!("{NODE}{SCRIPT_NODE}{keys}"), script).map(|ran| ran.code(code).stdout(expected));
+    }
+}
+
+fn servers_recover_even_if_the_clients_finish_first() {
+    let toml =
+        format!("{SCRIPT_NODE}count = 1\n[[client]]\nname = 'c'\nrun = ['sleep', '3']\n{}", fault("crashes"));
+    let Some(ran) = run(&toml, "mkdir lock && sleep 999") else { return };
+    ran.code(1).stdout("n1 ended by itself with exit code 1 after 3");
+    run(&toml, "sleep 999").unwrap().code(0).stdout("1 crash; 1 restart");
+}
+
+fn a_long_storm_reaches_short_clients() {
+    let rest = "[[client]]\nname = 'c'\nrun = ['sleep', '4']\n[faults]\nkinds = ['crashes']\nstorm = '1h'";
+    let Some(folder) = story(&format!("{NODE}{rest}"), "") else { return };
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(0).stdout("8 of 8 runs tested something");
 }
 
 fn a_slow_run_keeps_its_trace_and_names_the_option() {

@@ -1,0 +1,149 @@
+//! The sabotage matrix: one correct store, broken in each of several ways, under each front end and
+//! generated workload. No cell may pass, and the unbroken store must.
+//!
+//! By default a sample of the cells runs. `STORMGLASS_SABOTAGE=all` runs all of them, and any other
+//! value those whose names contain it.
+
+mod setups;
+
+use std::env;
+
+use stormglass::weather::Kind;
+
+use self::setups::{Bench, Setup};
+use crate::Test;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("sabotage::no_broken_store_passes", no_broken_store_passes),
+    ("sabotage::the_correct_store_passes_in_every_setup", the_correct_store_passes_in_every_setup),
+    ("sabotage::the_correct_store_passes_under_every_fault", the_correct_store_passes_under_every_fault),
+];
+
+/// What a test must observe to notice a sabotage.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Symptom {
+    /// The server is down.
+    Outage,
+    /// The server fails, but is up again when clients need it.
+    Exit,
+    /// The server fails when it gets SIGTERM.
+    Shutdown,
+    /// Requests get no answer.
+    Silence,
+    /// Reads or writes are refused.
+    Refusal,
+    /// Acknowledged writes are lost or changed.
+    Loss,
+    /// A write affects other keys.
+    MixedKeys,
+    /// One of several nodes answers with old data.
+    Staleness,
+}
+
+/// A way to break the store. `store.c` knows it by its name.
+#[derive(Clone, Copy)]
+struct Sabotage {
+    name: &'static str,
+    symptom: Symptom,
+    /// Whether the test restarts the server when it exits, which could hide the sabotage.
+    is_supervised: bool,
+}
+
+const fn plain(name: &'static str, symptom: Symptom) -> Sabotage {
+    Sabotage { name, symptom, is_supervised: false }
+}
+
+const fn supervised(name: &'static str, symptom: Symptom) -> Sabotage {
+    Sabotage { name, symptom, is_supervised: true }
+}
+
+const SABOTAGES: &[Sabotage] = &[
+    supervised("never-starts", Symptom::Outage),
+    plain("exits-at-once", Symptom::Outage),
+    plain("exits-quietly", Symptom::Outage),
+    plain("exits-after-restart", Symptom::Outage),
+    supervised("crash-loops", Symptom::Outage),
+    plain("hangs-after-restart", Symptom::Outage),
+    supervised("crash-loops-slowly", Symptom::Exit),
+    supervised("segfaults-once", Symptom::Exit),
+    plain("panics-at-shutdown", Symptom::Shutdown),
+    plain("unreachable", Symptom::Silence),
+    plain("never-answers", Symptom::Silence),
+    plain("silent-after-restart", Symptom::Silence),
+    plain("refuses-writes", Symptom::Refusal),
+    plain("refuses-reads", Symptom::Refusal),
+    plain("read-only-after-restart", Symptom::Refusal),
+    plain("forgets-all", Symptom::Loss),
+    plain("forgets-old", Symptom::Loss),
+    plain("forgets-recent", Symptom::Loss),
+    plain("drops-writes", Symptom::Loss),
+    plain("corrupts-values", Symptom::Loss),
+    plain("ignores-keys", Symptom::MixedKeys),
+    plain("stale-replica", Symptom::Staleness),
+];
+
+/// The number of seeds within which a sabotage must show. Some need a fitting order of operations.
+const SEEDS: u64 = 5;
+
+/// Returns whether a cell runs. The sample has every `stride`th one.
+fn is_selected(name: &str, index: usize, stride: usize) -> bool {
+    match env::var("STORMGLASS_SABOTAGE") {
+        Ok(filter) => filter == "all" || name.contains(&filter),
+        Err(_) => index.is_multiple_of(stride),
+    }
+}
+
+fn no_broken_store_passes() {
+    let Some(bench) = Bench::new() else { return };
+    let (mut cells, mut wrong) = (0, Vec::new());
+    for (row, setup) in Setup::all().iter().enumerate() {
+        for (column, sabotage) in SABOTAGES.iter().filter(|it| setup.can_observe(it)).enumerate() {
+            let name = format!("{setup}: {}", sabotage.name);
+            if !is_selected(&name, row + column, if setup.is_generated() { 23 } else { 3 }) {
+                continue;
+            }
+            cells += 1;
+            match (1..=SEEDS).map(|seed| bench.run(setup, Some(sabotage), seed)).find(|it| it.code != Some(0))
+            {
+                // Maelstrom's code for a node that has crashed is 255.
+                Some(ran) if matches!(ran.code, Some(1..=3 | 255)) => {}
+                Some(ran) => wrong.push(format!("{name} has no verdict:\n{}{}", ran.out, ran.err)),
+                None => wrong.push(format!("{name} passes")),
+            }
+        }
+    }
+    println!("{cells} cells of the sabotage matrix ran");
+    assert!(cells > 0 && wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+fn the_correct_store_passes_in_every_setup() {
+    let Some(bench) = Bench::new() else { return };
+    let mut wrong = Vec::new();
+    for (row, setup) in Setup::all().iter().enumerate() {
+        if is_selected(&setup.to_string(), row, if setup.is_generated() { 5 } else { 1 }) {
+            let ran = bench.run(setup, None, 1);
+            wrong.extend((ran.code != Some(0)).then(|| format!("{setup}:\n{}{}", ran.out, ran.err)));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+fn the_correct_store_passes_under_every_fault() {
+    let Some(bench) = Bench::new() else { return };
+    let mut wrong = Vec::new();
+    for (index, kind) in fault_kinds().iter().enumerate() {
+        if is_selected(kind, index, 3) {
+            let ran = bench.fuzz_correct_store(kind);
+            wrong.extend((ran.code != Some(0)).then(|| format!("{kind}:\n{}{}", ran.out, ran.err)));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// Returns the names of all kinds of faults, which serde lists when it meets an unknown one.
+fn fault_kinds() -> Vec<String> {
+    let error = serde_json::from_str::<Kind>("\"?\"").unwrap_err().to_string();
+    let kinds = Vec::from_iter(error.split('`').skip(3).step_by(2).map(str::to_owned));
+    assert!(kinds.len() >= 22, "{error}");
+    kinds
+}

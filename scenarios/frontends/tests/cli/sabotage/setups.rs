@@ -1,0 +1,285 @@
+//! The rows of the sabotage matrix: each way in which a user can test the store.
+
+use std::fmt;
+use std::process::Command;
+
+use stormglass::internal::Profile;
+use stormglass_tools::{GeneratedWorkload, generated_workloads};
+
+use super::{Sabotage, Symptom};
+use crate::image_files::Project;
+use crate::shell::Finished;
+
+/// Where a story file gets its nodes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Nodes {
+    Tables,
+    Compose,
+}
+
+pub(super) enum Clients {
+    /// No client, and no readiness test either.
+    None,
+    /// A client that checks the answers itself.
+    Asserting,
+    /// A client that prints its operations.
+    Printing,
+    Adapters {
+        workload: GeneratedWorkload,
+        level: Option<String>,
+    },
+}
+
+pub(super) enum Setup {
+    Story {
+        nodes: Nodes,
+        clients: Clients,
+    },
+    /// A Compose file with a healthcheck, and without a story.
+    ComposeAlone,
+    Exec,
+    Maelstrom(GeneratedWorkload),
+}
+
+impl Setup {
+    pub(super) fn all() -> Vec<Setup> {
+        [Profile::Cluster, Profile::Command, Profile::Maelstrom].into_iter().flat_map(Setup::of).collect()
+    }
+
+    /// Returns the rows of a front end. A new front end does not compile until it has an arm here.
+    fn of(profile: Profile) -> Vec<Setup> {
+        match profile {
+            // Their rows are in `scenarios/tests/story`, because they are compiled into the test.
+            Profile::Linked | Profile::Executables => Vec::new(),
+            Profile::Cluster => {
+                let stories = [Nodes::Tables, Nodes::Compose].into_iter().flat_map(Setup::stories);
+                stories.chain([Setup::ComposeAlone]).collect()
+            }
+            Profile::Command => vec![Setup::Exec],
+            Profile::Maelstrom => {
+                generated_workloads().into_iter().filter(|it| it.in_maelstrom).map(Setup::Maelstrom).collect()
+            }
+        }
+    }
+
+    fn stories(nodes: Nodes) -> Vec<Setup> {
+        let mut all = vec![Clients::None, Clients::Asserting, Clients::Printing];
+        for workload in generated_workloads().into_iter().filter(|it| it.in_story_files) {
+            let others = workload.levels.iter().skip(1).filter(|_| nodes == Nodes::Tables).map(Some);
+            for level in [workload.levels.first()].into_iter().chain(others) {
+                all.push(Clients::Adapters { workload: workload.clone(), level: level.cloned() });
+            }
+        }
+        all.into_iter().map(|clients| Setup::Story { nodes, clients }).collect()
+    }
+
+    fn workload(&self) -> Option<&GeneratedWorkload> {
+        match self {
+            Setup::Story { clients: Clients::Adapters { workload, .. }, .. } | Setup::Maelstrom(workload) => {
+                Some(workload)
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_generated(&self) -> bool {
+        self.workload().is_some()
+    }
+
+    /// Returns whether a sabotage applies to this setup. Every cell that is left out has its reason here.
+    pub(super) fn can_observe(&self, sabotage: &Sabotage) -> bool {
+        use Symptom::*;
+        let symptom = sabotage.symptom;
+        let fits_workload = self.workload().is_none_or(|workload| match symptom {
+            MixedKeys => workload.has_keys,
+            // Dequeuing changes the state, so any node may answer that it has no element.
+            Staleness => workload.has_state && workload.name != "total-queue",
+            Refusal | Loss => workload.has_state,
+            _ => true,
+        });
+        let fits_setup = match self {
+            // Without clients, nothing asks the store for its data.
+            Setup::Story { clients: Clients::None, .. } => matches!(symptom, Outage | Exit | Shutdown),
+            // The default faults have no graceful restart.
+            Setup::ComposeAlone => matches!(symptom, Outage | Exit | Silence),
+            // This level lets a server show each client its own history.
+            Setup::Story { clients: Clients::Adapters { level: Some(level), .. }, .. }
+                if level == "fork-linearizable" && symptom == Staleness =>
+            {
+                false
+            }
+            // The level only matters for what the answers say, so the first one covers the other symptoms.
+            Setup::Story { clients: Clients::Adapters { workload, level }, .. } => {
+                level.as_ref() == workload.levels.first() || matches!(symptom, Loss | MixedKeys | Staleness)
+            }
+            Setup::Story { .. } => true,
+            // `exec` has one host.
+            Setup::Exec => symptom != Staleness,
+            // Maelstrom's nodes have no sockets, and get no SIGTERM.
+            Setup::Maelstrom(_) => symptom != Shutdown && sabotage.name != "unreachable",
+        };
+        fits_workload && fits_setup
+    }
+}
+
+impl fmt::Display for Setup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Setup::Story { nodes, clients: Clients::None } => write!(f, "{nodes:?} without clients"),
+            Setup::Story { nodes, clients: Clients::Asserting } => write!(f, "{nodes:?} asserting client"),
+            Setup::Story { nodes, clients: Clients::Printing } => write!(f, "{nodes:?} printing client"),
+            Setup::Story { nodes, clients: Clients::Adapters { workload, level } } => {
+                write!(f, "{nodes:?} {} {}", workload.key, workload.name)?;
+                level.iter().try_for_each(|level| write!(f, " at {level}"))
+            }
+            Setup::ComposeAlone => write!(f, "Compose alone"),
+            Setup::Exec => write!(f, "exec"),
+            Setup::Maelstrom(workload) => write!(f, "Maelstrom {}", workload.name),
+        }
+    }
+}
+
+/// An integration test as a shell script, which restarts the server while its client runs.
+const EXEC_SCRIPT: &str = "./store serve & server=$!; /bin/sleep 0.1; ./store assert 127.0.0.1 & client=$!
+/bin/sleep 3; kill $server; wait $server; ./store serve & wait $client";
+
+/// How the store is run.
+struct Store<'a> {
+    workload: &'a str,
+    sabotage: &'a str,
+    is_supervised: bool,
+    replicas: u32,
+}
+
+impl Store<'_> {
+    fn tables(&self, has_ready: bool) -> String {
+        let Store { workload, sabotage, replicas, .. } = self;
+        let restart = if self.is_supervised { "restart = '2s'" } else { "" };
+        let ready = if has_ready { "ready = 'listening'" } else { "" };
+        format!(
+            "[[node]]\nname = 'db'\ncount = {replicas}\n{restart}\n{ready}\n\
+             run = ['./store', 'serve', '{{address of db1}}']\nfirst.run = ['./store', 'serve']\n\
+             env = {{ WORKLOAD = '{workload}', SABOTAGE = '{sabotage}' }}\n"
+        )
+    }
+
+    fn compose(&self, has_healthcheck: bool) -> String {
+        let Store { workload, sabotage, .. } = self;
+        let restart = if self.is_supervised { "always" } else { "no" };
+        let test = if has_healthcheck { "[CMD, /store, ping, 127.0.0.1]" } else { "[NONE]" };
+        let service = |index: u32| {
+            let primary = if index == 1 { "" } else { "10.9.0.11" };
+            format!(
+                "  db{index}: {{ image: 'oci:box', volumes: ['./store:/store:ro'], restart: '{restart}', \
+                 command: /store serve {primary}, healthcheck: {{ test: {test} }}, \
+                 environment: [WORKLOAD={workload}, SABOTAGE={sabotage}], \
+                 networks: {{ default: {{ ipv4_address: 10.9.0.1{index} }} }} }}\n"
+            )
+        };
+        let services = String::from_iter((1..=self.replicas).map(service));
+        format!(
+            "networks: {{ default: {{ ipam: {{ config: [subnet: 10.9.0.0/24] }} }} }}\nservices:\n{services}"
+        )
+    }
+
+    fn adapters(&self) -> String {
+        format!(
+            "[[client]]\nname = 'c'\ncount = {}\nadapter = ['./store', 'adapt', '{{address of db{{index}}}}']\n",
+            self.replicas
+        )
+    }
+
+    fn clients(&self, clients: &Clients) -> String {
+        let own =
+            |mode| format!("[[client]]\nname = 'c'\nrun = ['./store', '{mode}', '{{address of db2}}']\n");
+        match clients {
+            Clients::None => String::new(),
+            Clients::Asserting => own("assert"),
+            Clients::Printing => own("print") + "[check]\nmodel = 'kv'\n",
+            Clients::Adapters { workload: GeneratedWorkload { key, name, .. }, level } => {
+                let level = level.as_ref().map(|level| format!("level = '{level}'")).unwrap_or_default();
+                let initial = match (*key, name.as_str()) {
+                    ("model", "bank") => "initial = '0=20,1=20,2=20,3=20,4=20'",
+                    ("workload", "bank") => "total = 100",
+                    _ => "",
+                };
+                format!("{}[check]\n{key} = '{name}'\n{level}\n{initial}\n", self.adapters())
+            }
+        }
+    }
+}
+
+/// A folder with the compiled store and an image to run it in.
+pub(super) struct Bench(Project);
+
+impl Bench {
+    pub(super) fn new() -> Option<Bench> {
+        let project = Project::new("", EXEC_SCRIPT)?;
+        project.write("store.c", include_str!("store.c"));
+        let mut compiler = Command::new("cc");
+        let compiled =
+            compiler.args(["-static", "-s", "-o", "store", "store.c"]).current_dir(project.path()).status();
+        assert!(compiled.unwrap().success(), "the store needs a C compiler with a static libc");
+        Some(Bench(project))
+    }
+
+    /// Runs one seed of a cell. The store is restarted in it.
+    pub(super) fn run(&self, setup: &Setup, sabotage: Option<&Sabotage>, seed: u64) -> Finished {
+        let has = |symptom| sabotage.is_some_and(|it| it.symptom == symptom);
+        let store = Store {
+            workload: setup.workload().map_or("kv", |it| &it.name),
+            sabotage: sabotage.map_or("none", |it| it.name),
+            is_supervised: sabotage.is_some_and(|it| it.is_supervised),
+            replicas: 2,
+        };
+        let environment = format!("--env WORKLOAD={} --env SABOTAGE={}", store.workload, store.sabotage);
+        let command = match setup {
+            Setup::Story { nodes, clients } => {
+                let nodes = match nodes {
+                    Nodes::Tables => store.tables(!matches!(clients, Clients::None)),
+                    Nodes::Compose => "compose = 'compose.yaml'\n".to_owned(),
+                };
+                let kind = if has(Symptom::Shutdown) { "restarts" } else { "power-losses" };
+                let faults = format!(
+                    "[faults]\nsequence = [{{ at = '4s', kind = '{kind}', nodes = ['db1'], for = '1s' }}]"
+                );
+                self.0.write("compose.yaml", store.compose(false));
+                self.0
+                    .write("s.toml", format!("deadline = '10s'\n{nodes}{}{faults}", store.clients(clients)));
+                format!("run s.toml --seed {seed}")
+            }
+            Setup::ComposeAlone => {
+                self.0.write("compose.yaml", Store { replicas: 1, ..store }.compose(true));
+                format!("run compose.yaml --seed {seed}")
+            }
+            Setup::Exec => format!("exec --seed {seed} {environment} -- /bin/sh -e c.sh"),
+            // Without `--strict`, Maelstrom's own rules apply, which allow unanswered final reads.
+            Setup::Maelstrom(workload) => format!(
+                "maelstrom test -w {} --bin ./store --store results --seed {seed} {environment} --strict \
+                 --node-count {} --concurrency 2n --rate 10 --time-limit 12 --nemesis crash --nemesis-interval 3",
+                workload.name,
+                if has(Symptom::Staleness) || sabotage.is_none() { 2 } else { 1 },
+            ),
+        };
+        self.0.call(&command)
+    }
+
+    /// Runs a campaign with random faults of one kind.
+    pub(super) fn fuzz_correct_store(&self, kind: &str) -> Finished {
+        let store = Store { workload: "kv", sabotage: "none", is_supervised: true, replicas: 3 };
+        let faults = match kind {
+            // The store has one copy of its data, so these strike the forwarding nodes.
+            "bit-rot" | "truncations" | "wipes" | "upgrades" => {
+                format!("kinds = ['{kind}']\nnodes = ['db2', 'db3']")
+            }
+            // It only reads its disk when it starts.
+            "read-errors" => format!("kinds = ['{kind}', 'crashes']\nnodes = ['db1']"),
+            "sync-errors" | "write-errors" => format!("kinds = ['{kind}']\nnodes = ['db1']"),
+            _ => format!("kinds = ['{kind}']"),
+        };
+        let hooks = "upgrade = ['./store', 'serve', '{address of db1}']\ncommands.ping = ['./store', 'ping', '127.0.0.1']";
+        let (nodes, clients) = (store.tables(true), store.adapters());
+        self.0.write("s.toml", format!("{nodes}{hooks}\n{clients}[check]\nmodel = 'kv'\n[faults]\nafter = '1s'\nstorm = '4s'\n{faults}"));
+        self.0.call("fuzz s.toml --from 1 --seeds 4 --jobs 1")
+    }
+}
