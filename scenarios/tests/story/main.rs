@@ -3,6 +3,7 @@
 #![cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 
 mod commands;
+mod editions;
 mod failing;
 mod failures;
 mod passing;
@@ -22,8 +23,12 @@ struct Ran {
 fn run(folder: &Path, words: &[&str]) -> Ran {
     let variables: Vec<_> = words.iter().map_while(|word| word.split_once('=')).collect();
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(&words[variables.len()..]).env_remove("STORMGLASS_SEED").envs(variables);
-    let output = command.env("RUST_BACKTRACE", "0").current_dir(folder).output().unwrap();
+    command
+        .args(&words[variables.len()..])
+        .env_remove("STORMGLASS_SEED")
+        .env("RUST_BACKTRACE", "0")
+        .envs(variables);
+    let output = command.current_dir(folder).output().unwrap();
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     let text = format!("{stdout}{}", String::from_utf8_lossy(&output.stderr));
     Ran { code: output.status.code(), stdout, text }

@@ -14,6 +14,8 @@ use crate::model::exit::Exit;
 pub struct Ending {
     /// The virtual time.
     pub at: Duration,
+    /// The virtual time of the start that ended.
+    pub started_at: Duration,
     /// The number of the start that ended, from 1.
     pub start: u64,
     /// The exit status. An error from the main function is code 1.
@@ -24,6 +26,8 @@ pub struct Ending {
     pub was_terminated: bool,
     /// Whether a disk operation of this start had met an injected fault or a full disk.
     pub had_disk_fault: bool,
+    /// Whether the disk of the node had ever been wiped or damaged.
+    pub was_damaged: bool,
 }
 
 /// What a node has exchanged with other nodes.
@@ -49,7 +53,11 @@ pub struct FailedAttempt {
 pub(crate) struct Observed {
     pub(crate) is_linked: bool,
     pub(crate) endings: Vec<Ending>,
-    /// These three describe the current start.
+    pub(crate) was_damaged: bool,
+    /// Whether an earlier start has opened a TCP listener.
+    pub(crate) had_listened: bool,
+    /// These four describe the current start.
+    pub(crate) started_at: u64,
     pub(crate) has_listened: bool,
     pub(crate) was_terminated: bool,
     pub(crate) had_disk_fault: bool,
@@ -117,11 +125,13 @@ pub(crate) fn record_ending(node: NodeId, exit: Exit) {
         let state = &mut world.nodes[node.index()];
         state.observed.endings.push(Ending {
             at: Duration::from_nanos(world.now),
+            started_at: Duration::from_nanos(state.observed.started_at),
             start: state.starts,
             exit,
             error: state.error.as_ref().map(|(_, message)| message.clone()),
             was_terminated: state.observed.was_terminated,
             had_disk_fault: state.observed.had_disk_fault,
+            was_damaged: state.observed.was_damaged,
         });
     });
 }

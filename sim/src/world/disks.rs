@@ -92,6 +92,7 @@ impl World {
             Damage::Truncation => ("truncated file", "is truncated at byte"),
         };
         self.activity(|activity| activity.add_fault(kind));
+        with_world(|world| world.nodes[node.index()].observed.was_damaged = true);
         self.note_on(node, &format!("fault: {} {what} {offset}", path.display()));
         Some(path)
     }

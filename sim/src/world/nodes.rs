@@ -195,6 +195,7 @@ impl World {
     pub fn wipe(self, node: NodeId) {
         with_world(|world| {
             world.activity.add_fault("wiped disk");
+            world.nodes[node.index()].observed.was_damaged = true;
             world.record_node(node, "wipe", 0);
         });
         self.disk(node, Disk::wipe);

@@ -22,6 +22,11 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.has_listened)
     }
 
+    /// Returns whether any start of a node has opened a TCP listener.
+    pub fn has_ever_listened(self, node: NodeId) -> bool {
+        self.has_listened(node) || with_world(|world| world.nodes[node.index()].observed.had_listened)
+    }
+
     /// Returns whether the latest start of a node has met an injected disk fault or a full disk.
     pub fn had_disk_fault(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.had_disk_fault)

@@ -74,6 +74,10 @@ kinds! {
     Untested = "untested",
     /// The code under test asked for something that is not simulated.
     Refused = "refused",
+    /// A story created a linked process in a run that had no operating system process of its own.
+    NeedsFork = "needs a fork",
+    /// A native node blocked or called tokio in a run whose tasks share one thread.
+    NeedsThreads = "needs threads",
     /// Stormglass itself failed.
     Harness = "harness",
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use stormglass_sim::guard::{self, ForkError};
 
-use crate::outcome::{Outcome, Verdict, Violation};
+use crate::outcome::{Outcome, Verdict, Violation, ViolationKind};
 use crate::run::way::{self, Attempt, Way};
 
 /// How long code may run without blocking or yielding.
@@ -107,7 +107,7 @@ struct Panic {
 
 impl Panic {
     fn of(outcome: &Outcome) -> Option<Panic> {
-        let violation = outcome.fall.as_ref().filter(|violation| violation.oracle == "panic")?;
+        let violation = outcome.fall.as_ref().filter(|violation| violation.kind() == ViolationKind::Panic)?;
         Some(Panic { place: violation.place.clone(), events: outcome.events })
     }
 }

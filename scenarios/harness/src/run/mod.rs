@@ -1,5 +1,6 @@
 //! Runs one story with one seed, and determines the [`Outcome`].
 
+mod backtrace;
 pub(crate) mod branch;
 
 pub(crate) mod catalog;
@@ -109,6 +110,9 @@ pub struct Unit {
     /// The endless loops that earlier attempts at this run have found.
     #[serde(skip)]
     pub loops: Vec<process::EndlessLoop>,
+    /// Whether no second run will explain a failure, so that this one must capture stacks.
+    #[serde(skip)]
+    pub captures_stacks: bool,
     /// A number by which the sender recognizes the unit. It is not sent.
     #[serde(skip)]
     pub tag: usize,
@@ -200,16 +204,23 @@ pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (Outcome, Ru
     })
 }
 
-fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -> Sim) -> Completed {
-    guard::refuse_files();
-    let own = Course::of(story, unit);
-    let start = Course::shared(story, unit);
-    let record = Rc::new(RefCell::new(Record::new(own, start.is_some())));
-    let shift = SHIFT.to_string();
-    record.borrow_mut().shifts_faults =
-        unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
+/// Runs a seed of `check` on the calling thread.
+pub(crate) fn for_check(story: &Story, seed: Seed, way: &Way) -> Attempt {
+    let unit =
+        Unit { captures_stacks: true, max_events: Some(u64::MAX), ..Unit::new(story.name(), seed.0, None) };
+    perform(story, &unit, way, |config| Sim::with(seed, config)).attempt
+}
+
+/// Creates the world for a run.
+fn prepare(
+    story: &Story,
+    unit: &Unit,
+    way: &Way,
+    schedule: Schedule,
+    new_sim: impl FnOnce(Config) -> Sim,
+) -> Sim {
     let config = Config {
-        schedule: start.unwrap_or(own).schedule,
+        schedule,
         overrides: unit.overrides.clone(),
         trace: unit.trace.is_some(),
         max_time: Some(story.time_limit()),
@@ -220,9 +231,13 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
-    let (bug, shared) = (unit.bug.clone(), record.clone());
     let mut sim = new_sim(config);
-    sim.without_backtraces();
+    story.rules.configure(&mut sim);
+    // A backtrace takes longer than most runs, so a campaign leaves it to the traced run of a failure.
+    let has_backtraces = unit.captures_stacks || unit.trace.is_some() && backtrace::is_requested();
+    if !has_backtraces {
+        sim.without_backtraces();
+    }
     if unit.traces_packets {
         sim.trace_packets();
     }
@@ -230,14 +245,32 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
     sim.output(Output::Labelled);
     unit.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
-    let mut ran = way.run(&mut sim, |world| story.run(Stage::new(world, bug, shared)));
+    sim
+}
+
+fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -> Sim) -> Completed {
+    guard::refuse_files();
+    let own = Course::of(story, unit);
+    let start = Course::shared(story, unit);
+    let record = Rc::new(RefCell::new(Record::new(own, start.is_some())));
+    let shift = SHIFT.to_string();
+    record.borrow_mut().shifts_faults =
+        unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
+    let mut sim = prepare(story, unit, way, start.unwrap_or(own).schedule, new_sim);
+    let mut stage = None;
+    let mut ran = way.run(&mut sim, |world| {
+        story.run(stage.insert(Stage::new(world, unit.bug.clone(), record.clone())).clone())
+    });
+    if let Some(stage) = stage {
+        stage.record_programs(sim.caught_panics());
+    }
     let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
     let executables = sim.executables();
     let activity = sim.activity();
     let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded =
         executables.exceeded.map(|resource| limits::take_violation(profile, resource, &mut ran.findings));
-    waits::add(&sim, &mut ran, is_stalled, unit.trace.is_some());
+    waits::add(&sim, &mut ran, is_stalled, unit.captures_stacks || unit.trace.is_some());
     drop(sim);
     if let Some(exceeded) = exceeded {
         record.borrow_mut().violation.get_or_insert(exceeded);
@@ -263,6 +296,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     // The world notices the cut-off only at its next event, which is later.
     outcome.at_ns = outcome.at_ns.min(unit.until_ns.unwrap_or(u64::MAX));
     outcome.weather = weather;
+    backtrace::append(&mut outcome, &ran.findings);
     outcome.converged_ns = record.converged.map(nanos);
     for (event, times) in record.seen {
         *outcome.seen.entry(event).or_default() += times;
@@ -303,23 +337,6 @@ fn order_line(found: &Counterexample, at: u64) -> String {
         "order": explained, "operations": operations, "culprit": culprit,
     });
     format!("{line}\n")
-}
-
-/// Determines the outcome of a run from the findings of the world alone.
-pub(crate) fn outcome<T>(
-    story: &str,
-    seed: u64,
-    bug: Option<String>,
-    ran: &stormglass_sim::Outcome<T>,
-) -> Outcome {
-    let record = RunRecord {
-        extent: if ran.value.is_some() { Extent::Complete } else { Extent::CutOff },
-        evidence: Default::default(),
-        activity: Default::default(),
-        objections: ran.findings.iter().map(verdict::violation_of).collect(),
-        inconclusive: None,
-    };
-    outcome_of(story, seed, bug, ran, verdict::conclude(record))
 }
 
 fn outcome_of<T>(

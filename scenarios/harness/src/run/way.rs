@@ -2,7 +2,7 @@
 //!
 //! `#[stormglass::story]` knows the place beforehand. `check` and a plain `Story` do not: their tasks share memory with the
 //! caller and run on the thread of the world, unless they ask for something that is not there. Such an attempt ends as a
-//! refusal with one of the claims below, and the seed runs in a [fork](crate::fork).
+//! refusal of the kind `NeedsFork` or `NeedsThreads`, and the seed runs in a [fork](crate::fork).
 
 use std::future::Future;
 
@@ -11,12 +11,7 @@ use stormglass_sim::guard::{self, Needs};
 use stormglass_sim::{Sim, World, process};
 use tokio::runtime::Handle;
 
-use crate::outcome::{Outcome, Verdict, Violation};
-
-/// The claims of an attempt that needs a fork, and of one that also needs threads. Code recognises both cases by these texts:
-/// adding a field to [`Violation`] instead would break the struct literals of users.
-const NO_PROCESSES: &str = "the world has no processes";
-const ONE_THREAD: &str = "all tasks can share the thread of the world";
+use crate::outcome::{Outcome, Verdict, Violation, ViolationKind};
 
 /// Where tasks execute.
 #[derive(Clone, Debug, Default)]
@@ -66,8 +61,8 @@ impl Attempt {
     /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
     pub(crate) fn new(mut outcome: Outcome, way: &Way) -> Attempt {
         let needs = Needs::take();
-        let is = |oracle| outcome.fall.as_ref().is_some_and(|violation| violation.oracle == oracle);
-        let (is_refused, is_panic) = (is("refused"), is("panic"));
+        let is_refused = outcome.violation_kind() == Some(ViolationKind::Refused);
+        let is_panic = outcome.violation_kind() == Some(ViolationKind::Panic);
         if !guard::COVERED || matches!(way, Way::Threads) {
             return outcome.into();
         }
@@ -91,25 +86,25 @@ impl From<Outcome> for Attempt {
 
 /// Returns the refusal of a run that needs a fork.
 pub(crate) fn request_for_fork() -> Violation {
-    Violation::new("refused", NO_PROCESSES, process::NEEDS_FORK)
+    Violation::new(ViolationKind::NeedsFork.name(), "the world has no processes", process::NEEDS_FORK)
 }
 
 /// Turns a failure into the refusal of a run that needs threads.
 pub(crate) fn ask_for_threads(outcome: Outcome) -> Outcome {
-    let refuse = |violation| Violation { oracle: "refused".into(), claim: ONE_THREAD.into(), ..violation };
+    let refuse = |violation| Violation {
+        oracle: ViolationKind::NeedsThreads.name().into(),
+        claim: "all tasks can share the thread of the world".into(),
+        ..violation
+    };
     Outcome { verdict: Verdict::Broken, fall: outcome.fall.map(refuse), ..outcome }
 }
 
 /// Returns whether a run ended because it needs a fork, with or without threads.
 pub(crate) fn needs_fork(outcome: &Outcome) -> bool {
-    is_refused(outcome, NO_PROCESSES) || needs_threads(outcome)
+    outcome.violation_kind() == Some(ViolationKind::NeedsFork) || needs_threads(outcome)
 }
 
 /// Returns whether a run ended because an ordinary node called tokio or the operating system.
 pub(crate) fn needs_threads(outcome: &Outcome) -> bool {
-    is_refused(outcome, ONE_THREAD)
-}
-
-fn is_refused(outcome: &Outcome, claim: &str) -> bool {
-    outcome.fall.as_ref().is_some_and(|violation| violation.oracle == "refused" && violation.claim == claim)
+    outcome.violation_kind() == Some(ViolationKind::NeedsThreads)
 }

@@ -34,12 +34,14 @@ impl Stage {
     ) -> futures::future::LocalBoxFuture<'a, ()> {
         let (world, shared) = (self.world(), self.record.borrow().storm.clone());
         Box::pin(async move {
+            self.assign_roles(servers, clients);
             world.note("the storm begins");
             world.activity(|activity| activity.phase = Phase::Storm);
             self.record.borrow_mut().weather.extend(plan.lines());
             plan.run(world, &shared, servers, clients).await;
             world.note("the storm ends");
             world.activity(|activity| activity.phase = Phase::Calm);
+            self.mark_calm();
             self.use_fair_schedule();
         })
     }

@@ -7,16 +7,20 @@
     reason = "the threads of processes take turns, so the lock is never contended"
 )]
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use stormglass_checker::{self as checker, Budget, Model, Operation, Verdict as HistoryVerdict, lost_writes};
+use stormglass_checker::{
+    self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict, lost_writes,
+};
+use stormglass_sim::activity::Phase;
 use stormglass_sim::{World, guard, trace};
 
 use crate::outcome::{Verdict, Violation};
 use crate::support::units::span;
+use crate::verdict::Answers;
 
 /// The time of a call that is left out of the check.
 const WITHDRAWN: u64 = u64::MAX;
@@ -166,6 +170,34 @@ impl<M: Model> History<M> {
         self.with(|shared| shared.records.iter().filter(|operation| operation.returned.is_some()).count())
     }
 
+    /// Returns what the answers can show. Phases are not told apart.
+    pub(crate) fn answers(&self) -> Answers {
+        self.with(|Shared { model, records, .. }| {
+            let mut answers = Answers::default();
+            let mut unread = BTreeMap::<Option<&str>, u64>::new();
+            for operation in records.iter() {
+                let input = &operation.input;
+                answers.has_called_write |= !model.read_only(input, None);
+                let Some(output) = operation.output() else { continue };
+                answers.answered += 1;
+                if !model.read_only(input, Some(output)) {
+                    answers.writes += 1;
+                    answers.first_write = Some(Phase::Before);
+                    *unread.entry(model.key(input)).or_default() += 1;
+                }
+                if !is_blind_write(&model.role(input, Some(output))) {
+                    answers.last_read = Some(Phase::Before);
+                    unread.remove(&model.key(input));
+                }
+            }
+            Answers { unread_writes: unread.values().sum(), ..answers }
+        })
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.with(|shared| shared.records.is_empty())
+    }
+
     /// Checks whether the history is linearizable. `look` sees the checker's verdict.
     pub(crate) fn check(&self, look: impl FnOnce(&HistoryVerdict)) -> Option<(Verdict, Violation)> {
         self.with(|shared| shared.records.retain(|operation| operation.call != WITHDRAWN));
@@ -208,6 +240,22 @@ pub fn linearizable<M: Model>(
     history: &[Operation<M::Input, M::Output>],
 ) -> Option<(Verdict, Violation)> {
     violation(checker::check(model, history, Budget::default()))
+}
+
+/// Returns whether the answer to an operation says nothing about the state.
+fn is_blind_write(role: &Role<'_>) -> bool {
+    matches!(
+        role,
+        Role::Write(_)
+            | Role::Append { old: None, .. }
+            | Role::AppendElement(_)
+            | Role::Enqueue(_)
+            | Role::Push(_)
+            | Role::Increment(_)
+            | Role::Add(_)
+            | Role::Remove(_)
+            | Role::Insert { .. }
+    )
 }
 
 /// Converts the checker's verdict on a history.

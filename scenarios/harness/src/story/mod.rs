@@ -1,11 +1,13 @@
 //! A story, a named test scenario, and what its code works with: the stage, clients and histories.
 
 pub(crate) mod clients;
+pub(crate) mod edition;
 mod faults;
 pub(crate) mod history;
 pub(crate) mod kv_history;
 pub mod lies;
 pub(crate) mod processes;
+mod programs;
 pub(crate) mod servers;
 pub(crate) mod stage;
 pub(crate) mod starts;
@@ -19,6 +21,7 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::{Config, Schedule, guard};
 
 use crate::outcome::Profile;
+use crate::story::edition::Rules;
 use crate::story::stage::Stage;
 use crate::story::starts::SharedStarts;
 
@@ -47,7 +50,10 @@ pub struct Story {
     /// The seeds that share a start; `None` if the world cannot be branched.
     pub(crate) starts: Option<SharedStarts>,
     profile: Profile,
-    run: Run,
+    pub(crate) rules: Rules,
+    /// The name of the type of its function.
+    pub(crate) function_path: &'static str,
+    pub(crate) run: Run,
 }
 
 /// When the tasks of a story run in a fork, on threads of their own, where they may block and call tokio.
@@ -71,11 +77,11 @@ impl Story {
         F: Fn(Stage) -> T + Send + Sync + 'static,
         T: Future<Output = ()> + 'static,
     {
-        Story::boxed(name, claim, Arc::new(move |stage| Box::pin(run(stage))))
+        Story::boxed(name, claim, std::any::type_name::<F>(), Arc::new(move |stage| Box::pin(run(stage))))
     }
 
     /// The non-generic body of [`new`](Story::new), so that it is compiled once.
-    fn boxed(name: &'static str, claim: &'static str, run: Run) -> Story {
+    fn boxed(name: &'static str, claim: &'static str, function_path: &'static str, run: Run) -> Story {
         let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '/';
         assert!(
             !name.is_empty() && name.chars().all(is_valid),
@@ -97,6 +103,8 @@ impl Story {
             timeout: None,
             starts: None,
             profile: Profile::Linked,
+            rules: Rules::default(),
+            function_path,
             run,
         }
     }
@@ -246,7 +254,19 @@ impl Story {
         if !self.has_stalls {
             stage.use_fair_schedule();
         }
-        (self.run)(stage)
+        stage.roles(|roles| {
+            roles.rules = self.rules.clone();
+            roles.has_front_end = self.profile() != Profile::Linked;
+        });
+        let function = (self.run)(stage.clone());
+        if !self.rules.covers_native_nodes() {
+            return function;
+        }
+        let limit = self.limit;
+        Box::pin(async move {
+            function.await;
+            stage.finish(limit).await;
+        })
     }
 }
 

@@ -13,6 +13,7 @@ use stormglass_sim::{NodeId, Schedule, Seed, World};
 
 use crate::outcome::{EventCounts, Verdict, Violation};
 use crate::story::history::History;
+use crate::story::programs::Roles;
 use crate::support::streams::RandomStream;
 use crate::support::units::span;
 use crate::verdict::Evidence;
@@ -25,7 +26,7 @@ pub(crate) type FinalCheck = Box<dyn FnOnce() -> Option<(Verdict, Violation)>>;
 type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;
 
 /// Virtual time between two evaluations of a condition that a story waits for.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The number of lies that the outcome of a run lists.
 const MAX_LISTED_LIES: usize = 20;
@@ -52,6 +53,7 @@ pub(crate) struct Record {
     pub(crate) weather: Vec<String>,
     pub(crate) storm: Rc<RefCell<Shared>>,
     pub(crate) evidence: Evidence,
+    pub(super) roles: Roles,
     /// The first lies, and the number of all.
     pub(crate) lies: (Vec<String>, usize),
     pub(crate) final_checks: Vec<FinalCheck>,
@@ -68,10 +70,17 @@ impl Record {
     pub(crate) fn new(course: Course, shares_start: bool) -> Record {
         Record { course, shares_start, ..Record::default() }
     }
+
+    fn unfinished_clients(&self) -> impl Iterator<Item = &Client> {
+        self.clients
+            .iter()
+            .filter(|client| !client.task.is_finished() && !self.roles.indefinite.contains(&client.node))
+    }
 }
 
 struct Client {
     name: String,
+    node: NodeId,
     task: JoinHandle<()>,
 }
 
@@ -116,9 +125,14 @@ impl Stage {
     #[track_caller]
     fn boxed_client(&self, name: &str, work: LocalBoxFuture<'static, ()>) -> NodeId {
         let node = self.world.node(name, pending::<()>);
-        let task = self.world.spawn_on(node, work);
-        self.record.borrow_mut().clients.push(Client { name: name.into(), task });
+        let task = self.world.spawn_on(node, self.noting_finish(node, work));
+        self.record.borrow_mut().clients.push(Client { name: name.into(), node, task });
         node
+    }
+
+    /// Returns whether [`client`](Stage::client) has created a node.
+    pub(super) fn has_client_task(&self, node: NodeId) -> bool {
+        self.record.borrow().clients.iter().any(|client| client.node == node)
     }
 
     /// Returns the first of the names `c0`, `c1` and so on that no client has.
@@ -202,7 +216,10 @@ impl Stage {
         let history = History::new(model);
         let (checked, waited) = (history.clone(), history.clone());
         let stage = self.clone();
-        self.check_at_end(move || checked.check(|verdict| stage.keep_counterexample(verdict)));
+        self.check_at_end(move || {
+            stage.record_history(&checked);
+            checked.check(|verdict| stage.keep_counterexample(verdict))
+        });
         self.describe_wait(move |client| waited.describe_wait(client));
         history
     }
@@ -233,6 +250,7 @@ impl Stage {
 
     /// Checks a safety claim: unless it holds, the run ends with the witness.
     pub fn claim(&self, holds: bool, claim: &str, witness: impl FnOnce() -> String) {
+        self.evidence(|evidence| evidence.rust.has_claim = true);
         if !holds {
             self.fail(claim, witness());
         }
@@ -273,9 +291,13 @@ impl Stage {
     }
 
     /// Waits until every client has finished its work; after `within` the run is a liveness violation that
-    /// names the clients and the operation that each waits for.
+    /// names the clients and the operation that each waits for. From [edition](crate::Story::edition) 2
+    /// on, this includes the clients that are processes.
     pub async fn clients_finish(&self, within: Duration) {
-        let finished = || self.record.borrow().clients.iter().all(|client| client.task.is_finished());
+        let finished = || {
+            let have_returned = self.record.borrow().unfinished_clients().next().is_none();
+            have_returned && self.unfinished_programs().is_empty()
+        };
         self.converges(within, "every client finishes", finished, || self.unfinished()).await;
     }
 
@@ -320,9 +342,15 @@ impl Stage {
 
     /// Describes the clients that have not finished, with what each waits for.
     fn unfinished(&self) -> String {
-        let record = self.record.borrow();
-        let waiting = record.clients.iter().filter(|client| !client.task.is_finished());
-        self.describe_waits(&Vec::from_iter(waiting.map(|client| client.name.clone())))
+        let programs = self.unfinished_programs();
+        let mut names =
+            Vec::from_iter(self.record.borrow().unfinished_clients().map(|client| client.name.clone()));
+        names.extend(programs.iter().map(|node| self.world.name(*node)));
+        let mut text = self.describe_waits(&names);
+        if !programs.is_empty() {
+            text.push_str("; if a client is not meant to finish, call `stage.runs_indefinitely` for it");
+        }
+        text
     }
 
     /// Describes what each of these clients waits for.

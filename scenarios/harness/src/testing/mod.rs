@@ -3,3 +3,4 @@
 pub(crate) mod check;
 pub(crate) mod seeds;
 pub(crate) mod story_test;
+mod tally;

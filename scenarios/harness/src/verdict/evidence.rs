@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use stormglass_sim::activity::{Activity, Phase};
 
+use super::rust_story::RustStory;
 use super::{Gap, Process, exits};
 use crate::outcome::{Identity, Tested, Violation};
 
@@ -23,6 +24,7 @@ pub(crate) enum Extent {
 #[derive(Debug, Default)]
 pub struct Evidence {
     pub(crate) processes: Vec<Process>,
+    pub(crate) rust: RustStory,
     /// The virtual time up to which the records of the running processes are current.
     pub(crate) observed_at: Duration,
     /// For each check that the story has requested, whether it ran.
@@ -84,6 +86,7 @@ impl Evidence {
         let told =
             self.identified.iter().find(|it| it.violation == *violation).map(|it| it.identities.clone());
         told.or_else(|| self.processes.iter().find_map(|process| exits::identities(process, violation)))
+            .or_else(|| self.rust.identities(violation))
             .unwrap_or_default()
     }
 
@@ -123,7 +126,7 @@ impl Evidence {
 }
 
 impl Answers {
-    fn gap(self, activity: &Activity, has_faults: bool) -> Option<Gap> {
+    pub(super) fn gap(self, activity: &Activity, has_faults: bool) -> Option<Gap> {
         let early = activity.operations(Phase::Before).ok + activity.operations(Phase::Storm).ok;
         Some(match self {
             Answers { answered: 0, .. } => Gap::NoAnswer,

@@ -20,7 +20,7 @@ pub(crate) fn failure_of_last_exit(evidence: &Evidence, process: &Process) -> Op
     Some(violation(process, end))
 }
 
-fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
+pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
     // A shell that wraps the program reports its signal as 128 plus the number.
     let is_crash = CRASH_SIGNALS
         .iter()

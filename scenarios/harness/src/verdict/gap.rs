@@ -18,6 +18,18 @@ pub enum Gap {
     LateOperations,
     /// No operation was answered.
     NoAnswer,
+    /// Operations were called after the storm, and none was answered.
+    NoAnswerInCalm,
+    /// A program has done nothing but fail.
+    FailedToStart { name: String, error: String },
+    /// Clients have tried to reach a server, and none ever did.
+    Unreachable { attempt: String },
+    /// Clients have reached a server, which never sent them anything.
+    NoReply,
+    /// Clients that run indefinitely got replies at first, and none after the storm.
+    NoReplyAfterRecovery,
+    /// A server of a Rust story has listened on a port, and no server does at the end.
+    NotServing { name: String },
     /// No answer depended on the state.
     NoRead,
     /// Every write failed, was refused or timed out.
@@ -76,6 +88,10 @@ impl Gap {
             | Gap::CommandFailed { .. }
             | Gap::LateOperations => Weight::Unchallenged,
             Gap::NoAnswer
+            | Gap::NoAnswerInCalm
+            | Gap::FailedToStart { .. }
+            | Gap::Unreachable { .. }
+            | Gap::NoReply
             | Gap::NoRead
             | Gap::NoWrite
             | Gap::NoWriteReadBack
@@ -85,6 +101,8 @@ impl Gap {
             | Gap::LostToDamage { .. }
             | Gap::StoryUnfinished => Weight::Untested,
             Gap::NeverStayedUp { .. }
+            | Gap::NoReplyAfterRecovery
+            | Gap::NotServing { .. }
             | Gap::NotRunning { .. }
             | Gap::SeemsToHaveQuit { .. }
             | Gap::StoppedListening { .. }
@@ -125,6 +143,34 @@ impl Gap {
                 "an operation is answered",
                 "no operation returned",
                 "check that the clients reach the servers and report each call and its answer",
+            ),
+            Gap::NoAnswerInCalm => text(
+                "an operation is answered after the storm",
+                "no operation returned after the storm",
+                "let a client retry until the system has recovered",
+            ),
+            Gap::FailedToStart { name, error } => text(
+                "a program starts",
+                &format!("{name} failed before it had received anything"),
+                &format!("it ended with {error}"),
+            ),
+            Gap::Unreachable { attempt } => {
+                text("a client reaches a server", "no client ever reached a server", attempt)
+            }
+            Gap::NoReply => text(
+                "a client gets a reply",
+                "no client ever got a reply",
+                "if the clients only send, check the effect with `stage.claim`",
+            ),
+            Gap::NoReplyAfterRecovery => text(
+                "a client gets a reply after the storm",
+                "no client got a reply after the storm",
+                "either the servers have not recovered, or the clients wait without a timeout",
+            ),
+            Gap::NotServing { name } => text(
+                "a server listens again",
+                &format!("{name} no longer listens on any port"),
+                "it hangs or keeps failing; `replay --logs` shows its output",
             ),
             Gap::NoRead => text(
                 "a read is answered",

@@ -11,6 +11,7 @@ mod findings;
 mod gap;
 mod process;
 mod recovery;
+mod rust_story;
 
 pub(crate) use evidence::Extent;
 pub use evidence::{Answers, Evidence};
@@ -18,9 +19,11 @@ pub(crate) use exits::failure_of_last_exit;
 pub(crate) use findings::violation_of;
 pub use gap::Gap;
 use gap::Weight;
+pub(crate) use process::Start;
 pub use process::{End, Expectation, Process, Subject, Touch};
 pub use recovery::COMPANION_STAYS;
 pub(crate) use recovery::{has_failed_node, is_recovering};
+pub(crate) use rust_story::{NodeRecord, Panic, State};
 
 use stormglass_sim::activity::Activity;
 
@@ -75,6 +78,7 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     } else if extent == Extent::Complete {
         recovery::check(&evidence, &mut objections, &mut gaps);
     }
+    evidence.rust.check(extent, &activity, &mut objections, &mut gaps, &mut tested);
     match extent {
         Extent::Complete => gaps.extend(evidence.gaps(&activity)),
         Extent::Aborted => gaps.push(Gap::StoryUnfinished),

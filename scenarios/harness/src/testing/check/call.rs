@@ -7,6 +7,8 @@ use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
+use crate::story::Story;
+
 /// The name of the thread on which `main` runs.
 const MAIN: &str = "main";
 
@@ -29,12 +31,14 @@ pub(super) struct Call {
     pub(super) place: String,
     /// The [fingerprint](super::inputs) of its inputs; `None` if they cannot be compared.
     pub(super) inputs: Option<u64>,
+    settings: String,
 }
 
 impl Call {
-    /// Begins a call with a closure whose type has the name `path`.
+    /// Begins a call that runs a story.
     #[track_caller]
-    pub(super) fn begin<F: ?Sized>(closure: &F, path: &str) -> Call {
+    pub(super) fn begin(story: &Story) -> Call {
+        let path = story.function_path;
         let thread = std::thread::current().name().map(str::to_owned);
         let earlier = RESULTS.with_borrow(Vec::clone);
         if earlier.is_empty() {
@@ -44,7 +48,8 @@ impl Call {
             thread,
             earlier,
             place: format!("{} {path}", Location::caller()),
-            inputs: super::inputs::fingerprint(closure, path),
+            inputs: super::inputs::fingerprint(&*story.run, path),
+            settings: format!("{:?} {:?} {:?}", story.rules, story.time_limit(), story.start_of_clocks()),
         }
     }
 

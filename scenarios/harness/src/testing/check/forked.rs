@@ -4,28 +4,35 @@ use std::io::{Read, Seek};
 
 use stormglass_sim::{Seed, guard};
 
-use super::{Run, failure_message};
-use crate::outcome::{Outcome, Verdict};
+use super::{Progress, Run, failure_message};
+use crate::outcome::Outcome;
 use crate::run::fork::{self, Forks};
 use crate::run::way::{self, Attempt, Way};
-use crate::testing::seeds::Seeds;
+use crate::testing::tally::fails_test;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
-pub(super) fn check(seeds: Seeds, mut on_threads: bool, run: Run<'_>) -> Result<(), String> {
-    for seed in seeds.iter() {
+pub(super) fn check(mut progress: Progress, mut on_threads: bool, run: Run<'_>) -> Result<(), String> {
+    for seed in progress.seeds.iter() {
         let outcome = in_forks(seed, run, |forks| forks.as_needed(&mut on_threads));
-        if outcome.verdict != Verdict::Holds {
+        if fails_test(&outcome) {
             return Err(repeat(&outcome, on_threads, run));
         }
+        progress.tally.count(&outcome);
     }
-    Ok(())
+    progress.finish()
 }
 
 /// Continues after a seed has not held outside of a fork. If that was a failure and does not repeat, all seeds run again, so that
 /// a failure that does repeat is reported instead.
-pub(super) fn check_after(first: &Outcome, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
+pub(super) fn check_after(first: &Outcome, progress: &Progress, run: Run<'_>) -> Result<(), String> {
     let seed = Seed(first.seed);
-    let rest = |attempt| check(seeds.starting_with(seed), way::needs_threads(attempt), run);
+    let rest = |attempt| {
+        check(
+            Progress { seeds: progress.seeds.starting_with(seed), ..progress.clone() },
+            way::needs_threads(attempt),
+            run,
+        )
+    };
     if way::needs_fork(first) {
         return rest(first);
     }
@@ -39,8 +46,8 @@ pub(super) fn check_after(first: &Outcome, seeds: Seeds, run: Run<'_>) -> Result
     match way::needs_fork(&second) {
         true if place(first).is_some() && place(first) == place(&second) => return rest(&second),
         false if failure_message(&second) == message => return Err(message),
-        false if second.verdict != Verdict::Holds => return Err(repeat(&second, false, run)),
-        _ => check(seeds, false, run)?,
+        false if fails_test(&second) => return Err(repeat(&second, false, run)),
+        _ => check(progress.clone(), false, run)?,
     }
     Err(format!(
         "{message}\n  This does not repeat: in a program of its own the seed holds. Something outlives a run, such as a \
@@ -51,9 +58,9 @@ pub(super) fn check_after(first: &Outcome, seeds: Seeds, run: Run<'_>) -> Result
 
 /// Continues in forks of this process after a seed has asked for one. Their output passes through
 /// a file, since what the test runner captures in a fork is lost with it.
-pub(super) fn check_here(first: &Outcome, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
-    let Ok(mut file) = tempfile::tempfile() else { return check_after(first, seeds, run) };
-    let result = check_after(first, seeds, &|seed, way| {
+pub(super) fn check_here(first: &Outcome, progress: &Progress, run: Run<'_>) -> Result<(), String> {
+    let Ok(mut file) = tempfile::tempfile() else { return check_after(first, progress, run) };
+    let result = check_after(first, progress, &|seed, way| {
         if !matches!(way, Way::Probe { .. }) {
             fork::redirect_output(&file);
         }

@@ -6,20 +6,22 @@ mod inputs;
 mod rerun;
 
 use std::future::Future;
-use std::sync::Arc;
 use std::time::Duration;
 
-use stormglass_sim::trace::Output;
-use stormglass_sim::{Config, Seed, Sim, World, guard};
+use serde::{Deserialize, Serialize};
+use stormglass_sim::{Seed, World, guard};
 
 use self::call::Call;
+use crate::campaign::StoryTally;
 use crate::outcome::{Outcome, Verdict, Violation};
 use crate::report::{headline, witness};
 use crate::run;
 use crate::run::fork;
 use crate::run::way::{self, Attempt, Way};
+use crate::story::Story;
 use crate::support::terminal::printable;
 use crate::testing::seeds::{Seeds, VARIABLE};
+use crate::testing::tally;
 
 /// Virtual time after which a test that has not ended has failed.
 const LIMIT: Duration = Duration::from_secs(3600);
@@ -50,7 +52,9 @@ const LIMIT: Duration = Duration::from_secs(3600);
 ///
 /// Nodes cannot change this machine, and the test only as [`guard`](guard#this-machine) says.
 ///
-/// A failing seed is repeated in a fresh process before it is reported. The message says if the second run
+/// This has the rules of edition 1; [`Story::check`] can have those of edition 2.
+///
+/// A failing seed is repeated in that process before it is reported. The message says if the second run
 /// differs. A call starts the test program at most once.
 ///
 /// # Panics
@@ -63,25 +67,61 @@ where
     F: Fn(World) -> T + Send + Sync + 'static,
     T: Future<Output = ()> + 'static,
 {
-    let call = Call::begin(&test, std::any::type_name::<F>());
-    let test = Arc::new(test);
-    let run = move |seed: Seed, way: Way| {
-        let test = test.clone();
-        let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
-            run_once(seed, &way, |world| test(world))
+    let mut story = Story::new("check", "the test passes", move |stage| test(stage.world())).limit(LIMIT);
+    story.function_path = std::any::type_name::<F>();
+    story.check(seeds);
+}
+
+impl Story {
+    /// Runs the story in a plain test, as [`check`](crate::check()) runs its closure. This gives such
+    /// a test an [edition](Story::edition), clients, storms and histories.
+    ///
+    /// # Panics
+    /// At the first seed that fails, and if most seeds have tested nothing.
+    #[track_caller]
+    pub fn check(&self, seeds: Seeds) {
+        let call = Call::begin(self);
+        let mut story = self.clone();
+        story.rules.is_test = true;
+        let run = |seed, way| run_once(&story, seed, way);
+        let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
+            check_all(
+                &call,
+                Progress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) },
+                &run,
+            )
         });
-        ran.unwrap_or_else(|step| {
-            let has_exited = step == guard::EXIT;
-            let violation = Violation::new("hang", "every step ends", step);
-            let outcome = Outcome::lost("", seed.0, None, Verdict::Liveness, violation);
-            if has_exited { way::ask_for_threads(outcome) } else { outcome }.into()
-        })
-    };
-    let result = rerun::follow_request(&call, &run)
-        .unwrap_or_else(|| check_all(&call, seeds.or_from_environment(), &run));
-    call.end(&result);
-    if let Err(message) = result {
-        panic!("{message}");
+        call.end(&result);
+        if let Err(message) = result {
+            panic!("{message}");
+        }
+    }
+}
+
+fn run_once(story: &Story, seed: Seed, way: Way) -> Attempt {
+    let story = story.clone();
+    let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
+        run::for_check(&story, seed, &way)
+    });
+    ran.unwrap_or_else(|step| {
+        let has_exited = step == guard::EXIT;
+        let violation = Violation::new("hang", "every step ends", step);
+        let outcome = Outcome::lost("", seed.0, None, Verdict::Liveness, violation);
+        if has_exited { way::ask_for_threads(outcome) } else { outcome }.into()
+    })
+}
+
+/// The seeds of a call, and the sum of the runs that have not failed so far.
+#[derive(Clone, Serialize, Deserialize)]
+struct Progress {
+    seeds: Seeds,
+    tally: StoryTally,
+}
+
+impl Progress {
+    /// Returns the result of a call in which no seed has failed.
+    fn finish(self) -> Result<(), String> {
+        tally::why_undecided(self.tally).map_or(Ok(()), |why| Err(format!("UNDECIDED: {why}")))
     }
 }
 
@@ -89,30 +129,18 @@ where
 type Run<'a> = &'a (dyn Fn(Seed, Way) -> Attempt + Sync);
 
 /// Runs the seeds until one fails. Returns the message of the failure.
-fn check_all(call: &Call, seeds: Seeds, run: Run<'_>) -> Result<(), String> {
-    for seed in seeds.iter() {
+fn check_all(call: &Call, mut progress: Progress, run: Run<'_>) -> Result<(), String> {
+    let start = progress.clone();
+    for seed in progress.seeds.iter() {
         let attempt = run(seed, Way::Tasks);
-        if attempt.outcome.verdict != Verdict::Holds {
-            return rerun::continue_after(call, seeds, attempt, run);
+        if tally::fails_test(&attempt.outcome) {
+            return rerun::continue_after(call, &progress, attempt, run);
         }
+        progress.tally.count(&attempt.outcome);
     }
+    progress.finish()?;
     // The replayed failure may have come from a fresh process.
-    if std::env::var_os(VARIABLE).is_some() { rerun::confirm_pass(call, seeds) } else { Ok(()) }
-}
-
-fn run_once<T: Future<Output = ()> + 'static>(
-    seed: Seed,
-    way: &Way,
-    test: impl FnOnce(World) -> T,
-) -> Attempt {
-    guard::refuse_files();
-    let config =
-        Config { max_time: Some(LIMIT), max_events: way.max_events(), buggify: true, ..Config::default() };
-    let mut sim = Sim::with(seed, config);
-    sim.output(Output::Labelled);
-    let mut ran = way.run(&mut sim, test);
-    crate::run::waits::add(&sim, &mut ran, false, true);
-    Attempt::new(run::outcome("", seed.0, None, &ran), way)
+    if std::env::var_os(VARIABLE).is_some() { rerun::confirm_pass(call, start) } else { Ok(()) }
 }
 
 fn failure_message(outcome: &Outcome) -> String {

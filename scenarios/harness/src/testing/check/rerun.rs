@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::guard;
 
 use super::call::Call;
-use super::{Run, failure_message, forked};
+use super::{Progress, Run, failure_message, forked};
 use crate::outcome::Outcome;
 use crate::run::way::{self, Attempt};
-use crate::testing::seeds::Seeds;
+use crate::testing::tally;
 
 /// The variable that marks a program which another one has started. It has the number of the call to run.
 pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
@@ -32,8 +32,8 @@ pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
 #[derive(Serialize, Deserialize)]
 struct Request {
     call: Call,
-    /// The seeds to run, since [`Seeds::fresh`] would draw others in the child.
-    seeds: Seeds,
+    /// The seeds to run, since `Seeds::fresh` would draw others in the child.
+    progress: Progress,
     /// The outcome of the first seed that has not held in the parent.
     first: Option<Outcome>,
 }
@@ -74,7 +74,9 @@ impl Rerun {
     /// Prints the child's output, and returns its result.
     fn accept(self) -> Result<(), String> {
         print!("{}", self.output);
-        eprint!("{}", self.errors);
+        for line in self.errors.lines() {
+            if line.starts_with(tally::PREFIX) { tally::show_line(line) } else { eprintln!("{line}") }
+        }
         self.result
     }
 }
@@ -120,10 +122,16 @@ fn run_again(request: &Request) -> Result<Option<Rerun>, String> {
 }
 
 /// Continues a call in forks after a seed has not held here: in those of another program if that can find the call.
-pub(super) fn continue_after(call: &Call, seeds: Seeds, first: Attempt, run: Run<'_>) -> Result<(), String> {
+pub(super) fn continue_after(
+    call: &Call,
+    progress: &Progress,
+    first: Attempt,
+    run: Run<'_>,
+) -> Result<(), String> {
     let failure = Err(failure_message(&first.outcome));
-    let again =
-        |first: &Outcome| run_again(&Request { call: call.clone(), seeds, first: Some(first.clone()) });
+    let again = |first: &Outcome| {
+        run_again(&Request { call: call.clone(), progress: progress.clone(), first: Some(first.clone()) })
+    };
     if call.test().is_some() {
         match again(&first.outcome) {
             Ok(Some(repeated)) if repeated.result == failure => return failure,
@@ -138,12 +146,12 @@ pub(super) fn continue_after(call: &Call, seeds: Seeds, first: Attempt, run: Run
         return failure;
     }
     let repeated = if call.test().is_none() { again(&first)? } else { None };
-    repeated.map_or_else(|| forked::check_here(&first, seeds, run), Rerun::accept)
+    repeated.map_or_else(|| forked::check_here(&first, progress, run), Rerun::accept)
 }
 
 /// Repeats a passing seed in a fresh process, since the failure to replay may occur only there.
-pub(super) fn confirm_pass(call: &Call, seeds: Seeds) -> Result<(), String> {
-    match call.test().map(|_| run_again(&Request { call: call.clone(), seeds, first: None })) {
+pub(super) fn confirm_pass(call: &Call, progress: Progress) -> Result<(), String> {
+    match call.test().map(|_| run_again(&Request { call: call.clone(), progress, first: None })) {
         Some(Ok(Some(repeated))) if repeated.result.is_err() => repeated.accept(),
         Some(Err(error)) => Err(format!(
             "The seed holds here, but the failure may need a program of its own, and the seed could not run there: {error}"
@@ -163,8 +171,8 @@ fn answer(request: &Request, run: Run<'_>) -> ! {
     print!("{BEGIN}");
     eprint!("{BEGIN}");
     let result = match &request.first {
-        Some(first) => forked::check_after(first, request.seeds, run),
-        None => forked::check(request.seeds, false, run),
+        Some(first) => forked::check_after(first, &request.progress, run),
+        None => forked::check(request.progress.clone(), false, run),
     };
     let message = result.err().unwrap_or_default();
     print!("{END}");

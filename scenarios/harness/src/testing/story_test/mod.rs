@@ -18,9 +18,6 @@ use crate::story::stage::Stage;
 use crate::support::error::{CommandError, CommandResult};
 use crate::support::test_program::TestProgram;
 
-/// The virtual time that clients have to finish after the function of the test has returned.
-const CLIENTS_FINISH: std::time::Duration = std::time::Duration::from_secs(60);
-
 /// A test.
 #[derive(Debug)]
 pub struct StoryTest {
@@ -74,10 +71,7 @@ impl StoryTest {
     fn to_story(&self, settings: &Settings) -> Story {
         let (function, test) = (self.story, self.program.test());
         let claim = test.rsplit("::").next().unwrap_or(test).replace('_', " ");
-        let story = Story::new(story_name(self.program.path).leak(), claim.leak(), move |stage| async move {
-            function(stage.clone()).await;
-            stage.clients_finish(CLIENTS_FINISH).await;
-        });
+        let story = Story::new(story_name(self.program.path).leak(), claim.leak(), function);
         settings.apply(story)
     }
 }

@@ -8,11 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use super::failure::Failure;
 use super::{Settings, registry, story_name};
 use crate::campaign::{Answer, Attachments, Finding, Pool, SEARCH_TIME, StoryTally, Unit, cores, verify};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::Outcome;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_note, printable};
 use crate::testing::seeds::{Seeds, VARIABLE};
+use crate::testing::tally::{fails_test, show_warnings, why_undecided};
 
 /// Whether a test of this program has named the kept files that no test runs.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
@@ -50,6 +51,8 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     let units = whole.chain(seeds.or_from_environment().iter().map(|seed| of_seed(seed.0)));
     let mut tally = StoryTally::new(story);
     if let Some(failure) = first_failure(&mut pool, units, &mut |outcome| _ = tally.count(outcome))? {
+        // A caught panic may be the cause of the failure.
+        show_warnings(&tally);
         return Ok(End::Fails(failure));
     }
     // With other code both are other runs, which may miss a bug that is still there.
@@ -66,8 +69,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
             })));
         }
     }
-    tally.add_warnings(false);
-    Ok(if tally.warnings.is_empty() { End::Holds } else { End::Undecided(tally.warnings.join("; ")) })
+    Ok(why_undecided(tally).map_or(End::Holds, End::Undecided))
 }
 
 /// Returns the first of the units that fails, however many workers run them. Its tag is its index.
@@ -82,8 +84,7 @@ fn first_failure(
     pool.drive(&mut next, &mut |unit, outcome| {
         count(&outcome);
         let mut first = first.borrow_mut();
-        if outcome.verdict > Verdict::Excused && first.as_ref().is_none_or(|first| unit.tag < first.unit.tag)
-        {
+        if fails_test(&outcome) && first.as_ref().is_none_or(|first| unit.tag < first.unit.tag) {
             *first = Some(Box::new(Failure { unit: unit.clone(), outcome, kept: None }));
         }
     })?;

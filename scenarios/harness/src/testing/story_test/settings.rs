@@ -6,6 +6,7 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{Limits, Schedules};
+use crate::story::edition::{Edition, Rules};
 use crate::story::{Story, Threads};
 use crate::support::units::{date, duration};
 
@@ -21,6 +22,7 @@ pub struct Settings {
     limit: Option<Duration>,
     epoch: Option<Duration>,
     native: bool,
+    rules: Rules,
     catches: Vec<&'static str>,
     tolerates: Vec<&'static str>,
     sometimes: Vec<&'static str>,
@@ -40,6 +42,7 @@ impl Default for Settings {
             limit: None,
             epoch: None,
             native: false,
+            rules: Rules { is_test: true, ..Rules::default() },
             catches: Vec::new(),
             tolerates: Vec::new(),
             sometimes: Vec::new(),
@@ -49,6 +52,17 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// See [`Story::edition`].
+    pub fn edition(self, edition: u32) -> Settings {
+        self.set("edition", Edition::numbered(edition), |settings, edition| settings.rules.edition = edition)
+    }
+
+    /// See [`Story::supervised_panics`].
+    pub fn supervised_panics(mut self, texts: impl IntoIterator<Item = &'static str>) -> Settings {
+        self.rules.supervised_panics.extend(texts);
+        self
+    }
+
     /// The number of seeds.
     pub fn seeds(self, seeds: u64) -> Settings {
         let seeds = if seeds == 0 { Err("a test needs at least one".to_owned()) } else { Ok(seeds) };
@@ -132,6 +146,7 @@ impl Settings {
             .tolerates(self.tolerates.clone())
             .min_seeds(self.seeds.max(2));
         let mut story = self.sometimes.iter().copied().fold(story, Story::sometimes);
+        story.rules = self.rules.clone();
         if let Some(limit) = self.limit {
             story = story.limit(limit);
         }

@@ -1,0 +1,30 @@
+//! The backtrace of a panic in a failure, as `RUST_BACKTRACE` asks for it.
+
+use stormglass_sim::{Finding, FindingKind};
+
+use crate::outcome::{Outcome, ViolationKind};
+
+/// The most lines of a backtrace that are shown.
+const MAX_LINES: usize = 120;
+
+pub(super) fn is_requested() -> bool {
+    std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0")
+}
+
+/// Appends the backtrace to the witness of a run that has failed with a panic.
+pub(super) fn append(outcome: &mut Outcome, findings: &[Finding]) {
+    let Some(violation) = outcome.fall.as_mut().filter(|it| it.kind() == ViolationKind::Panic) else {
+        return;
+    };
+    let panic = findings.iter().find(|finding| finding.kind == FindingKind::Panic);
+    let backtrace = panic.and_then(|panic| panic.backtrace.as_deref()).unwrap_or_default();
+    if backtrace.is_empty() || !is_requested() {
+        return;
+    }
+    // std marks the frames of the panic machinery, and those that start a thread.
+    let frames = backtrace.split_once("__rust_end_short_backtrace").map_or(backtrace, |(_, rest)| rest);
+    let lines = frames.lines().skip(1).skip_while(|line| line.trim_start().starts_with("at "));
+    let lines = lines.take_while(|line| !line.contains("__rust_begin_short_backtrace"));
+    violation.witness.push_str("\n| thread backtrace:");
+    violation.witness.extend(lines.take(MAX_LINES).flat_map(|line| ["\n| ", line]));
+}

@@ -1,0 +1,78 @@
+//! The settings of a Rust story that say how strictly its programs are checked.
+
+use stormglass_sim::Sim;
+
+use super::Story;
+
+/// A set of rules. A rule that could fail a correct, existing test needs a new edition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Edition {
+    /// Caught panics, errors and unfinished client processes are warnings.
+    #[default]
+    First,
+    /// They are failures.
+    Second,
+}
+
+impl Edition {
+    pub(crate) fn numbered(number: u32) -> Result<Edition, String> {
+        match number {
+            1 => Ok(Edition::First),
+            2 => Ok(Edition::Second),
+            _ => Err(format!("there is no edition {number}; the editions are 1 and 2")),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rules {
+    pub(crate) edition: Edition,
+    /// Whether the story is a `#[story]` or runs under `check`.
+    pub(crate) is_test: bool,
+    pub(crate) supervised_panics: Vec<&'static str>,
+}
+
+impl Rules {
+    pub(crate) fn is_strict(&self) -> bool {
+        self.edition == Edition::Second
+    }
+
+    /// Returns whether native nodes are awaited and recorded. A plain `Story` of edition 1 looks
+    /// after them itself, and its runs are so short that the record would slow them down.
+    pub(crate) fn covers_native_nodes(&self) -> bool {
+        self.is_test || self.is_strict()
+    }
+
+    pub(crate) fn configure(&self, sim: &mut Sim) {
+        sim.watch_panics(self.is_strict(), self.supervised_panics.clone());
+        if self.is_strict() {
+            sim.main_runtime(tokio::runtime::Builder::new_multi_thread);
+        }
+    }
+}
+
+impl Story {
+    /// Sets the edition of the rules. The default is 1, and new stories should use 2.
+    ///
+    /// In edition 2 a run fails if any task or thread panics, a main function returns an error or
+    /// exits with a code other than 0, or a client does not finish. An async main function gets the
+    /// runtime of `#[tokio::main]`. The manual has the details in `docs/reference/editions.md`.
+    ///
+    /// # Panics
+    /// If there is no such edition.
+    #[track_caller]
+    pub fn edition(mut self, edition: u32) -> Story {
+        match Edition::numbered(edition) {
+            Ok(edition) => self.rules.edition = edition,
+            Err(why) => panic!("{why}"),
+        }
+        self
+    }
+
+    /// Allows the panics whose message or source location contains one of these texts, as long as
+    /// the program or its runtime catches them. The empty text allows all such panics.
+    pub fn supervised_panics(mut self, texts: impl IntoIterator<Item = &'static str>) -> Story {
+        self.rules.supervised_panics.extend(texts);
+        self
+    }
+}

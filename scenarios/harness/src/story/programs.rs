@@ -1,0 +1,276 @@
+//! The programs of a Rust story: what it expects of each node, the wait for them after its function
+//! has returned, and their record for the verdict.
+
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use stormglass_checker::Model;
+use stormglass_sim::activity::{CaughtPanic, Ending, Phase};
+use stormglass_sim::{NodeId, time};
+
+use super::edition::Rules;
+use super::history::History;
+use super::stage::{POLL_INTERVAL, Stage};
+use crate::verdict::{Answers, End, Expectation, NodeRecord, Panic, Process, Start, State, Subject, Touch};
+
+/// The virtual time that clients have to finish, and servers to recover, after the story's function.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// How long programs keep running after the recovery, so that clients check the answers they got.
+const GRACE: Duration = Duration::from_secs(1);
+
+const SIGTERM: i32 = 15;
+
+/// What a story has said about its nodes.
+#[derive(Default)]
+pub(crate) struct Roles {
+    pub(crate) rules: Rules,
+    /// Whether a front end has made the story, and records the evidence itself.
+    pub(super) has_front_end: bool,
+    servers: Vec<NodeId>,
+    clients: Vec<NodeId>,
+    pub(super) indefinite: Vec<NodeId>,
+    supervised: Vec<NodeId>,
+    /// The nodes of [`Stage::client`] whose work has returned.
+    finished: Vec<NodeId>,
+    /// In edition 2, the number of answers that clients had received when the latest storm ended.
+    answers_at_calm: Option<u64>,
+}
+
+impl Stage {
+    /// Declares that a client or a background process is not meant to finish, so the story does not
+    /// wait for it. In edition 2, a story that has only such clients continues after its storm until
+    /// one of them gets an answer.
+    pub fn runs_indefinitely(&self, node: NodeId) {
+        self.roles(|roles| roles.indefinite.push(node));
+    }
+
+    /// Declares that a node may exit or return an error, because the story restarts it or checks its
+    /// exit. The result still counts these exits.
+    pub fn allow_exits(&self, node: NodeId) {
+        self.roles(|roles| roles.supervised.push(node));
+    }
+
+    pub(super) fn roles<R>(&self, act: impl FnOnce(&mut Roles) -> R) -> R {
+        act(&mut self.record.borrow_mut().roles)
+    }
+
+    pub(super) fn assign_roles(&self, servers: &[NodeId], clients: &[NodeId]) {
+        self.roles(|roles| {
+            roles.servers.extend(servers);
+            roles.clients.extend(clients);
+        });
+    }
+
+    /// Makes the work of a client record its return, which tells it from a crash of the node.
+    pub(super) fn noting_finish(
+        &self,
+        node: NodeId,
+        work: LocalBoxFuture<'static, ()>,
+    ) -> LocalBoxFuture<'static, ()> {
+        let stage = self.clone();
+        Box::pin(async move {
+            work.await;
+            stage.roles(|roles| roles.finished.push(node));
+        })
+    }
+
+    pub(super) fn mark_calm(&self) {
+        let answers = self.is_strict().then(|| self.answers());
+        self.roles(|roles| roles.answers_at_calm = answers);
+    }
+
+    pub(super) fn is_strict(&self) -> bool {
+        self.roles(|roles| roles.rules.is_strict())
+    }
+
+    fn is_native(&self, node: NodeId) -> bool {
+        !self.world().is_linked(node) && !self.world().is_executable(node)
+    }
+
+    fn has_listened(&self, node: NodeId) -> bool {
+        self.world().has_ever_listened(node) || self.world().is_listening(node)
+    }
+
+    /// Returns whether a node is a client. Without a role from the story, a process is one if it
+    /// contacts other nodes and has never listened.
+    fn is_client(&self, node: NodeId) -> bool {
+        let world = self.world();
+        if self.has_client_task(node) || self.roles(|roles| roles.clients.contains(&node)) {
+            return true;
+        }
+        let is_server = self.roles(|roles| roles.servers.contains(&node));
+        let has_contacted = || world.traffic_of(node).accepted > 0 || world.failed_attempt(node).is_some();
+        !is_server && !self.is_native(node) && !self.has_listened(node) && has_contacted()
+    }
+
+    fn expectation(&self, node: NodeId) -> Expectation {
+        let is_client = self.is_client(node);
+        self.roles(|roles| match is_client {
+            false if roles.servers.contains(&node) => Expectation::Server,
+            _ if roles.indefinite.contains(&node) => Expectation::Workload,
+            true => Expectation::Job,
+            false => Expectation::Unknown,
+        })
+    }
+
+    fn state(&self, node: NodeId) -> State {
+        let world = self.world();
+        let has_ended = world.endings(node).last().is_some_and(|ending| ending.start == world.starts(node));
+        if has_ended || self.roles(|roles| roles.finished.contains(&node)) {
+            State::Ended
+        } else if !world.is_up(node) || self.has_client_task(node) && world.starts(node) > 1 {
+            // A restart does not bring back the work of a client.
+            State::Stopped
+        } else {
+            State::Running
+        }
+    }
+
+    fn running(&self, expectation: Expectation) -> impl Iterator<Item = NodeId> {
+        let nodes = self.world().all_nodes();
+        nodes
+            .filter(move |node| self.expectation(*node) == expectation && self.state(*node) == State::Running)
+    }
+
+    /// Returns the clients with a main function of their own that the story must still wait for.
+    pub(super) fn unfinished_programs(&self) -> Vec<NodeId> {
+        if !self.is_strict() {
+            return Vec::new();
+        }
+        self.running(Expectation::Job).filter(|node| !self.has_client_task(*node)).collect()
+    }
+
+    fn client_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.world().all_nodes().filter(|node| self.is_client(*node))
+    }
+
+    fn answers(&self) -> u64 {
+        self.client_nodes().map(|node| self.world().traffic_of(node).received).sum()
+    }
+
+    /// Returns whether all clients run indefinitely, and none has had an answer since the storm.
+    fn awaits_answer(&self) -> bool {
+        let is_waiting =
+            |node| self.expectation(node) == Expectation::Workload && self.state(node) == State::Running;
+        self.roles(|roles| roles.answers_at_calm).is_some_and(|before| before == self.answers())
+            && self.client_nodes().next().is_some()
+            && self.client_nodes().all(is_waiting)
+    }
+
+    /// Gives the programs time to finish and to recover. `limit` is the deadline of the whole run.
+    pub(super) async fn finish(&self, limit: Duration) {
+        if !self.is_strict() {
+            return self.clients_finish(DEADLINE).await;
+        }
+        // Such a process may yet turn out to be a server or a client, or reach its assertions.
+        let is_undetermined = |node| !self.is_native(node) && !self.has_listened(node);
+        self.run_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
+        self.clients_finish(DEADLINE).await;
+        let is_starting = |node| self.has_listened(node) && !self.world().is_listening(node);
+        let is_recovering = || self.awaits_answer() || self.running(Expectation::Server).any(is_starting);
+        self.run_while(DEADLINE, limit, &is_recovering).await;
+        let needs_grace = |node| !self.is_native(node) || self.expectation(node) == Expectation::Workload;
+        if self.world().all_nodes().any(needs_grace) {
+            self.run_while(GRACE, limit, &|| true).await;
+        }
+    }
+
+    /// Waits while a condition is true, but at most for `timeout`, and never beyond the run's limit.
+    async fn run_while(&self, timeout: Duration, limit: Duration, condition: &dyn Fn() -> bool) {
+        let deadline = limit.min(self.world().now() + timeout);
+        while self.world().now() + POLL_INTERVAL < deadline && condition() {
+            self.use_fair_schedule();
+            time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Adds the programs to the evidence, after the run and before its world is dropped.
+    pub(crate) fn record_programs(&self, panics: Vec<CaughtPanic>) {
+        if self.roles(|roles| roles.has_front_end) {
+            return;
+        }
+        let world = self.world();
+        let rules = self.roles(|roles| roles.rules.clone());
+        let is_recorded = rules.covers_native_nodes() || world.all_nodes().any(|node| !self.is_native(node));
+        let nodes = world.all_nodes().filter(|_| is_recorded).map(|node| self.node_record(node)).collect();
+        let describe = |panic: CaughtPanic| Panic {
+            node: world.name(panic.node),
+            message: panic.message,
+            place: panic.place,
+        };
+        let panics = panics.into_iter().map(describe).collect();
+        let awaits_answer = self.awaits_answer();
+        self.evidence(|evidence| {
+            let story = &mut evidence.rust;
+            story.is_strict = rules.is_strict();
+            story.nodes = nodes;
+            story.panics = panics;
+            story.awaits_answer = awaits_answer;
+        });
+    }
+
+    /// Adds a history to the evidence, when the run is over.
+    pub(super) fn record_history<M: Model>(&self, history: &History<M>) {
+        if self.roles(|roles| roles.has_front_end) {
+            return;
+        }
+        let answers = if self.roles(|roles| roles.rules.covers_native_nodes()) {
+            history.answers()
+        } else {
+            // Only the number counts here, and a history without calls is left out.
+            if history.is_empty() {
+                return;
+            }
+            Answers {
+                answered: history.answered() as u64,
+                last_read: Some(Phase::Before),
+                ..Answers::default()
+            }
+        };
+        self.evidence(|evidence| evidence.rust.histories.push(answers));
+    }
+
+    fn node_record(&self, node: NodeId) -> NodeRecord {
+        let world = self.world();
+        let name = world.name(node);
+        let subject = if self.is_client(node) { Subject::Client } else { Subject::Node };
+        let mut process = Process::new(&name, &name, subject, self.expectation(node));
+        process.node = Some(node);
+        process.starts = world.endings(node).into_iter().map(|ending| self.start(node, ending)).collect();
+        NodeRecord {
+            process,
+            state: self.state(node),
+            is_native: self.is_native(node),
+            is_in_storm: self.roles(|roles| roles.servers.contains(&node) || roles.clients.contains(&node)),
+            is_damaged: self.is_damaged(node),
+            has_listened: self.has_listened(node),
+            is_listening: world.is_listening(node),
+            traffic: world.traffic_of(node),
+            failed_attempt: world.failed_attempt(node),
+        }
+    }
+
+    fn start(&self, node: NodeId, ending: Ending) -> Start {
+        let touch = match ending.had_disk_fault {
+            _ if ending.was_damaged && self.is_damaged(node) => Some(Touch::Damage),
+            true => Some(Touch::DiskError),
+            false => None,
+        };
+        // The error of a program that has called `exit` begins with the status.
+        let error = ending.error.unwrap_or_default();
+        let error = error.trim_start_matches(&ending.exit.to_string()).trim();
+        let mut end = End::new(ending.exit, error.lines().flat_map(|line| ["\n", line]).collect());
+        end.symptoms.origin.message = error.lines().next_back().map(str::to_owned);
+        end.stop_signal = ending.was_terminated.then_some(SIGTERM);
+        // Giving up is a proper response to a failing disk.
+        end.is_supervised = ending.had_disk_fault || self.roles(|roles| roles.supervised.contains(&node));
+        Start {
+            at: ending.started_at,
+            lasted: ending.at - ending.started_at,
+            touch,
+            end: Some(end),
+            ..Start::default()
+        }
+    }
+}

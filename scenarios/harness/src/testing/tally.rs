@@ -1,0 +1,55 @@
+//! The result of a test from its runs, by the rules of a campaign, and its warnings, which
+//! `cargo test` shows even if the test passes.
+
+use std::cell::RefCell;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::io::Write;
+
+use crate::campaign::StoryTally;
+use crate::outcome::{Outcome, Verdict};
+use crate::support::terminal::printable;
+
+/// The most warnings of one test. Messages that contain values may differ in every run.
+const MAX_WARNINGS: usize = 5;
+
+/// Begins each warning.
+pub(super) const PREFIX: &str = "stormglass: warning: ";
+
+thread_local! {
+    /// The warnings that the test of this thread has shown. It may call `check` in a loop.
+    static SHOWN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
+}
+
+/// Returns whether one run is enough to fail a test. Those that tested nothing are only counted.
+pub(super) fn fails_test(outcome: &Outcome) -> bool {
+    match outcome.verdict {
+        Verdict::Undecided => outcome.tested().untested_runs() == 0,
+        verdict => verdict.is_failure(),
+    }
+}
+
+/// Ends a test in which no run has failed. Returns why it is undecided, if it is.
+pub(super) fn why_undecided(mut tally: StoryTally) -> Option<String> {
+    show_warnings(&tally);
+    tally.add_warnings(false);
+    (!tally.warnings.is_empty()).then(|| tally.warnings.join("; "))
+}
+
+/// Shows the most frequent remarks of the runs.
+pub(super) fn show_warnings(tally: &StoryTally) {
+    let mut notes = Vec::from_iter(&tally.tested.notes);
+    notes.sort_by_key(|(_, runs)| Reverse(**runs));
+    let thread = std::thread::current();
+    let test = thread.name().unwrap_or("a test");
+    for (note, runs) in notes {
+        show_line(&format!("{PREFIX}{test}, in {runs} of {} runs: {}", tally.runs, printable(note)));
+    }
+}
+
+pub(super) fn show_line(line: &str) {
+    if SHOWN.with_borrow_mut(|shown| shown.len() < MAX_WARNINGS && shown.insert(line.to_owned())) {
+        // The test runner captures `eprintln!`. A closed stream must not fail the test.
+        _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
+    }
+}

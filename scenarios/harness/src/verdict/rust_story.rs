@@ -1,0 +1,301 @@
+//! The evidence of a story that is written in Rust, and what follows from it in each edition.
+//!
+//! Edition 1 must keep passing every correct test, so it only objects to runs that tested nothing.
+//! What else edition 2 objects to is a warning there.
+
+use std::time::Duration;
+
+use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
+
+use super::{Answers, End, Expectation, Extent, Gap, Objection, Process, Subject, Touch, exits};
+use crate::outcome::{Identity, Tested, Verdict, Violation, ViolationKind};
+
+/// A program that fails within this time has failed to start.
+const STARTUP: Duration = Duration::from_secs(1);
+
+/// The most characters of a program's message in a warning or a gap.
+const MAX_MESSAGE: usize = 200;
+
+/// What a Rust story has recorded. It is empty for the other front ends.
+#[derive(Debug, Default)]
+pub(crate) struct RustStory {
+    /// Whether the story has edition 2.
+    pub(crate) is_strict: bool,
+    pub(crate) nodes: Vec<NodeRecord>,
+    /// The panics that the programs caught and the story has not declared.
+    pub(crate) panics: Vec<Panic>,
+    pub(crate) histories: Vec<Answers>,
+    /// Whether the story has evaluated a claim of its own.
+    pub(crate) has_claim: bool,
+    /// Whether all clients run indefinitely, and none has had an answer since the storm.
+    pub(crate) awaits_answer: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Panic {
+    pub(crate) node: String,
+    pub(crate) message: String,
+    pub(crate) place: Option<String>,
+}
+
+/// The state of a node's program at the end of the run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum State {
+    Running,
+    /// It has returned or exited.
+    Ended,
+    /// Its node has crashed or lost power.
+    Stopped,
+}
+
+#[derive(Debug)]
+pub(crate) struct NodeRecord {
+    /// Its starts are those that returned or exited.
+    pub(crate) process: Process,
+    pub(crate) state: State,
+    pub(crate) is_native: bool,
+    /// Whether a storm has named it as a server or a client.
+    pub(crate) is_in_storm: bool,
+    pub(crate) is_damaged: bool,
+    pub(crate) has_listened: bool,
+    pub(crate) is_listening: bool,
+    pub(crate) traffic: Traffic,
+    pub(crate) failed_attempt: Option<FailedAttempt>,
+}
+
+impl NodeRecord {
+    /// Returns its first exit that is a failure, with the time of that exit.
+    fn failure(&self) -> Option<(Duration, &End)> {
+        self.process.starts.iter().find_map(|start| {
+            let end = start.own_end().filter(|end| exits::is_failure(&self.process, start, end))?;
+            Some((start.at + start.lasted, end))
+        })
+    }
+
+    /// Describes its failure if it has never done more than fail.
+    fn failure_to_start(&self) -> Option<Gap> {
+        let (_, end) = self.failure()?;
+        let starts = &self.process.starts;
+        let has_succeeded = self.process.has_succeeded();
+        let is_early =
+            starts.iter().all(|start| start.lasted < STARTUP) || self.process.subject == Subject::Client;
+        (is_early && !has_succeeded && self.traffic.received == 0)
+            .then(|| Gap::FailedToStart { name: self.process.name.clone(), error: describe(end) })
+    }
+
+    /// Describes its unsuccessful exits that are not failures, with the reason.
+    fn excused_exits(&self) -> impl Iterator<Item = String> {
+        self.process.starts.iter().filter_map(|start| {
+            let is_excused =
+                |end: &&End| !end.exit.is_success() && !exits::is_failure(&self.process, start, end);
+            let end = start.own_end().filter(is_excused)?;
+            let reason = match start.touch {
+                Some(Touch::Damage) => "after a fault had destroyed its data",
+                Some(Touch::DiskError) => "after an injected disk error",
+                _ => "as the story allows",
+            };
+            Some(format!("{} ended with {} {reason}", self.process.name, end.exit))
+        })
+    }
+
+    /// Returns whether it has exited with 0 although nothing asked it to.
+    fn has_quit(&self) -> bool {
+        let mut ends =
+            self.process.starts.iter().filter(|it| it.touch.is_none()).filter_map(|it| it.own_end());
+        ends.any(|end| end.exit.is_success() && !end.is_supervised)
+    }
+}
+
+impl RustStory {
+    /// Adds the failures, gaps and warnings of the story's programs and histories.
+    pub(super) fn check(
+        &self,
+        extent: Extent,
+        activity: &Activity,
+        objections: &mut Vec<Objection>,
+        gaps: &mut Vec<Gap>,
+        tested: &mut Tested,
+    ) {
+        for exit in self.nodes.iter().flat_map(NodeRecord::excused_exits) {
+            *tested.exits.entry(exit).or_default() += 1;
+        }
+        let mut warnings = Vec::new();
+        if self.is_strict {
+            // An exit does not end the run, so it came before any other failure, and may be its cause.
+            objections.splice(0..0, self.failed_exit().or_else(|| self.quiet_exit()));
+        } else {
+            warnings.extend(self.tolerated_failures());
+        }
+        if extent == Extent::Complete {
+            gaps.extend(self.untested());
+            warnings.extend(self.nodes.iter().filter_map(unfinished));
+            if self.is_strict {
+                gaps.extend(self.lacking(activity).into_iter().chain(self.not_recovered(activity)));
+            } else if gaps.is_empty() {
+                let warn =
+                    |gap: Gap| format!("{}; with `edition = 2` such a run tests nothing", gap.text().what);
+                warnings.extend(self.lacking(activity).map(warn));
+            }
+        }
+        tested.notes.extend(warnings.into_iter().map(|warning| (warning, 1)));
+    }
+
+    fn clients(&self) -> impl Iterator<Item = &NodeRecord> {
+        self.nodes.iter().filter(|node| node.process.subject == Subject::Client)
+    }
+
+    fn servers(&self) -> impl Iterator<Item = &NodeRecord> {
+        self.nodes.iter().filter(|node| node.process.expectation == Expectation::Server)
+    }
+
+    fn first_failure(&self) -> Option<(&Process, &End)> {
+        let failures = self.nodes.iter().filter_map(|node| Some((node, node.failure()?)));
+        let (node, (_, end)) = failures.min_by_key(|(_, (at, _))| *at)?;
+        Some((&node.process, end))
+    }
+
+    /// Returns the identities of a violation, if it is about an exit.
+    pub(super) fn identities(&self, violation: &Violation) -> Option<Vec<Identity>> {
+        let (process, end) = self.first_failure()?;
+        (self.failed_exit()?.violation == *violation)
+            .then(|| end.symptoms.clone().identities(&process.role, end.exit))
+    }
+
+    fn failed_exit(&self) -> Option<Objection> {
+        let (process, end) = self.first_failure()?;
+        let mut violation = exits::violation(process, end);
+        violation.witness.push_str("\nif the story expects this, call `stage.allow_exits` for the node");
+        Some(Objection { verdict: Verdict::Safety, violation })
+    }
+
+    /// Finds a server that has quit. Without clients, the target of a storm may as well be a job.
+    fn quit_server(&self) -> Option<&str> {
+        self.clients().next()?;
+        self.servers().find(|server| server.has_quit()).map(|server| server.process.name.as_str())
+    }
+
+    fn quiet_exit(&self) -> Option<Objection> {
+        let name = self.quit_server()?;
+        let witness = format!(
+            "{name} ended by itself with exit code 0\nif the story expects this, call `stage.allow_exits` for the node"
+        );
+        let violation =
+            Violation::new(ViolationKind::Claim.name(), format!("the node {name} stays up"), witness);
+        Some(Objection { verdict: Verdict::Liveness, violation })
+    }
+
+    /// Describes what edition 2 would report as failures.
+    fn tolerated_failures(&self) -> impl Iterator<Item = String> {
+        let panics = self.panics.iter().map(|Panic { node, message, place }| {
+            let place = place.as_ref().map(|place| format!(" ({place})")).unwrap_or_default();
+            let message = one_line(message.strip_suffix(&place).unwrap_or(message));
+            format!("a task or thread of {node} panicked: {message}{place}")
+        });
+        let errors = self.nodes.iter().filter_map(|node| {
+            Some(format!("{} ended with {}", node.process.name, describe(node.failure()?.1)))
+        });
+        let quit = self.quit_server().map(|name| format!("the server {name} ended with exit code 0"));
+        panics.chain(errors).chain(quit).map(|text| format!("{text}; with `edition = 2` this is a failure"))
+    }
+
+    /// Returns why the run has tested nothing, in any edition.
+    fn untested(&self) -> Option<Gap> {
+        let has_no_answer = !self.histories.is_empty() && self.histories.iter().all(|it| it.answered == 0);
+        let failed_clients = || {
+            let have_failed = self.clients().all(|it| it.is_in_storm && it.failure_to_start().is_some());
+            self.clients().next().filter(|_| have_failed)?.failure_to_start()
+        };
+        self.servers()
+            .find_map(NodeRecord::failure_to_start)
+            .or_else(failed_clients)
+            .or_else(|| self.unreachable())
+            .or(has_no_answer.then_some(Gap::NoAnswer))
+    }
+
+    /// Finds clients that have tried to reach a server, and never did.
+    fn unreachable(&self) -> Option<Gap> {
+        if self.clients().any(|client| client.traffic.accepted > 0) {
+            return None;
+        }
+        self.clients().find_map(|client| {
+            let attempt = client.failed_attempt.as_ref()?;
+            let server = self.nodes.iter().find(|node| node.process.node == attempt.server);
+            let failure = server.and_then(NodeRecord::failure_to_start);
+            // Outside a storm, the refusal may be what the story tests.
+            let is_still_trying = client.state == State::Running
+                && (failure.is_some() || server.is_some_and(|server| server.is_listening));
+            let is_unintended = client.is_in_storm && self.servers().next().is_some()
+                || !self.has_claim && (self.is_strict || is_still_trying);
+            is_unintended
+                .then(|| failure.unwrap_or_else(|| Gap::Unreachable { attempt: attempt.text.clone() }))
+        })
+    }
+
+    /// Returns the further evidence that edition 2 needs and the run lacks.
+    fn lacking(&self, activity: &Activity) -> Option<Gap> {
+        if let Some(gap) = self.histories.iter().find_map(|answers| answers.gap(activity, false)) {
+            return Some(gap);
+        }
+        if self.has_claim || !self.histories.is_empty() || self.clients().next().is_none() {
+            return None;
+        }
+        if self.clients().all(|client| client.state == State::Stopped) {
+            return Some(Gap::CheckSkipped { check: self.clients().next()?.process.name.clone() });
+        }
+        let has_sent = self.clients().any(|client| client.is_in_storm && client.traffic.accepted > 0);
+        (has_sent && self.clients().all(|client| client.traffic.received == 0)).then_some(Gap::NoReply)
+    }
+
+    /// Finds a system that does not serve again after the storm.
+    fn not_recovered(&self, activity: &Activity) -> Option<Gap> {
+        // A server that the story itself has left down is not expected back.
+        let is_expected = |server: &&NodeRecord| {
+            let was_shut_down = server.state == State::Ended
+                && server.process.last_end().is_some_and(|end| end.is_injected() || end.exit.is_success());
+            server.state != State::Stopped && !was_shut_down
+        };
+        // In some systems only the leader listens, so one server is enough.
+        let is_served = self.servers().any(|server| server.is_listening);
+        let is_down = |server: &&NodeRecord| server.has_listened && !is_served;
+        let was_answered = self.clients().any(|client| client.traffic.received > 0);
+        let is_silent =
+            self.awaits_answer && was_answered && self.servers().all(|server| is_expected(&server));
+        let down = self.servers().filter(is_expected).find(is_down);
+        if down.is_none() && !is_silent {
+            let calm = activity.operations(Phase::Calm);
+            return (calm.ok == 0 && calm.unknown > 0).then_some(Gap::NoAnswerInCalm);
+        }
+        Some(match (self.servers().find(|server| server.is_damaged), down) {
+            (Some(damaged), _) => Gap::LostToDamage { role: damaged.process.name.clone() },
+            (None, Some(server)) => Gap::NotServing { name: server.process.name.clone() },
+            (None, None) => Gap::NoReplyAfterRecovery,
+        })
+    }
+}
+
+/// Describes a process that may not have reached its assertions.
+fn unfinished(node: &NodeRecord) -> Option<String> {
+    let advice = match node.process.expectation {
+        _ if node.state != State::Running || node.is_native => return None,
+        Expectation::Job => "with `edition = 2` the story waits for it",
+        Expectation::Unknown if !node.has_listened => "`World::wait` waits for it",
+        _ => return None,
+    };
+    Some(format!(
+        "{} was still running at the end, so its last assertions may not have run; {advice}, and \
+         `stage.runs_indefinitely` declares that it never finishes",
+        node.process.name
+    ))
+}
+
+fn describe(end: &End) -> String {
+    if end.output.is_empty() {
+        end.exit.to_string()
+    } else {
+        format!("{}: {}", end.exit, one_line(&end.output))
+    }
+}
+
+fn one_line(message: &str) -> String {
+    Vec::from_iter(message.split_whitespace()).join(" ").chars().take(MAX_MESSAGE).collect()
+}

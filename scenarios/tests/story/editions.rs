@@ -1,0 +1,274 @@
+//! What fails a story in each edition, and what is only a warning.
+#![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
+
+use std::future::pending;
+use std::io;
+use std::time::Duration;
+
+use stormglass::checker::models::kv::Kv;
+use stormglass::sim::process::Exit;
+use stormglass::{Seeds, Stage, Story, Weather, check, story};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+
+use super::run;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn greeter(address: &str) -> io::Result<()> {
+    let listener = TcpListener::bind(address).await?;
+    loop {
+        _ = listener.accept().await?.0.write_u8(1).await;
+    }
+}
+
+async fn visitor(address: &str) {
+    loop {
+        _ = timeout(SECOND, async { TcpStream::connect(address).await?.read_u8().await }).await;
+        sleep(SECOND / 2).await;
+    }
+}
+
+/// Runs a server and a client that never finishes through a storm with a restart.
+async fn visit<F: Future<Output = io::Result<()>> + 'static>(
+    stage: Stage,
+    server: fn() -> F,
+    address: &'static str,
+) {
+    let server = stage.world().process("server", server);
+    let client = stage.world().process("visitor", move || visitor(address));
+    stage.runs_indefinitely(client);
+    sleep(SECOND).await;
+    stage.world().crash(server);
+    stage.storm(Weather::lasting(SECOND, SECOND), &[server], &[client]).await;
+}
+
+#[inline(never)]
+fn check_balance() {
+    assert!(std::hint::black_box(false), "the balance is negative");
+}
+
+async fn with_panicking_task() {
+    tokio::spawn(async { check_balance() });
+    sleep(SECOND / 2).await;
+}
+
+async fn without_settings() -> io::Result<()> {
+    std::fs::read("settings").map(drop)
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "the balance is negative")]
+async fn a_panic_in_a_task_fails(stage: Stage) {
+    stage.world().process("server", with_panicking_task);
+}
+
+#[story(edition = 2, seeds = 1, supervised_panics = ["another message"])]
+#[should_panic(expected = "PANIC on client")]
+async fn a_panic_in_a_thread_fails(stage: Stage) {
+    stage.client("client", async { _ = std::thread::spawn(check_balance).join() });
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "the balance is negative")]
+async fn a_panic_that_another_hook_prints_fails(stage: Stage) {
+    stage.world().process("server", || {
+        std::panic::set_hook(Box::new(|info| eprintln!("{info}")));
+        with_panicking_task()
+    });
+}
+
+#[story(edition = 2, seeds = 1, supervised_panics = ["balance"])]
+async fn a_supervised_panic_passes(stage: Stage) {
+    stage.world().process("server", with_panicking_task);
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "No such file")]
+async fn an_error_from_main_fails(stage: Stage) {
+    stage.world().process("job", without_settings);
+}
+
+#[story(edition = 2, seeds = 1, native = true)]
+#[should_panic(expected = "out of tickets")]
+async fn an_error_of_a_native_node_fails(stage: Stage) {
+    stage.world().node("server", || async { Err("out of tickets") });
+    stormglass::sim::time::sleep(SECOND).await;
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "exit code 3")]
+async fn an_exit_code_fails(stage: Stage) {
+    stage.world().process("job", || -> () { std::process::exit(3) });
+}
+
+#[story(edition = 2, seeds = 1)]
+async fn expected_exits_pass_and_can_be_awaited(stage: Stage) {
+    let world = stage.world();
+    let job = world.process("job", without_settings);
+    stage.allow_exits(job);
+    assert_eq!(world.exit_of(job), None);
+    assert_eq!(world.wait(job).await, Exit::Code(1));
+    let server = world.process("server", pending::<()>);
+    world.terminate(server);
+    assert_eq!(world.wait(server).await, Exit::Signal(15));
+    world.restart(server);
+    let exit = world.wait(server);
+    world.crash(server);
+    assert_eq!(exit.await, Exit::Stopped);
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "the balance is negative")]
+async fn a_client_process_is_awaited(stage: Stage) {
+    let auditor = stage.world().process("auditor", || async {
+        sleep(20 * SECOND).await;
+        check_balance();
+    });
+    stage.storm(Weather::lasting(SECOND, SECOND), &[], &[auditor]).await;
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "visitor has not finished")]
+async fn a_client_process_must_finish(stage: Stage) {
+    stage.world().process("server", || greeter("0.0.0.0:80"));
+    stage.world().process("visitor", || visitor("server:80"));
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "auditor did not run to its end")]
+async fn a_crashed_client_has_not_finished(stage: Stage) {
+    stage.world().crash(stage.client("auditor", pending()));
+}
+
+#[story(edition = 2, seeds = 3)]
+async fn a_client_may_run_indefinitely(stage: Stage) {
+    visit(stage, || greeter("0.0.0.0:80"), "server:80").await;
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "no client got a reply after the storm")]
+async fn a_server_must_answer_after_the_storm(stage: Stage) {
+    let server = || async {
+        if std::fs::create_dir("lock").is_err() {
+            let _listener = TcpListener::bind("0.0.0.0:80").await?;
+            pending::<()>().await;
+        }
+        greeter("0.0.0.0:80").await
+    };
+    visit(stage, server, "server:80").await;
+}
+
+#[story(edition = 2, seeds = 1)]
+async fn an_async_main_has_the_multi_thread_runtime(stage: Stage) {
+    stage.world().process("job", || async { tokio::task::block_in_place(|| ()) });
+}
+
+#[story(seeds = 2)]
+#[should_panic(expected = "the port is bound to another address")]
+async fn a_server_on_loopback_is_no_pass(stage: Stage) {
+    visit(stage, || greeter("127.0.0.1:80"), "server:80").await;
+}
+
+#[story(seeds = 1)]
+#[should_panic(expected = "visitor looked for 'sever'")]
+async fn a_wrong_name_is_no_pass(stage: Stage) {
+    visit(stage, || greeter("0.0.0.0:80"), "sever:80").await;
+}
+
+#[story(seeds = 1)]
+#[should_panic(expected = "No such file")]
+async fn a_server_that_never_starts_is_no_pass(stage: Stage) {
+    visit(stage, without_settings, "server:80").await;
+}
+
+#[story(seeds = 1)]
+async fn a_story_may_test_a_refusal(stage: Stage) {
+    stage.world().process("server", || greeter("127.0.0.1:80"));
+    stage.client("stranger", async { _ = TcpStream::connect("server:80").await.unwrap_err() });
+}
+
+/// Records an operation that is answered only in seeds 2 and above.
+async fn answer_from_seed_two(stage: Stage) {
+    let answer = if stage.seed().0 >= 2 { Ok(None::<String>) } else { Err("timeout") };
+    _ = stage.history(Kv::default()).get("x", async { answer }).await;
+}
+
+#[story(seeds = 3, from = 0, native = true)]
+#[should_panic(expected = "no operation returned")]
+async fn most_runs_must_test_something(stage: Stage) {
+    answer_from_seed_two(stage).await;
+}
+
+#[story(seeds = 5, from = 0, native = true)]
+async fn some_runs_may_test_nothing(stage: Stage) {
+    answer_from_seed_two(stage).await;
+}
+
+#[test]
+fn check_counts_untested_runs_as_a_campaign_does() {
+    let passes = |seeds| {
+        let story = || Story::new("answers", "some are answered", answer_from_seed_two);
+        std::panic::catch_unwind(|| story().check(Seeds::range(0..seeds))).is_ok()
+    };
+    assert!(passes(5) && !passes(3));
+}
+
+#[test]
+#[should_panic(expected = "the balance is negative")]
+fn check_has_editions() {
+    let function = |stage: Stage| async move { _ = stage.world().process("server", with_panicking_task) };
+    Story::new("balance", "it is positive", function).edition(2).check(Seeds::one(1));
+}
+
+#[story(edition = 3)]
+#[should_panic(expected = "there is no edition 3")]
+async fn an_unknown_edition_is_named(_: Stage) {}
+
+#[story(seeds = 2)]
+#[ignore = "part of another test"]
+async fn warned_story(stage: Stage) {
+    stage.world().process("server", with_panicking_task);
+    stage.world().process("job", without_settings);
+    let auditor = stage.world().process("auditor", pending::<()>);
+    stage.storm(Weather::lasting(SECOND, SECOND), &[], &[auditor]).await;
+}
+
+#[test]
+#[ignore = "part of another test"]
+fn warned_check() {
+    check(Seeds::one(1), |world| async move {
+        world.wait(world.process("server", with_panicking_task)).await;
+    });
+}
+
+#[test]
+fn the_first_edition_shows_warnings_and_passes() {
+    let folder = tempfile::tempdir().unwrap();
+    let panic = "a task or thread of server panicked: the balance is negative";
+    let all = [panic, "job ended with exit code 1: No such file", "auditor was still running"];
+    run(folder.path(), &["--ignored", "warned_story"]).has(0, &all);
+    run(folder.path(), &["stormglass", "run", "story/editions/warned_story"]).has(0, &all);
+    run(folder.path(), &["--ignored", "warned_check"]).has(0, &[panic]);
+}
+
+#[story(edition = 2, seeds = 1, shrink = "1ms")]
+#[ignore = "part of another test"]
+async fn panicking_story(stage: Stage) {
+    stage.world().process("server", with_panicking_task);
+}
+
+#[test]
+#[ignore = "part of another test"]
+fn panicking_check() {
+    check(Seeds::one(1), |_| async { check_balance() });
+}
+
+#[test]
+fn a_backtrace_shows_the_code_that_panicked() {
+    let folder = tempfile::tempdir().unwrap();
+    for test in ["panicking_story", "panicking_check"] {
+        run(folder.path(), &["RUST_BACKTRACE=1", "--ignored", test]).has(101, &["check_balance"]);
+    }
+}
