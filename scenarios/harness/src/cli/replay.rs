@@ -124,9 +124,16 @@ impl Replay {
             write_page(path, stories, &replay, text.as_deref(), page)?;
         }
         match (verification, file) {
-            (Some(verification), _) => Ok(verification.verdict(&outcome).exit_code()),
+            (Some(verification), Some((_, finding))) => {
+                if outcome.verdict.is_failure() {
+                    difference(&finding, &outcome, source.manifest.is_some())
+                        .into_iter()
+                        .for_each(print_note);
+                }
+                Ok(verification.verdict(&outcome).exit_code())
+            }
             (None, Some((path, finding))) => compare(&path, &finding, &source, &unit, &outcome, limits),
-            (None, None) => Ok(outcome.verdict.exit_code()),
+            (_, None) => Ok(outcome.verdict.exit_code()),
         }
     }
 }

@@ -207,7 +207,9 @@ impl Machine {
     }
 
     pub(super) fn add_space(&self, space: Space) -> Rc<Space> {
-        space.code.borrow_mut().is_tracked = self.stalls.is_some() || self.handle.program.max_stall.is_some();
+        let program = &self.handle.program;
+        space.code.borrow_mut().is_tracked =
+            self.stalls.is_some() || program.max_stall.is_some() || !program.on_fatal_signal.is_empty();
         let (space, mut all) = (Rc::new(space), self.spaces.borrow_mut());
         all.retain(|other| other.strong_count() > 0);
         all.push(Rc::downgrade(&space));
