@@ -15,6 +15,9 @@ use crate::linux::kernel::{Kernel, running_node};
 use crate::model::container::{REPORTS, ReportReader};
 use crate::model::disk::Volume;
 
+/// A major device number of pseudoterminals that no simulated terminal has.
+const TERMINAL_MAJOR: u32 = 143;
+
 impl Kernel {
     /// Gives the running node the file, in a directory of its disk.
     pub(crate) fn provide_reports(&self, reader: &ReportReader) -> Result<()> {
@@ -26,7 +29,9 @@ impl Kernel {
 impl Files {
     pub(super) fn reports_at(&self, path: &str) -> Option<Place> {
         let reader = self.reports.get().filter(|_| path == REPORTS)?;
-        let status = Status::new(Mount::Dev, ino_of_path(path), libc::S_IFREG | 0o666);
+        let mut status = Status::new(Mount::Dev, ino_of_path(path), libc::S_IFREG | 0o666);
+        // Every user counts as its owner: the C++ SDK stays silent unless `fchmod` succeeds.
+        status.attributes.is_owned = false;
         Some(Place {
             path: path.to_owned(),
             entry: Entry::Pseudo(Pseudo::Reports(reader.clone(), 0)),
@@ -38,7 +43,10 @@ impl Files {
         // Each start of a node counts from 0 again.
         let starts = with_world(|world| world.nodes[running_node().index()].starts);
         let entry = Entry::Pseudo(Pseudo::Reports(reader.clone(), starts << 40 | self.next_serial()));
-        PseudoFile::open(Place { entry, ..place.clone() }, flags)
+        // The C++ SDK never flushes. glibc does so after each line if `fstat` describes a terminal.
+        let status =
+            Status { file_type: libc::S_IFCHR, rdev: libc::makedev(TERMINAL_MAJOR, 0), ..place.status };
+        PseudoFile::open(Place { entry, status, ..place.clone() }, flags)
     }
 }
 
