@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::spans::{Span, What};
+use super::spans::{Outage, Span, What};
 use super::trace::Trace;
 use super::words::list;
 
@@ -67,7 +67,11 @@ impl Cuts {
             while let Some(node) = most_affected(&links) {
                 let text = losses(trace, node, &links);
                 links.retain(|(from, to)| *from != node && *to != node);
-                spans.push(Span { last, ..Span::new(What::Fault, node, first, text, "cut off") });
+                spans.push(Span {
+                    last,
+                    outage: Some(Outage::CutOff),
+                    ..Span::new(What::Fault, node, first, text, "cut off")
+                });
             }
         }
         spans

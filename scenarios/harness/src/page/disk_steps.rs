@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::steps::{Look, Run, Step};
+use super::steps::{FileUse, Look, Run, Step};
 use super::trace::{Detail, Kind};
 use crate::report::values::{cut, without_runs};
 
@@ -41,7 +41,10 @@ pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
                 } else {
                     6.0
                 };
-                steps.push(Step::new(Look::Loss, index, event.node, text, score));
+                // In a trace, each line of a power loss begins with the path.
+                let path = loss.split(' ').next().unwrap_or_default().to_owned();
+                let files = vec![FileUse { path, is_created: false }];
+                steps.push(Step { files, ..Step::new(Look::Loss, index, event.node, text, score) });
             }
         }
         // Each process gets this folder, and the sync that keeps it.
@@ -67,6 +70,8 @@ pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
             open.insert(event.node, (steps.len(), 1));
             steps.push(Step::new(Look::Disk, index, event.node, format!("{name}: {text}"), 0.5));
         }
+        let is_created = detail.op == "create_dir" || detail.op == "open" && detail.message == "created";
+        steps[open[&event.node].0].files.push(FileUse { path: detail.path.to_string(), is_created });
     }
     steps
 }

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::retries;
-use super::steps::{Look, Run, Step, rarity};
+use super::spans::Outage;
+use super::steps::{FileUse, Look, Run, Step, rarity};
 use super::trace::Kind;
 
 /// The number of faults of one kind that are shown without another reason.
@@ -117,7 +118,7 @@ fn by_recency(steps: &mut [Step]) {
 
 /// Raises what a node did first after a crash, and what it had done to the files that it lost.
 fn by_restarts(steps: &mut [Step]) {
-    let is_down = |step: &Step| step.look == Look::Fault && step.short == "down";
+    let is_down = |step: &Step| step.outage == Some(Outage::Down);
     let crashes: Vec<usize> =
         (0..steps.len()).rev().filter(|index| is_down(&steps[*index])).take(FAULTS).collect();
     for index in crashes {
@@ -131,8 +132,7 @@ fn by_restarts(steps: &mut [Step]) {
         (0..steps.len()).rev().filter(|index| steps[*index].look == Look::Loss).take(FAULTS).collect();
     for index in losses {
         let (earlier, [loss, ..]) = steps.split_at_mut(index) else { continue };
-        let Some(path) = loss.text.split_once("power loss: ").and_then(|(_, text)| text.split(' ').next())
-        else {
+        let Some(FileUse { path, .. }) = loss.files.first() else {
             continue;
         };
         let is_on_disk = |step: &&mut Step| step.look == Look::Disk && step.node == loss.node;
@@ -140,9 +140,9 @@ fn by_restarts(steps: &mut [Step]) {
             .iter_mut()
             .rev()
             .filter(is_on_disk)
-            .filter(|step| step.text.split([' ', ';']).any(|word| word == path));
-        let creation = format!("create {path}");
-        for step in touched.next().into_iter().chain(touched.find(|step| step.text.contains(&creation))) {
+            .filter(|step| step.files.iter().any(|file| file.path == *path));
+        let creates = |step: &&mut Step| step.files.iter().any(|file| file.is_created && file.path == *path);
+        for step in touched.next().into_iter().chain(touched.find(creates)) {
             step.score += loss.score / 3.0;
         }
     }
@@ -154,15 +154,18 @@ fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
     let mut faults: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let is_involved = |node: usize| run.past.chain.iter().any(|event| run.trace.events[*event].node == node);
     let (mut clocks, mut moments) = (BTreeSet::new(), BTreeSet::new());
-    for Step { first, look, text, said, score, short, node, .. } in steps.iter_mut().rev() {
+    for Step { first, look, text, said, score, short, node, outage, .. } in steps.iter_mut().rev() {
         // Of the errors of a clock, the latest counts.
-        if *look == Look::Fault && short.starts_with("clock") && !clocks.insert((*node, &**short)) {
+        if *look == Look::Fault
+            && run.trace.events[*first].kind == Kind::Clock
+            && !clocks.insert((*node, &**short))
+        {
             *score /= 6.0;
             continue;
         }
         // A partition has a step for each of its nodes.
         let at = run.trace.events[*first].at;
-        if *look == Look::Fault && *short == "cut off" && !moments.insert(at) {
+        if *outage == Some(Outage::CutOff) && !moments.insert(at) {
             *score /= 4.0;
             continue;
         }

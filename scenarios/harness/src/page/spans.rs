@@ -18,6 +18,14 @@ pub(super) enum What {
     Exit,
 }
 
+/// The faults that are ranked or drawn differently from the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outage {
+    /// The node has crashed or lost its power.
+    Down,
+    CutOff,
+}
+
 /// The beginning of a note about a fault that has no event of its own.
 pub(super) const FAULT_NOTE: &str = "fault: ";
 
@@ -34,6 +42,7 @@ pub(super) enum Answer {
 #[derive(Debug)]
 pub(super) struct Span {
     pub(super) what: What,
+    pub(super) outage: Option<Outage>,
     pub(super) node: usize,
     pub(super) first: usize,
     pub(super) last: Option<usize>,
@@ -53,6 +62,7 @@ impl Span {
     pub(super) fn new(what: What, node: usize, first: usize, text: String, short: &str) -> Span {
         Span {
             what,
+            outage: None,
             node,
             first,
             last: None,
@@ -114,8 +124,9 @@ impl Reader<'_, '_> {
     fn begin(&mut self, what: What, index: usize, topic: Topic, text: String, short: &str) {
         let node = self.trace.events[index].node;
         self.end(index, &topic);
+        let outage = (topic == Topic::Life).then_some(Outage::Down);
         self.open.insert((node, topic), self.spans.len());
-        self.spans.push(Span::new(what, node, index, text, short));
+        self.spans.push(Span { outage, ..Span::new(what, node, index, text, short) });
     }
 
     fn end(&mut self, index: usize, topic: &Topic) {

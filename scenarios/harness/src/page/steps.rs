@@ -7,7 +7,7 @@ use super::exchange_steps::exchange_steps;
 use super::messages::Messages;
 use super::past::Past;
 use super::relevance::weigh;
-use super::spans::{Answer, FAULT_NOTE, Span, What};
+use super::spans::{Answer, FAULT_NOTE, Outage, Span, What};
 use super::switch_steps::switch_steps;
 use super::trace::{Kind, Trace};
 use super::words::{cut, list, time};
@@ -55,6 +55,15 @@ pub(super) struct Step {
     pub(super) place: Option<(usize, usize)>,
     /// Whether it is an operation that contradicts others.
     pub(super) is_wrong: bool,
+    pub(super) outage: Option<Outage>,
+    /// The files that it uses or loses.
+    pub(super) files: Vec<FileUse>,
+}
+
+#[derive(Debug)]
+pub(super) struct FileUse {
+    pub(super) path: String,
+    pub(super) is_created: bool,
 }
 
 impl Step {
@@ -73,6 +82,8 @@ impl Step {
             alike: 0,
             place: None,
             is_wrong: false,
+            outage: None,
+            files: Vec::new(),
         }
     }
 }
@@ -157,6 +168,7 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
         step.last = span.last.unwrap_or(trace.events.len() - 1);
         step.short.clone_from(&span.short);
         step.lane = span.lane;
+        step.outage = span.outage;
         step.place = places.get(&index).copied();
         step.is_wrong = is_wrong;
         step

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use self::key_lines::Window;
 use self::logs::Entry;
-use super::spans::{Answer, Span, What};
+use super::spans::{Answer, Outage, Span, What};
 use super::steps::{Look, Run, Step};
 use super::trace::{Kind, Trace};
 use super::words::cut;
@@ -120,7 +120,7 @@ fn bars(run: &Run<'_, '_>) -> Vec<Bar> {
     for (index, span) in spans.iter().enumerate() {
         let is_wrong = past.explained.as_ref().is_some_and(|found| found.contradiction.contains(&index));
         let look = match (span.what, span.answer) {
-            (What::Fault, _) if span.short == "down" => "down",
+            (What::Fault, _) if span.outage == Some(Outage::Down) => "down",
             (What::Fault, _) => "fault",
             (What::Operation, _) if is_wrong => "contradicts",
             (What::Operation, _) if index % stride != 0 => continue,
@@ -131,7 +131,7 @@ fn bars(run: &Run<'_, '_>) -> Vec<Bar> {
         };
         bars.push(bar(span, look, span.last.unwrap_or(end)));
         // A partition is told of the nodes on one side; their lanes name the other.
-        if let Some(bar) = bars.last_mut().filter(|_| span.short == "cut off") {
+        if let Some(bar) = bars.last_mut().filter(|_| span.outage == Some(Outage::CutOff)) {
             bar.label = span.text.trim_start_matches("is ").to_owned();
         }
     }
