@@ -13,6 +13,7 @@ mod run;
 mod schema;
 mod services;
 mod setup;
+mod spelling;
 
 use std::collections::BTreeMap;
 use std::sync::{OnceLock, PoisonError};

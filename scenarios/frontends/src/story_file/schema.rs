@@ -178,8 +178,14 @@ pub(super) fn forbid<T>(key: Option<&Spanned<T>>, why: &str) -> Result<(), Mista
     key.map_or(Ok(()), |place| Err(Mistake::at(place, why)))
 }
 
+/// Returns the line of an offset in the parsed text, in which each CRLF has become one byte.
 fn line(bytes: &[u8], offset: usize) -> usize {
-    1 + bytes.iter().take(offset).filter(|byte| **byte == b'\n').count()
+    1 + String::from_utf8_lossy(bytes)
+        .replace("\r\n", "\n")
+        .bytes()
+        .take(offset)
+        .filter(|byte| *byte == b'\n')
+        .count()
 }
 
 /// A span of virtual time.
@@ -195,7 +201,7 @@ impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Time, D::Error> {
         let text =
             String::deserialize(from).map_err(|_| D::Error::custom("expected a time, such as \"10s\""))?;
-        if ["0", "0s", "0ms"].contains(&text.as_str()) {
+        if ["0", "0s", "0ms"].contains(&text.replace(' ', "").as_str()) {
             return Ok(Time(Duration::ZERO));
         }
         match duration(&text).map_err(D::Error::custom)? {
@@ -210,14 +216,20 @@ pub(super) fn parse(name: &str, bytes: &[u8]) -> Result<File, String> {
     if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") || bytes.contains(&0) {
         return Err(format!("{name}: it is UTF-16, or no text; save it as UTF-8"));
     }
-    let line = |offset| line(bytes, offset);
     let text = str::from_utf8(bytes).map_err(|error| {
-        format!("{name}:{}: it is not UTF-8; save it as UTF-8", line(error.valid_up_to()))
+        format!(
+            "{name}:{}: it is not UTF-8; save it as UTF-8",
+            line(&bytes[..error.valid_up_to()], usize::MAX)
+        )
     })?;
-    let file: File = toml::from_str(text).map_err(|error| {
-        let place = error.span().map(|span| format!(":{}", line(span.start))).unwrap_or_default();
+    let text = text.replace("\r\n", "\n");
+    let located = |error: toml::de::Error| {
+        let place = error.span().map(|span| format!(":{}", line(bytes, span.start))).unwrap_or_default();
         format!("{name}{place}: {}", explained(error.message()))
-    })?;
+    };
+    let mut document = toml::de::DeTable::parse(&text).map_err(located)?;
+    super::spelling::normalize(document.get_mut(), &text).map_err(|mistake| mistake.message(name, bytes))?;
+    let file = File::deserialize(toml::Deserializer::from(document)).map_err(located)?;
     match file.format {
         None | Some(FORMAT) => Ok(file),
         Some(format) => Err(format!("{name}: format {format}, this version reads format {FORMAT}")),
@@ -277,7 +289,7 @@ mod tests {
             ),
             ("[faults]\nstorm = 10", ":5: expected a time"),
             ("[faults]\nstorm = '9000h'", "more than a year"),
-            ("[[node]]\nname = 'n'\nrun = 'a b'", ":6: invalid type: string \"a b\", expected a list"),
+            ("[[node]]\nname = 'n'\nrun = 'a | b'", ":6: no shell reads this command"),
             ("[node]\nname = 'n'", "two brackets"),
         ] {
             let error = parse("x.toml", format!("{CLIENT}{more}").as_bytes()).err().unwrap();

@@ -10,7 +10,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let number: f64 = number.parse().map_err(|_| wrong())?;
-    let seconds = match unit {
+    let seconds = match unit.trim_start() {
         "ms" => number / 1e3,
         "" | "s" => number,
         "m" | "min" => number * 60.0,
@@ -37,7 +37,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let number: u64 = number.parse().map_err(|_| wrong())?;
-    let factor: u64 = match unit {
+    let factor: u64 = match unit.trim_start() {
         "" => 1,
         "K" | "KiB" => 1 << 10,
         "M" | "MiB" => 1 << 20,
@@ -71,7 +71,7 @@ mod tests {
             (ms("60s"), ms("500ms"), ms("2m"), ms("1h"), ms("0.5")),
             (Ok(60_000), Ok(500), Ok(120_000), Ok(3_600_000), Ok(500))
         );
-        for bad in ["", "s", "10 s", "1d", "-1s", "0s", "1e9h", "99999999999999999999h"] {
+        for bad in ["", "s", "1 0s", "1d", "-1s", "0s", "1e9h", "99999999999999999999h"] {
             assert!(duration(bad).unwrap_err().contains(&format!("'{bad}'")), "{bad}");
         }
     }
