@@ -68,6 +68,12 @@ fn pack(program: &Path, output: &Path) -> io::Result<[PathBuf; 2]> {
         collect(&root().join(name), name, &mut documents)?;
     }
     collect(&root().join("docs"), "docs", &mut documents)?;
+    // Untracked files may be private. A source archive has no Git data, and no such files.
+    let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(root()).output();
+    if let Some(tracked) = listed.ok().map(|listed| listed.stdout).filter(|names| !names.is_empty()) {
+        documents
+            .retain(|member| tracked.split(|byte| *byte == 0).any(|name| name == member.path.as_bytes()));
+    }
     documents.sort_by(|a, b| a.path.cmp(&b.path));
     fs::create_dir_all(output)?;
     Ok([archive(&command, &documents, output)?, wheel(&command, &documents, glibc, output)?])
@@ -76,7 +82,9 @@ fn pack(program: &Path, output: &Path) -> io::Result<[PathBuf; 2]> {
 /// Adds a file, or all in a folder except what running the examples leaves there.
 fn collect(source: &Path, path: &str, members: &mut Vec<Member>) -> io::Result<()> {
     if source.is_file() {
-        members.push(Member::new(path.to_owned(), fs::read(source)?));
+        let content = fs::read(source)?;
+        let mode = if content.starts_with(b"#!") { 0o755 } else { 0o644 };
+        members.push(Member { path: path.to_owned(), content, mode });
     } else if !source.ends_with("findings") && !source.ends_with("__pycache__") {
         for entry in fs::read_dir(source)? {
             let entry = entry?;
@@ -159,6 +167,9 @@ mod tests {
         let listed =
             String::from_utf8(Command::new("tar").arg("tvzf").arg(archive).output().unwrap().stdout).unwrap();
         assert!(listed.lines().any(|line| line.starts_with("-rwxr-xr-x") && line.ends_with("/stormglass")));
+        assert!(
+            listed.lines().any(|line| line.starts_with("-rwxr-xr-x") && line.ends_with("/make-image.sh"))
+        );
         assert!(listed.contains("/docs/examples/servers/redis.toml"), "{listed}");
 
         assert!(wheel.to_string_lossy().contains("-manylinux_2_34_"), "{wheel:?}");
