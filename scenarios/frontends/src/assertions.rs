@@ -21,7 +21,13 @@ const MAX_SHOWN: usize = 2000;
 #[derive(Deserialize)]
 struct Message {
     antithesis_assert: Option<Assertion>,
-    antithesis_setup: Option<Value>,
+    antithesis_setup: Option<Setup>,
+}
+
+#[derive(Deserialize)]
+struct Setup {
+    #[serde(default)]
+    status: Value,
 }
 
 #[derive(Deserialize)]
@@ -34,8 +40,6 @@ struct Assertion {
     hit: Option<bool>,
     must_hit: Option<bool>,
     condition: Option<bool>,
-    #[serde(default)]
-    details: Value,
     #[serde(default)]
     location: Value,
 }
@@ -120,12 +124,12 @@ impl Listener {
     /// Handles a line. Returns false if the rest of it must follow.
     fn read(&self, line: &[u8], is_whole: bool) -> bool {
         let text = String::from_utf8_lossy(line);
-        let parsed = serde_json::from_str(&quote_special_numbers(text.trim_start_matches('\u{feff}')));
-        match parsed {
+        let text = to_strict_json(text.trim_start_matches('\u{feff}'));
+        match serde_json::from_str(&text) {
             Ok(Message { antithesis_assert, antithesis_setup }) => {
                 self.has_completed_setup
-                    .update(|has| has || antithesis_setup.is_some_and(|it| it["status"] == "complete"));
-                if let Some(Err(why)) = antithesis_assert.map(|assertion| self.check(&assertion)) {
+                    .update(|has| has || antithesis_setup.is_some_and(|it| it.status == "complete"));
+                if let Some(Err(why)) = antithesis_assert.map(|assertion| self.check(&assertion, &text)) {
                     self.reject(line, why);
                 }
             }
@@ -138,7 +142,7 @@ impl Listener {
         true
     }
 
-    fn check(&self, assertion: &Assertion) -> Result<(), &'static str> {
+    fn check(&self, assertion: &Assertion, line: &str) -> Result<(), &'static str> {
         let name =
             shown(assertion.message.as_ref().or(assertion.id.as_ref()).ok_or("missing field `message`")?);
         let may_be_missed = assertion.display_type.as_ref().is_some_and(|it| it.ends_with("Unreachable"));
@@ -155,7 +159,7 @@ impl Listener {
             self.stage.sometimes(&name);
         }
         if !holds && assertion.assert_type != Kind::Sometimes {
-            let violation = Violation::new("claim", &name, assertion.witness(&name, self.name));
+            let violation = Violation::new("claim", &name, assertion.witness(&name, self.name, line));
             self.stage.evidence(|it| it.identify(&violation, vec![Identity::Assertion { message: name }]));
             self.stage.end(Verdict::Safety, violation);
         }
@@ -176,10 +180,24 @@ impl Listener {
     }
 }
 
-/// Puts quotes around `NaN` and `Infinity`, which Python writes although JSON has neither.
-fn quote_special_numbers(mut rest: &str) -> String {
+/// Returns the UTF-16 code unit of the `\u` escape with which a text begins.
+fn escaped_unit(text: &str) -> Option<u16> {
+    u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok()
+}
+
+/// Repairs what SDKs write and serde refuses: `NaN`, `Infinity` and unpaired surrogates.
+fn to_strict_json(mut rest: &str) -> String {
     let (mut text, mut is_quoted, mut is_escaped) = (String::new(), false, false);
     while let Some(next) = rest.chars().next() {
+        if let Some(first) = escaped_unit(rest).filter(|unit| !is_escaped && *unit >= 0xd800) {
+            const LENGTH: usize = "\\u0000".len();
+            let units = [first].into_iter().chain(escaped_unit(&rest[LENGTH..]));
+            let decoded =
+                char::decode_utf16(units).next().and_then(Result::ok).unwrap_or(char::REPLACEMENT_CHARACTER);
+            text.push(decoded);
+            rest = &rest[LENGTH * decoded.len_utf16()..];
+            continue;
+        }
         let special =
             ["NaN", "Infinity", "-Infinity"].into_iter().find(|it| !is_quoted && rest.starts_with(it));
         match special {
@@ -194,7 +212,7 @@ fn quote_special_numbers(mut rest: &str) -> String {
 }
 
 impl Assertion {
-    fn witness(&self, name: &str, node: &str) -> String {
+    fn witness(&self, name: &str, node: &str, line: &str) -> String {
         let what = if self.assert_type == Kind::Always { "is false" } else { "was reached" };
         let field = |name: &str| self.location[name].as_str().filter(|it| !it.is_empty()).map(shown);
         let mut text = format!("\"{name}\" {what} on {node}");
@@ -203,9 +221,14 @@ impl Assertion {
                 .map(|file| format!(", at {file}:{}", self.location["begin_line"].as_u64().unwrap_or(0))),
         );
         text.extend(field("function").map(|function| format!(", in {function}")));
-        text.extend(
-            (!self.details.is_null()).then(|| format!("\n| details: {}", shown(&self.details.to_string()))),
-        );
+        // The details are parsed only here, since they may be too deep or have numbers that are too large.
+        let details = match serde_json::from_str::<Value>(line) {
+            Ok(message) => {
+                message.pointer("/antithesis_assert/details").filter(|it| !it.is_null()).map(Value::to_string)
+            }
+            Err(_) => Some(line.trim_end().to_owned()),
+        };
+        text.extend(details.map(|details| format!("\n| details: {}", shown(&details))));
         text
     }
 }

@@ -57,6 +57,10 @@ impl FrontEnd for Executables {
         story_file::installed(path)
     }
 
+    fn advice(&self, path: &str) -> Option<String> {
+        exec::saved::advice(path)
+    }
+
     fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
         bundle::unpack(bundle, folder)
     }

@@ -37,8 +37,8 @@ pub use crate::testing::story_test::{Settings, StoryTest};
 pub mod verdict {
     pub use crate::story::processes::ProcessLog;
     pub use crate::verdict::{
-        Answers, COMPANION_STAYS, End, Evidence, Expectation, Gap, Process, Subject, Touch,
-        is_mostly_untested,
+        Answers, COMMAND_CLAIM, COMPANION_STAYS, End, Evidence, Expectation, Gap, Hang, HangCause, Process,
+        Subject, Touch, is_mostly_untested,
     };
 }
 

@@ -18,6 +18,9 @@ pub struct Report {
     pub usage: Vec<Usage>,
     /// The loop that has ended the run, if [`Sim::pause_in`](crate::Sim::pause_in) may get another run past it.
     pub endless_loop: Option<EndlessLoop>,
+    /// Whether the run has ended, with a finding of the kind `Livelock`, because a thread computed for
+    /// too long without a system call. It might have finished later.
+    pub has_busy_thread: bool,
 }
 
 /// A resource of this machine.
@@ -88,6 +91,7 @@ pub(crate) struct Accounts {
     /// Called before each turn of a thread, when a snapshot can be taken.
     pub(crate) before_turn: Option<fn()>,
     pub(crate) is_branch: bool,
+    pub(crate) has_read_empty_stdin: bool,
     /// By how much the shortest sleeps end late.
     pub(crate) nap_delay: Duration,
     /// The schedule that takes over after the running step.
@@ -101,7 +105,13 @@ impl Accounts {
     }
 
     pub(crate) const fn new() -> Accounts {
-        let report = Report { exceeded: None, absent: Vec::new(), usage: Vec::new(), endless_loop: None };
+        let report = Report {
+            exceeded: None,
+            absent: Vec::new(),
+            usage: Vec::new(),
+            endless_loop: None,
+            has_busy_thread: false,
+        };
         Accounts {
             containers: Containers::new(),
             report,
@@ -110,6 +120,7 @@ impl Accounts {
             loops: Vec::new(),
             before_turn: None,
             is_branch: false,
+            has_read_empty_stdin: false,
             nap_delay: Duration::ZERO,
             next_schedule: None,
         }

@@ -228,6 +228,7 @@ fn a_loop_that_counts_is_paused_at_the_same_round_in_the_next_run() {
     });
     let mut first = Sim::new(Seed(1));
     assert_eq!(run_in(&mut first, program.clone()).findings[0].kind, FindingKind::Livelock);
+    assert!(first.executables().has_busy_thread);
     let endless = first.executables().endless_loop.unwrap();
     let spent = first.executables().usage[0].processor_time;
     drop(first);

@@ -5,11 +5,13 @@
 
 use std::ffi::OsStr;
 use std::io::{self, Write};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 use std::{env, fs};
 
+use serde::{Deserialize, Serialize};
 use stormglass_harness::internal::{command_line, hash_text, print_note, shell_word, write_atomically};
 
 use super::story::{Command, Variable};
@@ -22,15 +24,76 @@ printf '%s\0' "$(pwd -P)" "$@" >"$call/words"
 env -0 >"$call/environment"
 case $1 in */go-build*) cp "$1" "$call/program" ;; esac
 "#;
-/// How the variables begin that cargo sets for a test.
+/// How the variables begin that the recorder's shell, rustup and cargo add for their own use.
+const OF_TOOLS: [&str; 13] = [
+    "_=",
+    "PWD=",
+    "OLDPWD=",
+    "SHLVL=",
+    "PATH=",
+    "RUSTUP_",
+    "RUST_RECURSION_COUNT=",
+    "CARGO=",
+    "CARGO_HOME=",
+    "CARGO_MAKEFLAGS=",
+    "CARGO_TARGET_X86_64_",
+    "SSL_CERT_DIR=",
+    "SSL_CERT_FILE=",
+];
+/// The options of cargo and go that may precede the subcommand and take a value.
+const TAKE_A_VALUE: [&str; 4] = ["--color", "--config", "-C", "-Z"];
+/// How the variables begin that cargo sets for every test.
 const OF_CARGO: [&str; 5] =
     ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_BIN_EXE_", "OUT_DIR=", "LD_LIBRARY_PATH="];
 /// How cargo's options begin that select targets.
 const TARGETS: [&str; 6] = ["--lib", "--bin", "--test", "--example", "--bench", "--all-targets"];
 
+/// How a test program was built.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Builder {
+    Cargo,
+    Go,
+    /// `go test -exec` has built it and started this command.
+    GoHook,
+}
+
+impl Builder {
+    /// Says that a replay does not see changed sources, and what to do about that.
+    pub(super) fn advice(self) -> String {
+        let how = match self {
+            Builder::Cargo => "`cargo test --no-run`",
+            Builder::Go => "the same `stormglass exec -- go test` command",
+            Builder::GoHook => "the same `go test -exec` command",
+        };
+        format!(
+            "this runs the test program as it was last built; after changing its sources, build it again with {how}"
+        )
+    }
+}
+
+/// Returns the position of the first argument that is neither an option nor its value.
+fn find_subcommand(arguments: &[String]) -> Option<usize> {
+    let is_value = |index: usize| index > 0 && TAKE_A_VALUE.contains(&arguments[index - 1].as_str());
+    (0..arguments.len()).find(|index| !arguments[*index].starts_with(['+', '-']) && !is_value(*index))
+}
+
+/// Returns whether cargo sets a variable for every test.
+pub(super) fn is_of_cargo(name: &str) -> bool {
+    OF_CARGO.iter().any(|start| format!("{name}=").starts_with(start))
+}
+
+/// Returns whether cargo has set `NAME=VALUE` for a test: by itself, from `[env]` in its
+/// configuration, or for a build script.
+fn is_set_for_test(assignment: &str) -> bool {
+    let Some((name, value)) = assignment.split_once('=') else { return false };
+    let is_inherited = env::var_os(name).is_some_and(|own| own.to_string_lossy() == value);
+    is_of_cargo(name) || !is_inherited && !OF_TOOLS.iter().any(|start| assignment.starts_with(start))
+}
+
 /// Returns the programs that a typed command stands for.
 pub(super) fn expand(mut typed: Command) -> io::Result<Vec<Command>> {
-    let subcommand = typed.arguments.iter().position(|word| !word.starts_with(['+', '-']));
+    let subcommand = find_subcommand(&typed.arguments);
     let after = subcommand.map_or(0, |index| index + 1);
     match (
         typed.program.file_name().and_then(OsStr::to_str),
@@ -51,7 +114,10 @@ pub(super) fn expand(mut typed: Command) -> io::Result<Vec<Command>> {
             }
         }
         // This command is the hook of `go test -exec`.
-        _ if is_of_go(&typed.program) => typed.program = preserve(&typed.program, &typed)?,
+        _ if is_of_go(&typed.program) => {
+            typed.program = preserve(&typed.program, &typed)?;
+            typed.builder = Some(Builder::GoHook);
+        }
         _ => {}
     }
     Ok(vec![typed])
@@ -117,7 +183,9 @@ fn record(
     fs::write(&hook, RECORDER)?;
     fs::create_dir(&calls)?;
     let mut tool = process::Command::new(&typed.program);
-    prepare(&mut tool, &hook);
+    // The tools split the hook's command at spaces, which the path of the folder may have.
+    let opened = fs::File::open(folder.path())?;
+    prepare(&mut tool, Path::new(&format!("/proc/{}/fd/{}/hook", process::id(), opened.as_raw_fd())));
     // Its output says that the tests have passed.
     let built = tool.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?;
     if !built.status.success() {
@@ -152,10 +220,12 @@ fn recorded(typed: &Command, manifest: &str, call: &Path) -> io::Result<Command>
         .readable
         .extend(folder.ancestors().filter(|it| it.join(manifest).is_file()).last().map(Path::to_owned));
     if is_of_go(&command.program) {
+        command.builder = Some(Builder::Go);
         command.program = preserve(&call.join("program"), &command)?;
     } else {
+        command.builder = Some(Builder::Cargo);
         let mut variables = read("environment")?;
-        variables.retain(|variable| OF_CARGO.iter().any(|start| variable.starts_with(start)));
+        variables.retain(|variable| is_set_for_test(variable));
         variables.sort();
         command.environment.splice(..0, variables.iter().flat_map(|it| super::variable(it)));
         // The binaries that integration tests start are in the folder above `deps`.

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::Violation;
-use stormglass_harness::internal::span;
+use stormglass_harness::internal::verdict::{Hang, HangCause};
 use stormglass_sim::process::{Program, ThreadState};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, guard};
@@ -37,13 +36,6 @@ pub(super) struct Watch {
     answer: RefCell<Option<Vec<String>>>,
 }
 
-/// Why a program is given up.
-#[derive(Clone, Copy)]
-pub(super) enum Hang {
-    Deadlock,
-    Deadline,
-}
-
 impl Watch {
     pub(super) fn listen(self: &Rc<Watch>, program: Program, world: World) -> Program {
         let watch = self.clone();
@@ -58,11 +50,11 @@ impl Watch {
     }
 
     /// Waits until the program cannot continue, or its time is over. No timer but this one's may belong to the test.
-    pub(super) async fn until_hang(&self, world: World, node: NodeId, deadline: Duration) -> Hang {
+    pub(super) async fn until_hang(&self, world: World, node: NodeId, deadline: Duration) -> HangCause {
         while world.now() < deadline {
             sleep((world.now() / 2).max(FIRST_LOOK).min(deadline - world.now())).await;
             if world.is_at_rest() {
-                return Hang::Deadlock;
+                return HangCause::Deadlock;
             }
             if world.now() >= self.last_output.get() + SILENCE {
                 let threads = suspect_jvms(world.threads_of(node));
@@ -72,11 +64,11 @@ impl Watch {
                     .first()
                     .is_some_and(|it| it.contains(JAVA_DEADLOCK))
                 {
-                    return Hang::Deadlock;
+                    return HangCause::Deadlock;
                 }
             }
         }
-        Hang::Deadline
+        HangCause::Deadline
     }
 
     /// Sends the processes of some threads the first signal that they handle, and returns what they print.
@@ -91,24 +83,16 @@ impl Watch {
         lines.split_off(lines.iter().position(|line| line.contains(JAVA_DEADLOCK)).unwrap_or(0))
     }
 
-    pub(super) async fn report(&self, world: World, node: NodeId, hang: Hang) -> Violation {
-        let (oracle, mut text) = match hang {
-            Hang::Deadlock => ("deadlock", "its threads wait, and nothing can wake them".to_owned()),
-            Hang::Deadline => (
-                "converges",
-                format!("it still runs after {} (--deadline gives more time)", span(world.now())),
-            ),
-        };
+    pub(super) async fn report(&self, world: World, node: NodeId, cause: HangCause) -> Hang {
+        let at = world.now();
         let recent = self.recent.text("host");
         let threads = world.threads_of(node);
         let answer = self.ask(world, node, &threads, &[SIGQUIT, SIGABRT]).await;
         let is_explained = answer.first().is_some_and(|line| line.contains(JAVA_DEADLOCK));
         let stacks = if is_explained { Vec::new() } else { guard::suspend(|| stacks(&threads)) };
-        if !is_explained {
-            text += &recent;
-        }
-        text.extend(answer.iter().take(SHOWN_LINES).chain(&stacks).map(|line| format!("\n| {line}")));
-        Violation::new(oracle, "the program ends", text)
+        let mut output = if is_explained { String::new() } else { recent };
+        output.extend(answer.iter().take(SHOWN_LINES).chain(&stacks).map(|line| format!("\n| {line}")));
+        Hang { cause, at, output }
     }
 }
 

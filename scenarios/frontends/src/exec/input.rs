@@ -13,15 +13,16 @@ const MOST: u64 = 16 << 20;
 /// Some CI systems leave a pipe open to which nothing is ever written.
 const TIMEOUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
-/// Reads the file of `--stdin`, or else what is redirected into this command.
-pub(crate) fn read(path: Option<&Path>) -> io::Result<Vec<u8>> {
+/// Reads the file of `--stdin`, or else what is redirected into this command. Returns `None` if
+/// that has not ended in time.
+pub(crate) fn read(path: Option<&Path>) -> io::Result<Option<Vec<u8>>> {
     let stdin = || io::stdin().as_fd().try_clone_to_owned().map(File::from);
     match path {
-        Some(path) if path == Path::new("-") => read_all(stdin()?),
-        Some(path) => read_all(File::open(path)?),
-        None => Ok(peek(stdin()?)?.unwrap_or_else(|| {
+        Some(path) if path == Path::new("-") => read_all(stdin()?).map(Some),
+        Some(path) => read_all(File::open(path)?).map(Some),
+        None => Ok(peek(stdin()?)?.or_else(|| {
             print_note("the standard input has not ended, so the program gets none; redirect a file, or use `exec --stdin -`");
-            Vec::new()
+None
         })),
     }
 }

@@ -7,6 +7,7 @@ mod keep;
 pub(crate) mod saved;
 mod seeds;
 pub(crate) mod story;
+mod test_count;
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -14,15 +15,17 @@ use std::time::Duration;
 
 use clap::Args;
 use owo_colors::OwoColorize;
+use stormglass_harness::internal::verdict::is_mostly_untested;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Unit, Workers, absent_line, command_line,
     date, duration, failure_details, failure_headline, input_file, output_file, parse_first_seed, parse_seed,
     print_json, print_note, printable, shell_word, span, write_output, write_private,
 };
-use stormglass_harness::{Outcome, Verdict};
+use stormglass_harness::{Outcome, Tested, Verdict};
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
 
+use self::build_tools::Builder;
 use self::keep::Keep;
 use self::seeds::Report;
 use self::story::{Command, Variable};
@@ -125,7 +128,9 @@ impl Exec {
             verdict: Verdict::Holds,
             failures: Vec::new(),
             kinds: Vec::new(),
+            tested: Tested::default(),
         };
+        let mut has_tested = false;
         for command in &commands {
             if commands.len() > 1 {
                 let name = command.program.file_name().unwrap_or_default();
@@ -134,10 +139,19 @@ impl Exec {
                     printable(&format!("{} in {}", name.display(), command.folder.display())).bold()
                 ))?;
             }
-            match self.seed {
-                Some(seed) => report.verdict = report.verdict.max(self.one_seed(command, seed)?),
-                None => self.many_seeds(stories, command, &mut report)?,
-            }
+            has_tested |= match self.seed {
+                Some(seed) => {
+                    let outcome = self.one_seed(command, seed)?;
+                    report.count(&outcome);
+                    !is_mostly_untested(1, &outcome.tested())
+                }
+                None => !is_mostly_untested(self.seeds, &self.many_seeds(stories, command, &mut report)?),
+            };
+        }
+        // A filter need only match in one program. As the hook of `go test`, this command does not
+        // see the other packages.
+        if !has_tested && commands[0].builder != Some(Builder::GoHook) {
+            report.verdict = report.verdict.max(Verdict::Undecided);
         }
         if self.json {
             print_json(&report)?;
@@ -165,7 +179,11 @@ impl Exec {
             environment: self.env.clone(),
             readable: self.readable.iter().map(find).collect::<Result<_, _>>()?,
             hidden: out.clone(),
-            input: (!input.is_empty()).then(|| input.into_iter().map(char::from).collect()),
+            lacks_input: input.is_none(),
+            builder: None,
+            input: input
+                .filter(|input| !input.is_empty())
+                .map(|input| input.into_iter().map(char::from).collect()),
             processors: self.processors,
             memory: self.workers.limits().memory,
             user: self.user,
@@ -199,7 +217,7 @@ impl Exec {
     }
 
     /// Stdout is the program's alone.
-    fn one_seed(&self, command: &Command, seed: u64) -> Result<Verdict, CommandError> {
+    fn one_seed(&self, command: &Command, seed: u64) -> Result<Outcome, CommandError> {
         let unit = command.unit(seed)?;
         // The worker writes the trace, and it does not have the streams of this process.
         let scratch = self.trace.as_ref().map(|_| tempfile::NamedTempFile::new()).transpose()?;
@@ -218,7 +236,7 @@ impl Exec {
             None => format!("seed {}  passed after {} (simulated){digest}", outcome.seed, span(outcome.at())),
         });
         self.kept(command).into_iter().chain(absent_line(&outcome.tested())).for_each(print_note);
-        Ok(outcome.verdict)
+        Ok(outcome)
     }
 
     /// Returns the command line that repeats a seed. Saves the standard input for it.

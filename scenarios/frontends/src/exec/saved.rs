@@ -27,6 +27,11 @@ pub(crate) fn story_of(unit: &Unit) -> Result<Story, String> {
     Ok(command.story(unit.story.clone().leak(), unit))
 }
 
+/// Returns what the user must know before a saved command is repeated.
+pub(crate) fn advice(path: &str) -> Option<String> {
+    Some(read(path).ok()?.builder?.advice())
+}
+
 fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
     let Stored::<toml::Table> { format, command } = toml::from_slice(&stormglass_sim::inputs::read(path)?)?;
     if format != FORMAT {
@@ -36,7 +41,9 @@ fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
     let command = Command { keep: None, ..command.try_into()? };
     stormglass_sim::process::Program::new(&command.program).find()?;
     let names = command.environment.iter().map(|variable| variable.name.as_str());
-    names.filter(|name| !name.starts_with("CARGO")).for_each(recording::mark_variable);
+    names
+        .filter(|name| command.builder.is_none() || !super::build_tools::is_of_cargo(name))
+        .for_each(recording::mark_variable);
     Ok(command)
 }
 

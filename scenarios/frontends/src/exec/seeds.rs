@@ -1,6 +1,6 @@
 //! Many seeds of one program: its different failures, their rates and their findings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -28,6 +28,18 @@ pub(super) struct Report {
     pub(super) verdict: Verdict,
     pub(super) failures: Vec<Outcome>,
     pub(super) kinds: Vec<Kind>,
+    pub(super) tested: Tested,
+}
+
+impl Report {
+    /// Counts a run. As in a campaign, runs that tested nothing matter only by their number.
+    pub(super) fn count(&mut self, outcome: &Outcome) {
+        let tested = outcome.tested();
+        if tested.untested_runs() == 0 {
+            self.verdict = self.verdict.max(outcome.verdict);
+        }
+        self.tested.add(&tested);
+    }
 }
 
 /// A failing test, or another way in which the program fails.
@@ -77,24 +89,26 @@ impl Exec {
         if self.json { Ok(()) } else { print_line(line) }
     }
 
-    /// Runs the seeds of a report, and adds their results to it.
+    /// Runs the seeds of a report, and adds their results to it. Returns what they have tested.
     pub(super) fn many_seeds(
         &self,
         stories: &Catalog,
         command: &Command,
         report: &mut Report,
-    ) -> Result<(), CommandError> {
+    ) -> Result<Tested, CommandError> {
         let (from, first_unit) = (report.from, command.unit(report.from)?);
         let unit = |seed| Unit { seed, ..first_unit.clone() };
         let progress = Progress::new(Some(self.seeds));
         let (mut first, mut failures, mut time) = (None, BTreeMap::new(), Duration::ZERO);
         let mut units = (0..self.seeds).map(|n| unit(from.wrapping_add(n)));
         let (mut tested, mut kinds) = (Tested::default(), Vec::new());
+        let mut undecided = BTreeMap::new();
         let is_printing = std::cell::Cell::new(true);
         self.workers.pool().drive(
             &mut || units.next().filter(|_| is_printing.get()),
             &mut |_, outcome| {
                 progress.step();
+                report.count(&outcome);
                 tested.add(&outcome.tested());
                 time = time.saturating_add(outcome.at());
                 if outcome.seed == from {
@@ -111,6 +125,8 @@ impl Exec {
                     }
                     is_printing.set(progress.aside(|| self.say(&text)).is_ok());
                     failures.insert(outcome.seed, outcome);
+                } else if outcome.verdict == Verdict::Undecided {
+                    undecided.insert(outcome.seed, outcome);
                 }
             },
         )?;
@@ -120,6 +136,23 @@ impl Exec {
         if !sample.map_or(Ok(true), |outcome| repeats(self.workers, &unit(outcome.seed), outcome))? {
             report.verdict = Verdict::Broken;
         }
+        self.save_kinds(stories, command, &mut kinds, &failures, report.verdict != Verdict::Broken)?;
+        self.kept(command).into_iter().chain(absent_line(&tested)).try_for_each(|line| self.say(&line))?;
+        self.say(&self.summary(&failures, &undecided, time))?;
+        report.failures.extend(failures.into_values());
+        report.kinds.extend(kinds);
+        Ok(tested)
+    }
+
+    /// Prints the rate of each kind of failure, and saves its mildest run.
+    fn save_kinds(
+        &self,
+        stories: &Catalog,
+        command: &Command,
+        kinds: &mut [Kind],
+        failures: &BTreeMap<u64, Outcome>,
+        may_reduce: bool,
+    ) -> Result<(), CommandError> {
         kinds.iter_mut().for_each(|kind| kind.seeds.sort_unstable());
         // A test that always fails is not the flaky one.
         kinds.sort_by_key(|kind| (kind.seeds.len() as u64 == self.seeds, kind.seeds[0], kind.name.clone()));
@@ -134,19 +167,9 @@ impl Exec {
             let mildest = outcomes.min_by_key(|outcome| (long_stall(outcome).is_some(), outcome.events));
             if let Some(outcome) = mildest.filter(|_| index < SAVED) {
                 let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
-                kind.finding = self.save(
-                    stories,
-                    &command,
-                    outcome,
-                    index < REDUCED && report.verdict != Verdict::Broken,
-                )?;
+                kind.finding = self.save(stories, &command, outcome, index < REDUCED && may_reduce)?;
             }
         }
-        self.kept(command).into_iter().chain(absent_line(&tested)).try_for_each(|line| self.say(&line))?;
-        self.say(&self.summary(&failures, time))?;
-        report.verdict = failures.values().map(|outcome| outcome.verdict).fold(report.verdict, Verdict::max);
-        report.failures.extend(failures.into_values());
-        report.kinds.extend(kinds);
         Ok(())
     }
 
@@ -172,7 +195,7 @@ impl Exec {
         };
         if let Some(reduced) = reduced {
             self.say(&reduced.text)?;
-            if let Some(stall) = long_stall(&reduced.outcome) {
+            if let Some(stall) = long_stall(&reduced.outcome).map(span) {
                 let verb = if reduced.is_minimal { "needs" } else { "may need" };
                 self.say(&format!(
                     "  it {verb} a long stall (here {stall}), as on a busy machine; --max-stall bounds them"
@@ -184,17 +207,31 @@ impl Exec {
         Ok(Some(path))
     }
 
-    fn summary(&self, failures: &BTreeMap<u64, Outcome>, time: Duration) -> String {
+    fn summary(
+        &self,
+        failures: &BTreeMap<u64, Outcome>,
+        undecided: &BTreeMap<u64, Outcome>,
+        time: Duration,
+    ) -> String {
+        let mut signatures = BTreeSet::new();
+        let distinct = undecided.values().filter(|outcome| signatures.insert(outcome.signature()));
+        let reasons = String::from_iter(
+            distinct.flat_map(|outcome| [headline(outcome), failure_details(outcome), "\n".to_owned()]),
+        );
+        let undecided = match undecided.len() {
+            0 => String::new(),
+            count => format!("{}, ", format!("{count} undecided").yellow()),
+        };
         let runs = format!(
-            "{} {}, {} simulated",
+            "{reasons}{} {}, {} simulated",
             self.seeds,
             if self.seeds == 1 { "seed" } else { "seeds" },
             span(time)
         );
         if failures.is_empty() {
-            return format!("{runs}: {}", "none failed".green());
+            return format!("{runs}: {undecided}{}", "none failed".green());
         }
         let seeds: Vec<String> = failures.keys().map(u64::to_string).collect();
-        format!("{runs}: {}: {}", format!("{} failed", seeds.len()).red(), seeds.join(" "))
+        format!("{runs}: {undecided}{}: {}", format!("{} failed", seeds.len()).red(), seeds.join(" "))
     }
 }

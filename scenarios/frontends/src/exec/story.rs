@@ -8,22 +8,22 @@ use std::time::Duration;
 
 use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::verdict::End;
+use stormglass_harness::internal::verdict::{COMMAND_CLAIM, End, Expectation, Gap, Hang, Process, Subject};
 use stormglass_harness::internal::{EXEC, Profile, Unit, seed_of, span};
 use stormglass_harness::{Outcome, Stage, Story, Verdict, Violation};
 use stormglass_sim::Config;
-use stormglass_sim::process::{Exit, Program};
+use stormglass_sim::process::Program;
 
+use super::build_tools::Builder;
 use super::hang::Watch;
 use super::keep::Keep;
+use super::test_count::TestCount;
 use crate::assertions::Listener;
-use crate::output::{self, has_failed};
+use crate::output;
 use crate::stack;
 
-const CLAIM: &str = "the program exits with 0";
-/// How the lines of a witness begin that name a failed test, and a long stall.
-const FAILED_TEST: &str = "failed test: ";
-const LONG_STALL: &str = "longest stall: ";
+/// The name of the process in messages and identities.
+const NAME: &str = "the program";
 /// A stall that a machine has only under load.
 const LONG: Duration = Duration::from_millis(16);
 /// In nanoseconds.
@@ -42,6 +42,10 @@ pub(crate) struct Command {
     pub(super) hidden: PathBuf,
     /// The standard input, with one character for each byte.
     pub(super) input: Option<String>,
+    /// Whether the input of the command had not ended in time, so that the program gets none.
+    #[serde(default)]
+    pub(super) lacks_input: bool,
+    pub(super) builder: Option<Builder>,
     pub(super) processors: u32,
     pub(super) memory: u64,
     pub(super) user: Option<u32>,
@@ -64,13 +68,9 @@ pub(super) struct Variable {
     pub(super) value: String,
 }
 
-fn labelled<'a>(outcome: &'a Outcome, label: &'a str) -> impl Iterator<Item = &'a str> {
-    outcome.fall.iter().flat_map(|it| it.witness.lines()).filter_map(move |line| line.strip_prefix(label))
-}
-
 /// Returns the length of the longest stall of a failed run, if that is long.
-pub(super) fn long_stall(outcome: &Outcome) -> Option<&str> {
-    labelled(outcome, LONG_STALL).next()
+pub(super) fn long_stall(outcome: &Outcome) -> Option<Duration> {
+    Some(Duration::from_nanos(outcome.tested().longest_stall_ns)).filter(|stall| *stall > LONG)
 }
 
 /// Returns the time of day at which a seed starts. A quarter of the seeds start shortly before midnight, when a second, a
@@ -84,7 +84,7 @@ fn time_of_day(seed: u64) -> Duration {
 impl Command {
     pub(crate) fn story(&self, name: &'static str, unit: &Unit) -> Story {
         let (command, shows_output, seed) = (self.clone(), unit.shows_logs, unit.seed);
-        Story::new(EXEC, CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
+        Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
             .named(name)
             .with_profile(Profile::Command)
             .epoch(self.date.unwrap_or(Config::default().epoch + time_of_day(seed)))
@@ -118,53 +118,62 @@ impl Command {
         let slot = ended.clone();
         let program =
             output::on_end(watch.listen(self.program(), world), move |end| _ = slot.replace(Some(end)));
+        let tests = Rc::<RefCell<TestCount>>::default();
+        let counter = tests.clone();
+        let program = program.on_line(move |_, line| counter.borrow_mut().read(line));
         let program = Listener::new(&stage, "host").listen(program);
         let program = if shows_output { output::with_output(program) } else { program };
         let node = world.exec("host", program);
+        let log = stage.add_process(Process::new(NAME, NAME, Subject::Command, Expectation::Job));
+        log.runs_on(node);
         if let Some(input) = self.input_bytes() {
             world.write_stdin(node, input);
             world.close_stdin(node);
         }
-        let mut identities = Vec::new();
-        let (verdict, violation) =
-            match select(world.wait(node), pin!(watch.until_hang(world, node, self.deadline))).await {
-                Either::Left((exit, _)) => {
-                    let End { output, mut symptoms, .. } =
-                        ended.take().unwrap_or_else(|| End::new(exit, String::new()));
-                    let violation =
-                        self.violation(exit, symptoms.tests.clone(), if shows_output { "" } else { &output });
-                    if let Some(test) = self.test.as_ref().filter(|test| symptoms.tests.contains(test)) {
-                        symptoms.tests = vec![test.clone()];
-                    }
-                    identities = symptoms.identities("the program", exit);
-                    (Verdict::Safety, has_failed(exit).then_some(violation))
-                }
-                Either::Right((hang, _)) => (Verdict::Liveness, Some(watch.report(world, node, hang).await)),
-            };
+        let result = match select(world.wait(node), pin!(watch.until_hang(world, node, self.deadline))).await
+        {
+            Either::Left((exit, _)) => Ok(ended.take().unwrap_or_else(|| End::new(exit, String::new()))),
+            Either::Right((cause, _)) => Err(watch.report(world, node, cause).await),
+        };
+        let is_unsuccessful = !result.as_ref().is_ok_and(|end| end.exit.is_success());
         if let Some(Err(why)) =
-            self.keep.as_ref().map(|it| it.copy(world, node, &self.folder, seed, violation.is_some()))
+            self.keep.as_ref().map(|it| it.copy(world, node, &self.folder, seed, is_unsuccessful))
         {
             return stage.end(Verdict::Broken, Violation::new("harness", "the files are kept", why));
         }
-        let Some(mut violation) = violation else { return };
+        let stall = world.longest_stall(node);
+        stage.evidence(|evidence| {
+            evidence.longest_stall = stall;
+            if tests.borrow().is_zero() {
+                evidence.add_gap(Gap::NoTests);
+            }
+            if self.lacks_input && world.has_read_empty_stdin() {
+                evidence.add_gap(Gap::InputMissing);
+            }
+        });
+        let mut hints = String::new();
         if watch.recent.doubts_certificate() {
-            violation.witness += "\na certificate is not valid at the time of the program: --date sets that";
+            hints += "\na certificate is not valid at the time of the program: --date sets that";
         }
-        if world.longest_stall(node) > LONG {
-            violation.witness += &format!("\n{LONG_STALL}{}", span(world.longest_stall(node)));
+        if stall > LONG {
+            hints += &format!("\nlongest stall: {}", span(stall));
         }
-        stage.evidence(|evidence| evidence.identify(&violation, identities));
-        stage.end(verdict, violation);
+        match result {
+            Ok(end) => log.ended(self.describe(end, shows_output, &hints)),
+            Err(hang) => log.hangs(Hang { output: hang.output + &hints, ..hang }),
+        }
     }
 
-    fn violation(&self, exit: Exit, mut tests: Vec<String>, last_lines: &str) -> Violation {
-        tests.sort_by_key(|name| Some(name) != self.test.as_ref());
-        let claim = match (tests.first(), exit) {
-            (Some(name), _) => format!("{name} passes"),
-            (None, Exit::Signal(_)) => format!("the program does not end with {exit}"),
-            (None, _) => CLAIM.to_owned(),
-        };
-        let names = String::from_iter(tests.iter().flat_map(|name| ["\n", FAILED_TEST, name]));
-        Violation::new("claim", claim, format!("the program ended with {exit}{last_lines}{names}"))
+    /// Lists the failed tests after the program's last lines, and singles out the one of this command.
+    fn describe(&self, mut end: End, shows_output: bool, hints: &str) -> End {
+        if shows_output {
+            end.output.clear();
+        }
+        end.output.extend(end.symptoms.tests.iter().flat_map(|name| ["\nfailed test: ", name]));
+        end.output += hints;
+        if let Some(test) = self.test.as_ref().filter(|test| end.symptoms.tests.contains(test)) {
+            end.symptoms.tests = vec![test.clone()];
+        }
+        end
     }
 }

@@ -46,7 +46,7 @@ pub(super) async fn run(
     let job = world.run_guest(node, program);
     let is_in_time = match is_shell {
         true => feed_lines(world, node, &job, &done, deadline).await,
-        false => guard::suspend(|| crate::exec::input::read(None))
+        false => guard::suspend(|| crate::exec::input::read(None).map(Option::unwrap_or_default))
             .map(|input| job.write_stdin(input))
             .map(|()| true),
     };

@@ -4,6 +4,8 @@ mod failed_tests;
 mod last_error;
 mod symptoms;
 
+pub(crate) use symptoms::without_colors;
+
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::{self, Write};

@@ -81,7 +81,7 @@ impl SymptomReader {
     }
 }
 
-pub(super) fn without_colors(line: &str) -> String {
+pub(crate) fn without_colors(line: &str) -> String {
     let mut parts = line.split("\x1b[");
     let first = parts.next();
     first.into_iter().chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest))).collect()

@@ -7,6 +7,8 @@ use crate::executables::{run, story};
 use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
+    ("assertions::details_may_be_any_json", details_may_be_any_json),
+    ("assertions::stdio_is_heard_without_a_flush", stdio_is_heard_without_a_flush),
     ("assertions::each_kind_passes_and_fails", each_kind_passes_and_fails),
     ("assertions::parts_are_checked_together", parts_are_checked_together),
     ("assertions::a_power_loss_loses_none", a_power_loss_loses_none),
@@ -125,4 +127,34 @@ fn a_line_that_a_signal_cuts_is_no_error() {
 fn exec_hears_them() {
     let Some(folder) = story("", &send("Always", Some(false))) else { return };
     call(folder.path(), "exec --from 1 --seeds 2 -- sh c.sh").code(1).stdout("at a.go:3");
+}
+
+fn details_may_be_any_json() {
+    let deep = "[".repeat(200) + &"]".repeat(200);
+    for details in [r#""a\udcff \\udcff""#, "1e999", &deep] {
+        for (condition, code, expected) in [(true, 0, "holds"), (false, 1, "\u{fffd}\u{1f600}")] {
+            let line = message("Always", Some(condition))
+                .replace('7', details)
+                .replace("is so", r"\ud800\ud83d\ude00");
+            let Some(folder) = story(CLIENT, &format!("printf '%s\\n' '{line}'")) else { return };
+            call(folder.path(), "run s.toml --seed 1").code(code).stdout(expected);
+        }
+    }
+}
+
+/// The C++ SDK needs `fchmod`, and never flushes.
+fn stdio_is_heard_without_a_flush() {
+    let source = format!(
+        r#"#include <stdio.h>
+        #include <stdlib.h>
+        #include <sys/stat.h>
+        int main(void) {{
+            FILE *out = fopen(getenv("ANTITHESIS_SDK_LOCAL_OUTPUT"), "w");
+            if (fchmod(fileno(out), 0644) == 0) fprintf(out, "%s\n", {:?});
+            _Exit(0);
+        }}"#,
+        message("Always", Some(false))
+    );
+    let Some(folder) = crate::flaky::compiled(&source) else { return };
+    call(folder.path(), "exec --seed 1 -- ./a.out").code(1).stderr("it is so");
 }

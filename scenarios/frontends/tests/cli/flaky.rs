@@ -13,6 +13,8 @@ use crate::executables::story;
 use crate::shell::{call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
+    ("flaky::a_runner_without_tests_is_undecided", a_runner_without_tests_is_undecided),
+    ("flaky::a_full_simulator_is_undecided", a_full_simulator_is_undecided),
     (
         "flaky::a_race_within_an_instruction_is_reduced_to_its_line",
         a_race_within_an_instruction_is_reduced_to_its_line,
@@ -36,7 +38,7 @@ pub(crate) const TESTS: &[Test] = &[
 const RACES: &str = include_str!("flaky.c");
 const TIMING: &str = include_str!("timing.c");
 
-fn compiled(source: &str) -> Option<TempDir> {
+pub(crate) fn compiled(source: &str) -> Option<TempDir> {
     let folder = story("", "")?;
     fs::write(folder.path().join("flaky.c"), source).unwrap();
     finish(Command::new("cc").args(["-g", "-pthread", "flaky.c"]).current_dir(&folder)).code(0);
@@ -159,26 +161,43 @@ fn arrives_and_is_not_consumed(reader: &OwnedFd, mut writer: impl Write) {
     let Some(folder) = story("", "wc -c") else { return };
     let exec = |options: &str| {
         let mut exec = command(folder.path(), &format!("exec --seed 1 {options}-- sh c.sh"));
-        finish(exec.stdin(reader.try_clone().unwrap())).code(0)
+        finish(exec.stdin(reader.try_clone().unwrap()))
     };
     writer.write_all(b"one\ntwo\n").unwrap();
-    assert_eq!(exec("").stderr("has not ended").out, "0\n");
+    exec("").code(3).stderr("had not arrived");
+    exec("-- sh -c : ").code(0);
+    exec("-- sh /dev/stdin ").code(3);
     drop(writer);
-    assert_eq!(["", "", "--stdin - ", ""].map(|options| exec(options).out), ["8\n", "8\n", "8\n", "0\n"]);
+    assert_eq!(
+        ["", "", "--stdin - ", ""].map(|options| exec(options).code(0).out),
+        ["8\n", "8\n", "8\n", "0\n"]
+    );
 }
 
 fn cargo_builds_once_on_this_machine() {
     let Some(folder) = story("", "") else { return };
     let folder = folder.path();
     fs::write(folder.join("Cargo.toml"), "package.name = 'shop'\nlib.path = 'lib.rs'\n[workspace]").unwrap();
+    for name in [".cargo", "a b"] {
+        fs::create_dir(folder.join(name)).unwrap();
+    }
+    fs::write(folder.join(".cargo/config.toml"), "env.SLOW = '1'").unwrap();
     let exec = |source: &str| {
         fs::write(folder.join("lib.rs"), source).unwrap();
         let mut exec = command(folder, "exec --seeds 2 --shrink-time 0 --");
-        finish(exec.args([env!("CARGO"), "test"]).env_remove("CARGO_TARGET_DIR").env_remove("RUSTC_WRAPPER"))
+        exec.env("TMPDIR", folder.join("a b"));
+        finish(
+            exec.args([env!("CARGO"), "--color", "never", "test"])
+                .env_remove("CARGO_TARGET_DIR")
+                .env_remove("RUSTC_WRAPPER"),
+        )
     };
     exec("fn").code(64).stderr("the tests were not built");
-    let source = r#"#[test] fn named() { panic!("{:?}", std::env::var("CARGO_PKG_NAME")) }"#;
-    exec(source).code(1).stdout(r#"Ok("shop")"#).stdout("2 of 2 seeds  named");
+    let source = r#"#[test] fn named() { std::env::var("SLOW").unwrap(); panic!("{:?}", std::env::var("CARGO_PKG_NAME")) }"#;
+    exec("").code(3).stdout("no test ran");
+    let found = exec(source).code(1).stdout(r#"Ok("shop")"#).stdout("2 of 2 seeds  named");
+    let replay = found.out.lines().find_map(|line| line.strip_prefix("  replay:  rough ")).unwrap();
+    call(folder, replay).code(1).stderr("build it again");
 }
 
 fn a_stored_command_opens() {
@@ -203,4 +222,30 @@ fn procfs_has_mappings_traffic_and_init() {
         .stdout("[stack]\nSize:")
         .stdout("eth0:")
         .stdout("mask: f");
+}
+
+fn a_runner_without_tests_is_undecided() {
+    for (empty, other) in [
+        ("testing: warning: no tests to run\nPASS", "PASS"),
+        ("test result: ok. 0 passed; 0 failed; 2 ignored", "test result: ok. 10 passed; 0 failed"),
+        ("Ran 2 tests in 0.0s\nOK (skipped=2)", "Ran 2 tests in 0.0s\nOK (skipped=1)"),
+        ("=== 3 skipped in 0.01s ===", "=== 1 passed, 3 skipped in 0.01s ==="),
+        ("Tests:   2 skipped, 2 total", "Tests:   1 skipped, 1 passed, 2 total"),
+        ("[  PASSED  ] 0 tests.", "[  PASSED  ] 1 test."),
+        ("[INFO] No tests to run.", "[INFO] Tests run: 4, Failures: 0"),
+        ("1..0", "ok 1 - a"),
+    ] {
+        let Some(folder) = story("", &format!("echo '{empty}'; [ $# = 0 ] || echo '{other}'")) else {
+            return;
+        };
+        call(folder.path(), "exec --from 1 --seeds 1 -- sh c.sh").code(3).stdout("no test ran");
+        call(folder.path(), "exec --seed 1 -- sh c.sh both").code(0);
+    }
+}
+
+fn a_full_simulator_is_undecided() {
+    let Some(folder) = story("", "dd if=/dev/urandom of=data bs=1M count=400 conv=fsync") else { return };
+    call(folder.path(), "exec --from 1 --seeds 1 --memory 300M -- sh c.sh")
+        .code(3)
+        .stdout("the disks of all nodes");
 }

@@ -4,7 +4,11 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use crate::outcome::{Outcome, Violation};
+use super::Unit;
+use crate::outcome::{Outcome, Profile, Verdict, Violation, ViolationKind};
+
+/// What Rust's runtime prints before it aborts for lack of memory.
+const ALLOCATION_FAILED: &str = "memory allocation of ";
 
 /// The cause of the end of a worker process.
 pub(super) enum Cause {
@@ -18,6 +22,29 @@ pub(super) enum Cause {
 /// or SIGXCPU, whose limit counts all runs of the process together.
 pub(super) fn is_from_outside(status: ExitStatus) -> bool {
     matches!(status.signal(), Some(1 | 2 | 3 | 9 | 15 | 24))
+}
+
+/// Returns the outcome of a run whose worker has died. `output` is the end of its stderr.
+///
+/// Executables run in processes of their own. If they are all the code under test, the worker has
+/// reached a limit or a bug of the simulator, and they are not to blame.
+pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, output: &str) -> Outcome {
+    if Profile::of_stored_name(&unit.story).has_code_in_worker() {
+        return unit.lost(verdict, violation);
+    }
+    let limit = |kind: ViolationKind, claim: &str, witness: &str| {
+        unit.lost(Verdict::Undecided, Violation::new(kind.name(), claim, witness))
+    };
+    match violation.kind() {
+        ViolationKind::Hang => limit(ViolationKind::OutOfTime, "the timeout suffices", &violation.witness),
+        ViolationKind::Killed => unit.lost(Verdict::Undecided, violation),
+        _ if output.contains(ALLOCATION_FAILED) => limit(
+            ViolationKind::OutOfMemory,
+            "the simulator's memory suffices",
+            "the simulator ran out of memory, in which it keeps the disks of all nodes\n--memory gives more",
+        ),
+        _ => unit.lost(Verdict::Broken, violation),
+    }
 }
 
 /// The limit that a hanging run exceeded.
@@ -83,7 +110,7 @@ pub(super) fn ended(status: ExitStatus, output: &str) -> Violation {
         let witness = format!("the code under test ended the process with exit code {code}");
         ("exit", "the process survives", witness)
     };
-    if output.contains("memory allocation of ") {
+    if output.contains(ALLOCATION_FAILED) {
         witness.push_str(", because it ran out of memory (--memory gives more)");
     }
     append_last_line(&mut witness, output);

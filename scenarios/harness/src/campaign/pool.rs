@@ -240,7 +240,8 @@ impl Pool {
                 None => {}
                 Some((unit, Cause::Run(outcome))) => done(&unit, *outcome),
                 Some((unit, Cause::Outside(status))) if was_retrying => {
-                    let outcome = unit.lost(Verdict::Safety, exit_status::killed_twice(status));
+                    let outcome =
+                        exit_status::outcome(&unit, Verdict::Safety, exit_status::killed_twice(status), "");
                     done(&unit, outcome);
                 }
                 Some((unit, Cause::Outside(status))) => {

@@ -97,6 +97,7 @@ impl Named {
         let story = select::story(stories, &subject.unit.story)?;
         select::with_bug(stories, vec![story], subject.unit.bug.as_deref())?;
         subject.unit.story = story.name().into();
+        stories.advice(story.name()).into_iter().for_each(print_note);
         subject.under(self.schedule)
     }
 

@@ -67,6 +67,11 @@ impl Profile {
         matches!(self, Profile::Cluster | Profile::Command)
     }
 
+    /// Returns whether any code under test runs inside the worker process.
+    pub(crate) fn has_code_in_worker(self) -> bool {
+        matches!(self, Profile::Linked | Profile::Executables)
+    }
+
     /// Returns whether the claims are worded by Stormglass and not by the user.
     pub(crate) fn has_built_in_claims(self) -> bool {
         matches!(self, Profile::Cluster | Profile::Command | Profile::Maelstrom)
@@ -80,7 +85,7 @@ impl Profile {
     /// Returns whether using up the CPU time or memory is a failure. A test must end, but a cluster
     /// of servers may just be expensive to simulate.
     pub(crate) fn fails_at_resource_limit(self) -> bool {
-        matches!(self, Profile::Linked | Profile::Command | Profile::Maelstrom)
+        matches!(self, Profile::Linked | Profile::Command)
     }
 
     /// Marks the profile among the events of an outcome.

@@ -44,6 +44,9 @@ pub struct Tested {
     /// The acknowledged writes whose key was not read afterwards.
     #[serde(skip_serializing_if = "is_zero")]
     pub unread_writes: u64,
+    /// The longest stall of a thread under `stormglass exec`, in nanoseconds.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub longest_stall_ns: u64,
     /// The seeds of the starts that runs have shared; at most 64 of them. They are text because many
     /// JSON readers round large numbers.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -135,6 +138,7 @@ impl Tested {
             visit(group, "unknown", counts.unknown);
         }
         visit("restarts", "", self.restarts);
+        visit("stall", "", self.longest_stall_ns);
         visit("unread", "", self.unread_writes);
         self.shared_starts.iter().for_each(|seed| visit("starts", seed, 1));
     }
@@ -155,6 +159,10 @@ impl Tested {
             "exits" => self.exits.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
             "unread" => &mut self.unread_writes,
+            "stall" => {
+                self.longest_stall_ns = self.longest_stall_ns.max(count);
+                return;
+            }
             "starts" => return self.add_start(name),
             "before" => self.before_storm.field(name),
             "during" => self.during_storm.field(name),

@@ -20,6 +20,9 @@ pub trait FrontEnd: Sync {
     /// Returns the keys of those hashes that are of programs of the system's packages.
     fn installed(&self, path: &str) -> Vec<String>;
 
+    /// Returns what the user must know before a run of this story is repeated.
+    fn advice(&self, path: &str) -> Option<String>;
+
     /// Unpacks a bundle into an empty folder, and returns the path of its finding.
     fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String>;
 
@@ -67,6 +70,10 @@ impl Catalog {
     /// Returns the front end, ready to read a story file.
     fn reader_of(&self, name: &str) -> Option<&'static dyn FrontEnd> {
         self.front_end.filter(|_| names_story_file(name)).inspect(|_| recording::read_for(name))
+    }
+
+    pub(crate) fn advice(&self, name: &str) -> Option<String> {
+        self.reader_of(name)?.advice(name)
     }
 
     pub(crate) fn installed(&self, name: &str) -> Vec<String> {

@@ -1,18 +1,44 @@
-//! The result of a run that has used up its processor time or memory.
+//! The result of a run that has reached a limit of the simulator.
 
-use stormglass_sim::process::Resource;
+use stormglass_sim::process::{Report, Resource};
 use stormglass_sim::{Finding, FindingKind};
 
+use super::MAX_EVENTS;
 use crate::outcome::{Profile, Verdict, Violation, ViolationKind};
 
-/// Replaces the world's finding of the limit. Such a run of a cluster proves nothing; a test that does not end has failed.
+/// Takes the world's finding of a limit, and returns what it means for a story of this profile.
 pub(super) fn take_violation(
     profile: Profile,
-    resource: Resource,
+    report: &Report,
+    events: u64,
     findings: &mut Vec<Finding>,
-) -> (Verdict, Violation) {
-    let message =
-        findings.extract_if(.., |finding| finding.kind == FindingKind::Limit).last().map(|it| it.message);
+) -> Option<(Verdict, Violation)> {
+    let mut take = |kind| findings.extract_if(.., |finding| finding.kind == kind).last();
+    if let Some(resource) = report.exceeded {
+        return Some(exceeded(
+            profile,
+            resource,
+            &take(FindingKind::Limit).map(|it| it.message).unwrap_or_default(),
+        ));
+    }
+    let limit = |claim: &str, witness: String| Violation::new(ViolationKind::Limit.name(), claim, witness);
+    let violation = if report.has_busy_thread {
+        let advice = "the simulator cannot tell a long computation from an endless loop: shorten it, or let it sleep or yield";
+        let Finding { message, node, .. } = take(FindingKind::Livelock)?;
+        Violation { node, ..limit("threads make system calls", format!("{message}\n{advice}")) }
+    } else if profile != Profile::Linked && events > MAX_EVENTS {
+        take(FindingKind::Limit)?;
+        limit(
+            "the events suffice",
+            format!("the simulator ends a run after {MAX_EVENTS} events: make it shorter, or lower its load"),
+        )
+    } else {
+        return None;
+    };
+    Some((Verdict::Undecided, violation))
+}
+
+fn exceeded(profile: Profile, resource: Resource, message: &str) -> (Verdict, Violation) {
     let (kind, option) = if resource == Resource::Time {
         (ViolationKind::OutOfTime, "timeout")
     } else {
@@ -28,7 +54,27 @@ pub(super) fn take_violation(
         Violation::new(
             kind.name(),
             format!("the {option} suffices"),
-            format!("{}\n{advice} gives more", message.unwrap_or_default()),
+            format!("{message}\n{advice} gives more"),
         ),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn limits_of_the_simulator_leave_executables_undecided() {
+        let verdict = |profile, kind, has_busy_thread| {
+            let mut report = Report::default();
+            report.has_busy_thread = has_busy_thread;
+            let finding =
+                Finding { kind, node: None, at: Default::default(), message: String::new(), backtrace: None };
+            take_violation(profile, &report, MAX_EVENTS + 1, &mut vec![finding]).map(|(verdict, _)| verdict)
+        };
+        assert_eq!(verdict(Profile::Command, FindingKind::Livelock, true), Some(Verdict::Undecided));
+        assert_eq!(verdict(Profile::Cluster, FindingKind::Limit, false), Some(Verdict::Undecided));
+        assert_eq!(verdict(Profile::Executables, FindingKind::Livelock, false), None);
+        assert_eq!(verdict(Profile::Linked, FindingKind::Limit, false), None);
+    }
 }

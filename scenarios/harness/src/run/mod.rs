@@ -268,8 +268,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let executables = sim.executables();
     let activity = sim.activity();
     let profile = story.profile().of_run(!executables.usage.is_empty());
-    let exceeded =
-        executables.exceeded.map(|resource| limits::take_violation(profile, resource, &mut ran.findings));
+    let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
     waits::add(&sim, &mut ran, is_stalled, unit.captures_stacks || unit.trace.is_some());
     drop(sim);
     if let Some(exceeded) = exceeded {

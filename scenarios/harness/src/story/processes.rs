@@ -6,7 +6,7 @@ use stormglass_sim::NodeId;
 
 use super::stage::Stage;
 use crate::outcome::Verdict;
-use crate::verdict::{self, End, Evidence, Expectation, Process, Subject, Touch};
+use crate::verdict::{self, End, Evidence, Expectation, Hang, Process, Subject, Touch};
 
 /// A handle to the record of one process. Clones share it.
 #[derive(Clone)]
@@ -78,6 +78,13 @@ impl ProcessLog {
         if let Some(violation) = failure {
             self.stage.end(Verdict::Safety, violation);
         }
+    }
+
+    /// Records that the process did not end although it had to. That ends the run.
+    pub fn hangs(&self, hang: Hang) {
+        self.observe();
+        let objection = hang.objection();
+        self.stage.end(objection.verdict, objection.violation);
     }
 
     /// Updates the current start with what the world knows.

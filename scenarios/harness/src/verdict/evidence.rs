@@ -34,6 +34,8 @@ pub struct Evidence {
     notes: BTreeSet<String>,
     /// What the clients' operations can show, if the story records them.
     pub answers: Option<Answers>,
+    /// The longest time for which a thread was stalled, if the front end measures it.
+    pub longest_stall: Duration,
     /// Whether the story asks for faults.
     pub expects_faults: bool,
     /// When the clients had finished their work, after which servers may shut down.
@@ -109,6 +111,7 @@ impl Evidence {
             .checks
             .extend(self.checks.iter().filter(|(_, ran)| **ran).map(|(check, _)| (check.clone(), 1)));
         tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
+        tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 

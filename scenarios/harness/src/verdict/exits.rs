@@ -41,6 +41,7 @@ pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
 pub(super) fn violation(process: &Process, end: &End) -> Violation {
     let claim = match process.subject {
         _ if process.expectation == Expectation::Resident => "a node keeps running".to_owned(),
+        Subject::Command => super::command::claim(end),
         Subject::Client => format!("the client {} exits with 0", process.role),
         _ => format!("the node {} does not fail", process.role),
     };

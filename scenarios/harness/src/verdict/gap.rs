@@ -16,6 +16,10 @@ pub enum Gap {
     CommandFailed { name: String },
     /// The faults struck a system that had not done anything yet.
     LateOperations,
+    /// A test runner has reported that it ran no test.
+    NoTests,
+    /// The program has read its standard input, and did not get what was piped into the command.
+    InputMissing,
     /// No operation was answered.
     NoAnswer,
     /// Operations were called after the storm, and none was answered.
@@ -92,6 +96,7 @@ impl Gap {
             | Gap::FailedToStart { .. }
             | Gap::Unreachable { .. }
             | Gap::NoReply
+            | Gap::NoTests
             | Gap::NoRead
             | Gap::NoWrite
             | Gap::NoWriteReadBack
@@ -103,6 +108,7 @@ impl Gap {
             Gap::NeverStayedUp { .. }
             | Gap::NoReplyAfterRecovery
             | Gap::NotServing { .. }
+            | Gap::InputMissing
             | Gap::NotRunning { .. }
             | Gap::SeemsToHaveQuit { .. }
             | Gap::StoppedListening { .. }
@@ -138,6 +144,16 @@ impl Gap {
                 "an operation succeeds in the storm",
                 "operations only began to succeed after the storm",
                 "give the nodes `ready`, or raise `after`",
+            ),
+            Gap::NoTests => text(
+                "a test runs",
+                "no test ran",
+                "check the filter, and pass variables that enable tests with --env",
+            ),
+            Gap::InputMissing => text(
+                "the program gets its input",
+                "the program read its standard input, which had not arrived",
+                "add `--stdin -` to wait for it, or `</dev/null` if there is none",
             ),
             Gap::NoAnswer => text(
                 "an operation is answered",

@@ -5,6 +5,7 @@
 //! check objects and no evidence is missing.
 
 mod caller;
+mod command;
 mod evidence;
 mod exits;
 mod findings;
@@ -13,6 +14,7 @@ mod process;
 mod recovery;
 mod rust_story;
 
+pub use command::{COMMAND_CLAIM, Hang, HangCause};
 pub(crate) use evidence::Extent;
 pub use evidence::{Answers, Evidence};
 pub(crate) use exits::failure_of_last_exit;

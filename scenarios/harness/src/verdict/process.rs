@@ -39,6 +39,8 @@ pub enum Subject {
     Started,
     /// A client.
     Client,
+    /// The program of `stormglass exec`.
+    Command,
 }
 
 /// A fault that took effect on a node before its process ended.
@@ -150,7 +152,7 @@ impl Process {
     /// Describes it for a message, under its own name or under that of its role.
     pub(super) fn title(&self, name: &str) -> String {
         match self.subject {
-            Subject::Node | Subject::Client => name.to_owned(),
+            Subject::Node | Subject::Client | Subject::Command => name.to_owned(),
             Subject::Setup => format!("the setup of {name}"),
             Subject::Started => format!("the `started` command of {name}"),
         }

@@ -74,7 +74,7 @@ pub(crate) struct Thread {
 impl Process {
     pub(super) fn new(node: NodeId, pid: pid_t, command_line: Vec<u8>) -> Process {
         let streams = [
-            (Device::Null, libc::O_RDONLY),
+            (Device::EmptyInput, libc::O_RDONLY),
             (Device::Output, libc::O_WRONLY),
             (Device::Errors, libc::O_WRONLY),
         ];

@@ -186,6 +186,7 @@ impl Thread {
     fn computes(&self, time: &str, address: Option<u64>) -> End {
         let Process { node, pid, .. } = *self.process;
         with_world(|world| {
+            world.executables.report.has_busy_thread = true;
             let cost = world.executables.processor_time();
             world.executables.report.endless_loop = address.map(|address| EndlessLoop {
                 node: node.index(),

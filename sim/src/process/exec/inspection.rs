@@ -59,6 +59,11 @@ impl World {
         self.inspect(node, |machine| machine.call_handler(pid, signal))
     }
 
+    /// Returns whether a program has read the empty standard input that it gets by default.
+    pub fn has_read_empty_stdin(self) -> bool {
+        with_world(|world| world.executables.has_read_empty_stdin)
+    }
+
     /// Returns the longest stall that a thread of a node has had.
     pub fn longest_stall(self, node: NodeId) -> Duration {
         self.executable(node).longest_stall.get()

@@ -284,7 +284,7 @@ impl Worker {
             };
             // The process can no longer report its CPU time, and a budget must still run out.
             self.cpu_seconds.update(|sum| sum + self.waited.as_secs_f64());
-            let outcome = unit.lost(verdict, violation);
+            let outcome = exit_status::outcome(&unit, verdict, violation, &output);
             (unit, Cause::Run(Box::new(outcome)))
         });
         Ok((lost, units))

@@ -1,5 +1,6 @@
 //! Devices, and the standard streams.
 
+use crate::engine::with_world;
 use crate::guard::output::{self, Standard};
 use crate::linux::kernel::failure::{Result, errno};
 use crate::linux::kernel::identity::random_bytes;
@@ -7,6 +8,8 @@ use crate::linux::kernel::identity::random_bytes;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Device {
     Null,
+    /// The default standard input. Programs see `/dev/null`, but the world notices a read.
+    EmptyInput,
     Zero,
     Full,
     Random,
@@ -29,12 +32,13 @@ impl Device {
     ];
 
     pub(in crate::linux::kernel) fn name(self) -> Option<&'static str> {
-        Device::NAMED.into_iter().find(|(_, device)| *device == self).map(|(name, _)| name)
+        let seen = if self == Device::EmptyInput { Device::Null } else { self };
+        Device::NAMED.into_iter().find(|(_, device)| *device == seen).map(|(name, _)| name)
     }
 
     pub(super) fn number(self) -> libc::dev_t {
         let minor = match self {
-            Device::Null => 3,
+            Device::Null | Device::EmptyInput => 3,
             Device::Zero => 5,
             Device::Full => 7,
             Device::Random => 8,
@@ -46,6 +50,10 @@ impl Device {
     pub(in crate::linux::kernel) fn read(self, limit: usize) -> Result<Vec<u8>> {
         match self {
             Device::Null | Device::Output | Device::Errors => Ok(Vec::new()),
+            Device::EmptyInput => {
+                with_world(|world| world.executables.has_read_empty_stdin = true);
+                Ok(Vec::new())
+            }
             Device::Zero | Device::Full => Ok(vec![0; limit]),
             Device::Random | Device::Urandom => Ok(random_bytes(limit)),
             Device::Closed => errno(libc::EBADF),
@@ -54,7 +62,9 @@ impl Device {
 
     pub(in crate::linux::kernel) fn write(self, bytes: &[u8]) -> Result<usize> {
         match self {
-            Device::Null | Device::Zero | Device::Random | Device::Urandom => Ok(bytes.len()),
+            Device::Null | Device::EmptyInput | Device::Zero | Device::Random | Device::Urandom => {
+                Ok(bytes.len())
+            }
             Device::Full => errno(libc::ENOSPC),
             Device::Output | Device::Errors => {
                 output::write(

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use super::disks::{self, DiskId};
 use super::mounts::Mount;
 use super::place::{Entry, Place};
+use super::pseudo::Pseudo;
 use super::{FileId, now};
 use crate::linux::kernel::abi::Fd;
 use crate::linux::kernel::caller::Caller;
@@ -170,7 +171,10 @@ impl Caller<'_> {
             Kind::Inode(file) => file.place(),
             Kind::Pseudo(file) => Ok(file.place.clone()),
             Kind::Device(device) => match device.name() {
-                Some(name) => self.pseudo_place(format!("/dev/{name}")),
+                Some(name) => Ok(Place {
+                    entry: Entry::Pseudo(Pseudo::Device(*device)),
+                    ..self.pseudo_place(format!("/dev/{name}"))?
+                }),
                 None => anonymous("pipe"),
             },
             Kind::Terminal(end) if end.is_master => self.pseudo_place("/dev/ptmx".to_owned()),

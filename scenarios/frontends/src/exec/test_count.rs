@@ -1,0 +1,106 @@
+//! Recognizes, in the output of common test runners, that no test has run.
+
+use crate::output::without_colors;
+
+/// How the lines begin in which a runner says that it found no test.
+const NONE_FOUND: [&str; 7] = [
+    // CTest, Jest, Vitest, Surefire, PHPUnit and dotnet.
+    "No tests were found",
+    "No tests found",
+    "No test files found",
+    "[INFO] No tests to run",
+    "[INFO] Tests are skipped",
+    "No tests executed",
+    "No test matches the given",
+];
+
+/// The text before and after the number of tests in a summary.
+struct Summary(&'static str, &'static str);
+
+const SUMMARIES: [Summary; 12] = [
+    // Rust, unittest, GoogleTest and CTest.
+    Summary("test result: ok. ", " passed"),
+    Summary("Ran ", " test"),
+    Summary("[  PASSED  ] ", " test"),
+    Summary("100% tests passed, 0 tests failed out of ", ""),
+    // Surefire, JUnit and PHPUnit.
+    Summary("[INFO] Tests run: ", ","),
+    Summary("[WARNING] Tests run: ", ","),
+    Summary("OK (", " test"),
+    // Node, Mocha, RSpec and Minitest.
+    Summary("# pass ", ""),
+    Summary("ℹ pass ", ""),
+    Summary("", " passing ("),
+    Summary("", " examples, 0 failures"),
+    Summary("", " runs, 0 assertions"),
+];
+
+/// What the summaries in a program's output have said so far. A script may start several runners.
+#[derive(Default)]
+pub(super) struct TestCount {
+    has_empty_suite: bool,
+    /// The number of tests that have run, at least.
+    tests: u64,
+    /// Go prints `PASS` even after its warning.
+    follows_go_warning: bool,
+}
+
+impl TestCount {
+    pub(super) fn read(&mut self, line: &[u8]) {
+        let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(200)]));
+        let line = line.trim().trim_matches(['=', ' ']);
+        if let Some(skipped) = Summary("OK (skipped=", ")").count(line) {
+            // unittest has counted them as tests that ran.
+            self.tests = self.tests.saturating_sub(skipped);
+            self.has_empty_suite = true;
+        }
+        let count = match line {
+            "testing: warning: no tests to run" => {
+                self.follows_go_warning = true;
+                Some(0)
+            }
+            "PASS" => Some(u64::from(!std::mem::take(&mut self.follows_go_warning))),
+            _ => count_in(line),
+        };
+        self.has_empty_suite |= count == Some(0);
+        self.tests = self.tests.saturating_add(count.unwrap_or(0));
+    }
+
+    /// Returns whether a runner has reported, and none has run a test.
+    pub(super) fn is_zero(&self) -> bool {
+        self.has_empty_suite && self.tests == 0
+    }
+}
+
+impl Summary {
+    fn count(&self, line: &str) -> Option<u64> {
+        let rest = line.strip_prefix(self.0)?;
+        let (digits, rest) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+        digits.parse().ok().filter(|_| rest.starts_with(self.1))
+    }
+}
+
+/// Returns how many tests a line reports, at least.
+fn count_in(line: &str) -> Option<u64> {
+    if line == "1..0" || line.starts_with("1..0 #") || NONE_FOUND.iter().any(|start| line.starts_with(start))
+    {
+        return Some(0);
+    }
+    if let Some(count) = SUMMARIES.iter().find_map(|summary| summary.count(line)) {
+        return Some(count);
+    }
+    // A package of `go test`, or a test in TAP.
+    if line.starts_with("ok ") {
+        return Some(u64::from(
+            !line.ends_with("[no tests to run]") && !line.to_lowercase().contains("# skip"),
+        ));
+    }
+    // pytest, Jest and Vitest list only the outcomes that occurred.
+    if line.contains(" passed") {
+        return Some(1);
+    }
+    let is_of_pytest = line.contains(" in ") && line.ends_with('s');
+    let outcomes =
+        line.strip_prefix("Tests").or(is_of_pytest.then_some(line))?.trim_start_matches([':', ' ']);
+    (outcomes.starts_with("no tests ran") || Summary("", " skipped").count(outcomes).is_some()).then_some(0)
+}
