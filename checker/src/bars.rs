@@ -24,21 +24,18 @@ const SHORTEST_LABEL: usize = 6;
 /// Draws one row per client, or several if its bars overlap, in at most `width` columns.
 pub(crate) fn draw(mut bars: Vec<Bar>, width: usize) -> String {
     bars.sort_by_key(|bar| (bar.call, bar.ret));
-    let mut left_out = 0;
-    loop {
-        let margin = margin(&bars);
-        let longest = bars.iter().map(|bar| bar.label.chars().count()).max().unwrap_or(0);
-        let fits = |label: usize| margin + Columns::new(&bars, label).end <= width;
-        if let Some(label) = (SHORTEST_LABEL.min(longest)..=longest).rev().find(|label| fits(*label)) {
-            return paint(&bars, label, margin, left_out);
-        }
-        if bars.len() <= 1 {
-            return paint(&bars, SHORTEST_LABEL, margin, left_out);
-        }
-        let first = bars.iter().position(|bar| !bar.marked).unwrap_or(0);
-        bars.remove(first);
-        left_out += 1;
+    let count = bars.len();
+    // A bar needs a column of its own unless it shares its times, so only the last ones can fit.
+    let mut latest = bars.split_off(count.saturating_sub(width.max(1)));
+    bars.retain(|bar| bar.marked);
+    bars.append(&mut latest);
+    let fits = |bars: &[Bar], label: usize| margin(bars) + Columns::new(bars, label).end <= width;
+    while bars.len() > 1 && !fits(&bars, SHORTEST_LABEL) {
+        bars.remove(bars.iter().position(|bar| !bar.marked).unwrap_or(0));
     }
+    let longest = bars.iter().map(|bar| bar.label.chars().count()).max().unwrap_or(0);
+    let label = (SHORTEST_LABEL..=longest.min(width)).rev().find(|label| fits(&bars, *label));
+    paint(&bars, label.unwrap_or(SHORTEST_LABEL), margin(&bars), count - bars.len())
 }
 
 fn margin(bars: &[Bar]) -> usize {

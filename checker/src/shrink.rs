@@ -35,6 +35,11 @@ const COST_PER_OPERATION: u64 = 8;
 /// The initial budget of states for one search. Undecided checks are retried with more once fewer replies are
 /// left.
 const FIRST_ALLOWANCE: u64 = 1_000;
+/// The part of [`MIN_STATES`] for searches that stay undecided. Each forgotten write can double the cost of
+/// a search, even in a history without concurrency, and then more searches rarely help.
+const MIN_WASTE: u64 = 400_000;
+/// The number of states after which the cost of a search is looked at again.
+const SLICE: u64 = 16;
 
 /// Delta debugging (Zeller & Hildebrandt 2002) over the replies: large chunks first, single ones last, until
 /// none can be forgotten.
@@ -45,6 +50,7 @@ pub(crate) fn shrink(object: &dyn Object, views: &[View], dead_end: &DeadEnd, ex
     let minimizer = Minimizer {
         culprit: dead_end.culprit,
         left: explored.saturating_mul(16).saturating_add(MIN_STATES),
+        waste_left: explored.saturating_mul(16).saturating_add(MIN_WASTE),
         most: explored.saturating_mul(2).saturating_add(50_000),
         ..Minimizer::new(object, views, keep)
     };
@@ -126,6 +132,8 @@ struct Minimizer<'a> {
     culprit: usize,
     /// The states left for all checks.
     left: u64,
+    /// The states left for searches that stay undecided.
+    waste_left: u64,
     /// The current and the maximum budget of states for one search.
     each: u64,
     most: u64,
@@ -142,6 +150,7 @@ impl<'a> Minimizer<'a> {
             operations,
             culprit: 0,
             left: MIN_STATES,
+            waste_left: MIN_WASTE,
             each: FIRST_ALLOWANCE,
             most: 1_000_000,
             room: direct::Room::default(),
@@ -267,28 +276,46 @@ impl<'a> Minimizer<'a> {
         match direct::rule(self.object, &views, Fault::None, &mut self.room).1 {
             Ruling::Holds(order) => {
                 self.room.take_back(order);
-                return Finding::Linearizable;
+                Finding::Linearizable
             }
             Ruling::Wrong(replies) => {
                 let last =
                     replies.iter().map(|at| &views[*at]).max_by_key(|view| (view.ret, view.call, view.index));
                 let culprit = last.map_or(self.culprit, |view| view.index);
-                return Finding::Wrong { culprit, by: Evidence::Replies(replies) };
+                Finding::Wrong { culprit, by: Evidence::Replies(replies) }
             }
-            Ruling::Unsure => {}
+            Ruling::Unsure if self.waste_left == 0 => Finding::Undecided,
+            Ruling::Unsure => self.search(&views),
         }
-        let Ok(mut search) = search_of_all(self.object, &views, Fault::None, usize::MAX) else {
+    }
+
+    fn search(&mut self, views: &[View]) -> Finding {
+        let Ok(mut search) = search_of_all(self.object, views, Fault::None, usize::MAX) else {
             return Finding::Undecided;
         };
-        let status = search.run(self.each.min(self.left), MEMO);
-        self.left = self.left.saturating_sub(search.explored());
+        // Large states and a model that looks ahead take time that the number of states does not show.
+        let size_at_start = search.remembered();
+        let mut cost = 0;
+        let mut status = Status::Paused;
+        while status == Status::Paused
+            && search.explored() < self.each.min(self.left)
+            && cost < self.waste_left
+        {
+            status = search.run(SLICE, MEMO);
+            let growth = search.remembered().saturating_sub(size_at_start) as u64;
+            cost = search.explored().max(growth) + search.lookahead();
+        }
+        self.left = self.left.saturating_sub(cost);
         match status {
             Status::Found => Finding::Linearizable,
             Status::Refuted => {
                 let dead_end = search.dead_end(None);
                 Finding::Wrong { culprit: dead_end.culprit, by: Evidence::Instant(dead_end.end) }
             }
-            Status::Paused | Status::MemoFull => Finding::Undecided,
+            Status::Paused | Status::MemoFull => {
+                self.waste_left = self.waste_left.saturating_sub(cost);
+                Finding::Undecided
+            }
         }
     }
 

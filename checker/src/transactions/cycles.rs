@@ -14,6 +14,7 @@ use petgraph::algo::{kosaraju_scc, toposort};
 use petgraph::graph::{DiGraph, EdgeIndex, NodeIndex};
 use petgraph::visit::{EdgeFiltered, EdgeRef};
 use rustc_hash::FxHashMap;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The kinds of closed walks.
@@ -34,6 +35,14 @@ enum Walk {
 /// The number of edges that the search for the shortest cycle of a kind may follow. After that, it returns
 /// the shortest one so far.
 const EFFORT: u64 = 20_000_000;
+
+/// The number of edges that it may still follow once it has a cycle: a constant, and more for each edge of
+/// the graph. Without this limit, one long cycle would be walked again from each of its transactions.
+const EFFORT_TO_SHORTEN: u64 = 200_000;
+const EFFORT_TO_SHORTEN_PER_EDGE: u64 = 8;
+
+/// The size of a component above which that effort may not be enough to start from every transaction.
+const LARGE_COMPONENT: usize = 100;
 
 /// Returns the shortest cycle of every kind that the level forbids.
 pub(super) fn find(facts: &Facts<'_>, graph: &Graph, level: Level) -> Vec<Anomaly> {
@@ -181,8 +190,12 @@ fn shortest(graph: &Graph, walk: Walk, beyond: Beyond) -> Option<Vec<EdgeIndex>>
     for (number, nodes) in components.iter().enumerate() {
         nodes.iter().for_each(|node| component[node.index()] = number);
     }
-    for nodes in components {
-        for start in nodes.into_iter().filter(|node| !graph.is_joint(*node)) {
+    for mut nodes in components {
+        nodes.retain(|node| !graph.is_joint(*node));
+        if nodes.len() > LARGE_COMPONENT {
+            nodes.sort_by_cached_key(|node| Reverse(step_back(graph, *node)));
+        }
+        for start in nodes {
             // No cycle has fewer than two steps.
             if length == 2 || effort == 0 {
                 return best;
@@ -192,10 +205,22 @@ fn shortest(graph: &Graph, walk: Walk, beyond: Beyond) -> Option<Vec<EdgeIndex>>
             };
             if let Some((found, cycle)) = closed_walk(graph, walk, start, length, &mut effort, inside) {
                 (length, best) = (found, Some(cycle));
+                effort = effort
+                    .min(EFFORT_TO_SHORTEN + EFFORT_TO_SHORTEN_PER_EDGE * graph.edges.edge_count() as u64);
             }
         }
     }
     best
+}
+
+/// Estimates how far back in the history a dependency of this transaction leads. Every cycle has such a
+/// step, and a long one, as of a stale read, is most likely the cause.
+fn step_back(graph: &Graph, transaction: NodeIndex) -> usize {
+    // One successor stands for all of a joint, which keeps the cost linear.
+    let past_joint =
+        |node| if graph.is_joint(node) { graph.edges.neighbors(node).next() } else { Some(node) };
+    let earliest = graph.edges.neighbors(transaction).filter_map(past_joint).min();
+    earliest.map_or(0, |earliest| transaction.index().saturating_sub(earliest.index()))
 }
 
 /// A node and the bit of the walk.

@@ -10,6 +10,7 @@ use super::window::Window;
 use super::{DeadEnd, Search, Status};
 use crate::fault::Fault;
 use crate::object::Object;
+use std::cell::Cell;
 
 /// The number of pruned configurations that count as one entered.
 const PRUNED: u64 = 16;
@@ -61,6 +62,8 @@ pub(super) struct DepthFirst<'a, const N: usize> {
     explored: u64,
     /// The number of configurations that were pruned.
     pruned: u64,
+    /// See [`Search::lookahead`].
+    pub(super) lookahead: Cell<u64>,
     pub(super) deepest: Deepest,
     /// The latest return of an operation that caused a pruning.
     pub(super) foreseen: Option<u64>,
@@ -90,6 +93,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
             started: false,
             explored: 0,
             pruned: 0,
+            lookahead: Cell::new(0),
             deepest: Deepest::default(),
             foreseen: None,
             written_texts: WrittenTexts::of(object, &window),
@@ -319,6 +323,10 @@ impl<const N: usize> Search for DepthFirst<'_, N> {
 
     fn explored(&self) -> u64 {
         self.explored
+    }
+
+    fn lookahead(&self) -> u64 {
+        self.lookahead.get()
     }
 
     fn remembered(&self) -> usize {

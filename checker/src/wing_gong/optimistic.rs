@@ -68,6 +68,10 @@ impl Search for Optimistic<'_> {
         self.first.as_ref().map_or(self.spent, |first| first.explored()) + self.all.explored()
     }
 
+    fn lookahead(&self) -> u64 {
+        self.first.as_ref().unwrap_or(&self.all).lookahead()
+    }
+
     fn remembered(&self) -> usize {
         self.first.as_ref().unwrap_or(&self.all).remembered()
     }

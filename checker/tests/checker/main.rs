@@ -8,6 +8,7 @@ mod cut;
 mod direct;
 mod distinct;
 mod edn;
+mod effort;
 mod event_times;
 mod examples;
 mod faulty_models;

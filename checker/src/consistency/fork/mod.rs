@@ -175,16 +175,27 @@ fn refuted(
 /// Returns the violation with as few conflicting replies as possible. `each` is the budget for dropping one
 /// of them, a small multiple of the cost of finding the violation.
 fn minimized(object: &dyn Object, mut kept: Vec<usize>, each: Budget, fault: ForkFault) -> Forks {
+    /// The budget of all searches in states times operations, since each state looks at every operation.
+    const WORK: u64 = 10_000_000;
+    /// The cost of creating a search.
+    const SETUP_STATES: u64 = 16;
+    let mut left = WORK / object.len().max(1) as u64;
     let mut minimal = true;
     kept.sort_by_key(|at| (object.view(*at).ret, *at));
     // Last replies first: a reply that is dropped stays dropped.
     for at in kept.clone().into_iter().rev() {
-        let less: Vec<usize> = kept.iter().copied().filter(|other| *other != at).collect();
-        match Search::new(object, &less, fault).map(|mut search| search.run(each)) {
-            Ok(Ok(None)) => kept = less,
-            Ok(Ok(Some(_))) => {}
-            _ => minimal = false,
+        if left == 0 {
+            minimal = false;
+            break;
         }
+        let less: Vec<usize> = kept.iter().copied().filter(|other| *other != at).collect();
+        let mut search = Search::new(object, &less, fault).expect("these clients were searched before");
+        match search.run(Budget { states: each.states.min(left), ..each }) {
+            Ok(None) => kept = less,
+            Ok(Some(_)) => {}
+            Err(_) => minimal = false,
+        }
+        left = left.saturating_sub(search.explored + SETUP_STATES);
     }
     kept.sort_unstable();
     Forks::Violated { operations: kept, minimal }

@@ -7,8 +7,8 @@ use stormglass_checker::format::fields::Lines;
 use stormglass_checker::{Budget, Explainer, Operation, Why};
 
 use super::level::Level;
-use super::objects::File;
-use super::result::FileResult;
+use super::objects::{File, NAMED};
+use super::result::{FileResult, count};
 use super::source::{NO_LINE, with_line};
 
 /// Checks the guarantees of a session.
@@ -82,7 +82,9 @@ pub(super) fn forks<M: Lines>(model: &M, file: &str, imported: &File<M>, budget:
             let explainer = Explainer::new(model, history).clients(imported.clients.clone());
             let line = |index: usize| imported.history.lines[index];
             let names = operations.iter().map(|index| with_line(explainer.name(*index), line(*index)));
-            let names: Vec<String> = names.collect();
+            let unnamed = operations.len().saturating_sub(NAMED);
+            let earlier = (unnamed > 0).then(|| count("earlier operation", unnamed, 0));
+            let names: Vec<String> = earlier.into_iter().chain(names.skip(unnamed)).collect();
             let smallest = if minimal { "" } else { "\nfewer of them may already be wrong" };
             let sentence = format!(
                 "no views of the clients, which may part but never join again, explain together: {}{smallest}",
