@@ -167,6 +167,7 @@ while read -r line; do
         '"read"-missing' | '"cas"-missing') body='"type":"error","code":20' ;;
         '"read"-early') [ $count -lt 9 ] || continue; body="$body,\"value\":0" ;;
         '"send"-') body="$body,\"offset\":$count" ;;
+        '"txn"-') steps=${line#*\"txn\":}; body="$body,\"txn\":${steps%%]]*}]]" ;;
         '"poll"-') body="$body,\"msgs\":{}" ;;
         '"list_'*) body="$body,\"offsets\":{}" ;;
     esac
@@ -181,6 +182,11 @@ fn what_maelstrom_lets_pass_is_shown(folder: &Path) {
         ("lin-kv missing", 1, "not-linearizable"),
         ("g-counter early", 2, "tolerated: 1 of 1 final reads did not succeed"),
         ("g-counter early --strict", 1, "no final read succeeded"),
+        (
+            "txn-list-append --max-txn-length 1 --consistency-models read-committed",
+            1,
+            "lost: c1's final read",
+        ),
         ("kafka", 2, "× unseen"),
         ("kafka --strict", 1, "no poll returned it"),
     ] {

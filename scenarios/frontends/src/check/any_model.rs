@@ -1,4 +1,7 @@
 //! All models of the command as one type, so that the readers, checks, explanations and pages are compiled once.
+//!
+//! [`AnyModel`] forwards every method of [`Model`]. [`Lines::decode`] has no receiver and so cannot be
+//! forwarded: read histories with [`AnyModel::decoder`].
 
 use std::fmt;
 
@@ -12,7 +15,7 @@ use stormglass_checker::{Model, Next, Phrase, Role, Seen};
 
 use super::program::Program;
 
-/// A model among [`AnyModel`]. It only ever meets its own states and operations.
+/// A variant of [`AnyModel`]. The methods unwrap its states and operations; those of another variant are a bug.
 trait Member: Lines + Sized {
     fn state<'a>(&self, state: &'a State) -> &'a Self::State;
     fn input<'a>(&self, input: &'a Input) -> &'a Self::Input;
@@ -99,7 +102,7 @@ macro_rules! any_model {
                     $(Self::$name(it) => match it.step(it.state(state), it.input(input), it.reply(output)) {
                         Next::Nowhere => Next::Nowhere,
                         Next::One(state) => Next::One(State::$name(state)),
-                        Next::Any(states) => Next::Any(states.iter().map(|it| State::$name(Clone::clone(it))).collect()),
+                        Next::Any(states) => Next::Any(states.into_iter().map(State::$name).collect()),
                     },)+
                 }
             }
@@ -123,6 +126,8 @@ macro_rules! any_model {
 
 any_model!(Register CasRegister Kv VersionedKv AppendList Set Counter Queue Stack PriorityQueue Lock Bank Program);
 
+// A method that is not forwarded would silently lose the model's own implementation.
+#[deny(clippy::missing_trait_methods)]
 impl Model for AnyModel {
     type State = State;
     type Input = Input;

@@ -6,8 +6,10 @@ use stormglass_checker::consistency;
 use stormglass_checker::format::fields::Lines;
 use stormglass_checker::format::jsonl::OperationOf;
 use stormglass_checker::format::{Format, Imported, Recorded};
+use stormglass_checker::models::versioned_kv;
 use stormglass_checker::{self as checker, Budget, CheckResult, Clock, Explainer, Refined, Why};
 
+use super::any_model::Output;
 use super::level::Level;
 use super::result::{FileResult, Outcome, count, none_of};
 use super::source::with_line;
@@ -20,7 +22,7 @@ use super::{
 const WIDTH: usize = 100;
 
 /// The most operations that a sentence names.
-const NAMED: usize = 12;
+pub(super) const NAMED: usize = 12;
 
 /// Bytes that the search for a sequential order may remember, if `--memory` is not given.
 const MEMORY: u64 = 1 << 30;
@@ -61,7 +63,9 @@ impl CheckSpec {
         source.hide_lines(&mut recorded.lines);
         let number = recorded.operations.len();
         let unknown = recorded.operations.iter().filter(|operation| operation.returned.is_none()).count();
-        if unknown == number {
+        let is_unknown =
+            |output| matches!(output, None | Some(&Output::VersionedKv(versioned_kv::Output::Maybe)));
+        if recorded.operations.iter().all(|operation| is_unknown(operation.output())) {
             return Err(CheckError::Empty(nothing(recorded.format, number)));
         }
         let model = self.opened(model, &recorded.operations)?;

@@ -23,9 +23,11 @@ impl CheckSpec {
         source.hide_lines(&mut imported.history.lines);
         let history = &mut imported.history.transactions;
         let number = history.len();
-        if !history.iter().any(|transaction| transaction.status == Status::Ok) {
+        if !history.iter().any(|transaction| transaction.status == Status::Ok && !transaction.ops.is_empty())
+        {
             let what = match number {
                 0 => "there is none in it".to_owned(),
+                _ if history.iter().any(|it| it.status == Status::Ok) => "only empty ones did".to_owned(),
                 _ => none_of("transaction", number),
             };
             return Err(CheckError::Empty(format!("expected transactions that committed; {what}")));
@@ -74,14 +76,14 @@ fn violated(
 ) -> FileResult {
     let class = anomalies.first().map(|anomaly| AnomalyClass::Isolation(anomaly.phenomenon));
     let names: Vec<String> = anomalies.iter().map(transactions::Anomaly::name).collect();
-    let anomalies: Vec<Anomaly> =
-        anomalies.iter().map(|anomaly| described(anomaly, &imported.history)).collect();
+    let anomalies: Vec<Anomaly> = anomalies.iter().map(|anomaly| described(anomaly, imported)).collect();
     let sentence = sentence(&anomalies, imported);
     let remark = format!(", {}", names.join(", "));
     FileResult { anomalies, remark, class, ..FileResult::violated(file, level, sentence) }
 }
 
-fn described(anomaly: &transactions::Anomaly, recorded: &Recorded) -> Anomaly {
+fn described(anomaly: &transactions::Anomaly, imported: &Imported<Recorded>) -> Anomaly {
+    let recorded = &imported.history;
     let edges = anomaly.cycle.iter().map(|step| Edge {
         from: step.from,
         to: step.to,
@@ -93,7 +95,14 @@ fn described(anomaly: &transactions::Anomaly, recorded: &Recorded) -> Anomaly {
             Dependency::RealTime => "realtime",
         },
         key: step.key.as_ref().map(ToString::to_string),
-        sentence: step.sentence.clone(),
+        sentence: match step.dependency {
+            // The checker knows only the number of the client.
+            Dependency::Process => {
+                let client = imported.clients.show(recorded.transactions[step.from].client);
+                format!("{client} ran T{} before T{}", step.from, step.to)
+            }
+            _ => step.sentence.clone(),
+        },
     });
     Anomaly {
         name: anomaly.name(),
