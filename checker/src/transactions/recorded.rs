@@ -3,7 +3,7 @@
 use super::events;
 use super::history::{Op, Saw, Transaction};
 use super::jsonl;
-use crate::format::events::{Context, Event, Events, Pairs};
+use crate::format::events::{Context, Events, Pairs};
 use crate::format::fields::Expected;
 use crate::format::{Error, Format, Imported, Options, begin};
 use std::io::BufRead;
@@ -86,10 +86,10 @@ fn paired(
     file: &str,
     format: Format,
     keys: Keys,
-    events: impl Iterator<Item = Result<Event, Error>>,
+    mut events: Events<impl BufRead>,
     mut context: Context,
 ) -> Result<Imported<Recorded>, Error> {
-    let mut pairs = Pairs::new(file, events).without_calls();
+    let mut pairs = Pairs::new(file, &mut events).without_calls();
     let (mut read, mut times) = (Vec::new(), Vec::new());
     for ended in pairs.by_ref() {
         let mut ended = ended?;
@@ -109,5 +109,10 @@ fn paired(
     let timed = pairs.timed();
     let (lines, transactions) = read.into_iter().unzip();
     let recorded = Recorded { transactions, lines, format, timed };
-    Ok(Imported { clients: pairs.into_clients(), remarks, ..Imported::new(recorded) })
+    Ok(Imported {
+        clients: pairs.into_clients(),
+        remarks,
+        nemesis: events.into_nemesis(),
+        ..Imported::new(recorded)
+    })
 }

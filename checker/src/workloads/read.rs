@@ -177,7 +177,13 @@ fn paired(file: &str, format: Format, mut events: Events<impl BufRead>) -> Resul
     operations.sort_by_key(|operation| operation.call);
     let (remarks, has_events) = (pairs.remarks()?, pairs.has_events());
     let recorded = Recorded { operations, format, timed: pairs.timed() };
-    Ok(Imported { clients: pairs.into_clients(), remarks, has_events, ..Imported::new(recorded) })
+    Ok(Imported {
+        clients: pairs.into_clients(),
+        remarks,
+        has_events,
+        nemesis: events.into_nemesis(),
+        ..Imported::new(recorded)
+    })
 }
 
 fn of_events(ended: Ended, is_final: bool) -> Operation {

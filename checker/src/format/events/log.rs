@@ -2,6 +2,7 @@
 //! tabs.
 
 use super::line::{Event, Kind, process};
+use super::nemesis::Nemesis;
 use crate::format::Error;
 use crate::format::edn::{Dialect, Reader, Value};
 use crate::format::fields::Expected;
@@ -20,6 +21,7 @@ pub struct Log<R> {
     /// The words of all values so far.
     words: BTreeSet<String>,
     is_after_recovery: bool,
+    pub(super) nemesis: Nemesis,
 }
 
 /// What Maelstrom logs before the final operations of a run.
@@ -159,6 +161,7 @@ impl<R: BufRead> Log<R> {
             latest: None,
             words: BTreeSet::new(),
             is_after_recovery: false,
+            nemesis: Nemesis::default(),
         }
     }
 
@@ -190,7 +193,10 @@ impl<R: BufRead> Log<R> {
             }
             let event = match event(number, line) {
                 Ok(Some(event)) => event,
-                Ok(None) => continue,
+                Ok(None) => {
+                    self.nemesis.add_columns(number, &columns(line));
+                    continue;
+                }
                 Err(Expected(what)) => return Err(self.lines.expected(what)),
             };
             if matches!(text, Cow::Owned(_)) && event.is_damaged() {

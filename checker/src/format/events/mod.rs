@@ -14,7 +14,7 @@
 //!   back by a little keep the order of the file. Where they go back by more, as in logs of several clients
 //!   joined one after another, the events are sorted by time. Without `:time`, times count events, and an
 //!   `:index` must not go back; nor may the times of a text log.
-//! - Events of `:nemesis` are ignored. Every other process is a client. Processes are numbers or names, not
+//! - Events of `:nemesis` are not checked. Every other process is a client. Processes are numbers or names, not
 //!   both in one file. Events without `:process` are those of one client.
 //! - The key is `:key`, or the first of a pair `[key value]`, tagged `#jepsen.independent.Tuple` or not.
 //!   Either all operations have a key, or none; without keys there is one object, called `x`.
@@ -32,6 +32,7 @@
 mod context;
 mod line;
 mod log;
+mod nemesis;
 mod operation;
 mod pairs;
 mod refusal;
@@ -43,6 +44,7 @@ pub(crate) use line::is_transaction;
 pub use line::{Event, Kind, Process};
 pub use log::Log;
 pub(crate) use log::{is_event, without_colours};
+pub use nemesis::NemesisEvent;
 pub(crate) use operation::operations;
 pub use pairs::{Ended, Pairs};
 pub(crate) use refusal::Refusal;

@@ -2,6 +2,7 @@
 
 use super::line::Event;
 use super::log::Log;
+use super::nemesis::{Nemesis, NemesisEvent};
 use crate::format::edn::{Dialect, Reader, Value};
 use crate::format::fields::Expected;
 use crate::format::{Error, Format};
@@ -21,6 +22,7 @@ pub(crate) struct Maps<R> {
     last: Option<Value>,
     /// The last `:index` of an event without a time.
     index: Option<i128>,
+    nemesis: Nemesis,
 }
 
 impl<R: BufRead> Events<R> {
@@ -32,7 +34,25 @@ impl<R: BufRead> Events<R> {
             Format::Json | Format::Jsonl => Dialect::Json,
         };
         let reader = Reader::new(file, input, dialect).lossy();
-        Events::Maps(Maps { file: file.to_owned(), reader, last: None, index: None })
+        Events::Maps(Maps {
+            file: file.to_owned(),
+            reader,
+            last: None,
+            index: None,
+            nemesis: Nemesis::default(),
+        })
+    }
+
+    fn nemesis(&mut self) -> &mut Nemesis {
+        match self {
+            Events::Log(log) => &mut log.nemesis,
+            Events::Maps(maps) => &mut maps.nemesis,
+        }
+    }
+
+    /// Returns the events of the nemesis that were skipped.
+    pub(crate) fn into_nemesis(mut self) -> Vec<NemesisEvent> {
+        std::mem::take(&mut self.nemesis().events)
     }
 
     /// Whether the file had a map, also of the nemesis.
@@ -56,10 +76,14 @@ impl<R: BufRead> Iterator for Events<R> {
     type Item = Result<Event, Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        match self {
+        let next = match self {
             Events::Log(log) => log.next(),
             Events::Maps(maps) => maps.read().transpose(),
+        };
+        if let Some(Ok(event)) = &next {
+            self.nemesis().pass(event.time);
         }
+        next
     }
 }
 
@@ -77,7 +101,10 @@ impl<R: BufRead> Maps<R> {
 
     fn event(&mut self, line: u64, map: &Value) -> Result<Option<Event>, Expected> {
         let is_damaged = self.reader.take_damage();
-        let Some(event) = Event::of(line, map)? else { return Ok(None) };
+        let Some(event) = Event::of(line, map)? else {
+            self.nemesis.add_map(line, map);
+            return Ok(None);
+        };
         if is_damaged && event.is_damaged() {
             return Err(Expected("UTF-8 in the strings of an operation".to_owned()));
         }

@@ -105,7 +105,9 @@ impl CheckSpec {
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
         result.format = Some(imported.history.format.to_string());
-        result.page = drawn.map(|operations| self.page(level, &result, imported.history.timed, &operations));
+        result.page = drawn.map(|operations| {
+            self.page(level, &result, imported.history.timed, operations, &imported.nemesis)
+        });
         Ok(result)
     }
 

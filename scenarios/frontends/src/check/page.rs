@@ -1,6 +1,9 @@
 //! `--html`: the page of a checked history.
 
+use std::collections::BTreeMap;
+
 use stormglass_checker::format::Imported;
+use stormglass_checker::format::events::NemesisEvent;
 use stormglass_checker::format::fields::Lines;
 use stormglass_checker::page::states_after;
 use stormglass_checker::transactions::Recorded;
@@ -63,6 +66,37 @@ pub(super) fn add_states<M: Lines>(operations: &mut [Operation], model: &M, file
     }
 }
 
+/// Returns the faults of a nemesis. `start-NAME` lasts until the next `stop-NAME`.
+fn faults(events: &[NemesisEvent]) -> Vec<Operation> {
+    let mut faults: Vec<Operation> = Vec::new();
+    let mut started: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    // Jepsen logs each action twice: when it begins, and with its result.
+    for action in events.chunk_by(|one, next| one.f == next.f).flat_map(|equal| equal.chunks(2)) {
+        let NemesisEvent { f, time: call, line, .. } = &action[0];
+        let end = action[action.len() - 1].time;
+        if let Some(stopped) = f.strip_prefix("stop").and_then(|name| started.remove(name)) {
+            for index in stopped {
+                faults[index].returned = Some(end.max(faults[index].call));
+            }
+            continue;
+        }
+        if let Some(name) = f.strip_prefix("start") {
+            started.entry(name).or_default().push(faults.len());
+        }
+        let value = action.iter().rev().find_map(|event| event.value.as_ref());
+        faults.push(Operation {
+            client: "nemesis".to_owned(),
+            call: *call,
+            // A plain `start` may also restart a node that was killed.
+            returned: (!f.starts_with("start-")).then_some(end.max(*call)),
+            text: value.map_or_else(|| f.clone(), |value| format!("{f} {value}")),
+            line: *line,
+            state: None,
+        });
+    }
+    faults
+}
+
 impl CheckSpec {
     /// Returns the page of a result.
     pub(super) fn page(
@@ -70,8 +104,11 @@ impl CheckSpec {
         level: Level,
         result: &FileResult,
         is_timed: bool,
-        operations: &[Operation],
+        mut operations: Vec<Operation>,
+        nemesis: &[NemesisEvent],
     ) -> String {
+        let first_fault = operations.len();
+        operations.extend(faults(nemesis));
         let is_violated = matches!(result.outcome, Outcome::Checked(Verdict::Safety));
         let verdict = match result.outcome {
             Outcome::Checked(Verdict::Holds) => result.adjective.to_uppercase(),
@@ -96,7 +133,8 @@ impl CheckSpec {
             about: format!("{subject} · {}", result.remark),
             remarks: &result.remarks,
             is_timed,
-            operations,
+            operations: &operations,
+            first_fault,
             order: &result.order,
             keeps_time: matches!(level, Level::Linearizable | Level::StrictSerializable),
             contradiction: &contradiction,

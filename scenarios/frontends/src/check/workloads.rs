@@ -139,8 +139,13 @@ impl CheckSpec {
         result.remarks.extend(report.remarks.into_iter().chain(imported.remarks.iter().cloned()));
         result.format = Some(imported.history.format.to_string());
         if self.wants_page {
-            result.page =
-                Some(self.page(Level::Linearizable, &result, settings.timed, &page::of_workload(&imported)));
+            result.page = Some(self.page(
+                Level::Linearizable,
+                &result,
+                settings.timed,
+                page::of_workload(&imported),
+                &imported.nemesis,
+            ));
         }
         Ok(result)
     }

@@ -13,6 +13,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("check_writes_a_page_for_every_model", models),
     ("check_writes_a_page_for_every_level", levels),
     ("check_pages_show_what_contradicts", contradictions),
+    ("check_pages_show_the_nemesis", nemesis),
 ];
 
 /// An operation of each model with a wrong answer, and one that is right.
@@ -153,4 +154,35 @@ fn contradictions() {
     let cycle = skew["runs"][0]["cycle"].as_array().unwrap();
     assert_eq!(cycle[0], serde_json::json!([0, 1, "T0 read :x = null before T1 appended 2 to :x"]));
     assert_eq!(cycle.len(), 2);
+}
+
+fn nemesis() {
+    let folder = tempfile::tempdir().unwrap();
+    for (flags, f, value) in [
+        ("--model register", "write", "1"),
+        ("--workload counter", "add", "1"),
+        ("--workload txn-rw-register", "txn", "[[:w 1 1]]"),
+    ] {
+        let events = [
+            [":nemesis", "info", "start-partition", "nil"],
+            [":nemesis", "info", "start-partition", ":halves"],
+            ["0", "invoke", f, value],
+            ["0", "ok", f, value],
+            [":nemesis", "info", "stop-partition", "nil"],
+        ];
+        let edn = events.map(|[process, kind, f, value]| {
+            format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
+        });
+        let log = events.map(|[process, kind, f, value]| format!("{process}\t:{kind}\t:{f}\t{value}\n"));
+        for history in [edn, log] {
+            fs::write(folder.path().join("h"), history.concat()).unwrap();
+            call(folder.path(), &format!("check h {flags} --html h.html")).code(0);
+            let page = fs::read_to_string(folder.path().join("h.html")).unwrap();
+            assert_eq!(page.matches("nemesis: st").count(), 1, "{flags}");
+            assert!(
+                page.contains(r#""first":0,"last":3,"node":2,"text":"nemesis: start-partition :halves""#),
+                "{flags}"
+            );
+        }
+    }
 }

@@ -14,6 +14,9 @@ const LONGEST: usize = 240;
 /// The number of operations that are shown at first, if nothing is wrong.
 const FIRST_SHOWN: usize = 14;
 
+/// The number of faults before a violation that are shown at first.
+const FAULTS_SHOWN: usize = 3;
+
 /// A history, as `check` has read it, and the result.
 #[doc(hidden)]
 pub struct HistoryPage<'a> {
@@ -29,7 +32,9 @@ pub struct HistoryPage<'a> {
     pub remarks: &'a [String],
     /// Whether times are nanoseconds. If not, they count events.
     pub is_timed: bool,
+    /// The operations of the clients, and from `first_fault` on the faults of the nemesis.
     pub operations: &'a [Operation],
+    pub first_fault: usize,
     /// A linearization, or its longest valid prefix.
     pub order: &'a [usize],
     /// Whether the order respects real time, so that each operation took effect between its call and its
@@ -91,6 +96,13 @@ impl HistoryPage<'_> {
         self.contradiction.iter().copied().chain(ends).collect()
     }
 
+    /// Returns the last faults that began before the wrong operations had ended.
+    fn latest_faults(&self) -> Vec<usize> {
+        let end = self.wrong().into_iter().filter_map(|index| self.operations[index].returned).max();
+        let faults = (self.first_fault..self.operations.len()).rev();
+        faults.filter(|index| Some(self.operations[*index].call) < end).take(FAULTS_SHOWN).collect()
+    }
+
     /// Returns the operations of the page with their ranks: the wrong ones first, then those nearest to them.
     /// Without wrong ones, a history that holds is shown from its start, any other from its end.
     fn ranks(&self) -> BTreeMap<usize, usize> {
@@ -102,6 +114,7 @@ impl HistoryPage<'_> {
         } else {
             first.iter().map(|index| call(*index)).max().unwrap_or(0)
         };
+        first.extend(self.latest_faults());
         let distance = |index: &usize| (!first.contains(index), call(*index).abs_diff(middle));
         let mut all: Vec<usize> = (0..self.operations.len()).collect();
         all.sort_by_key(distance);
@@ -113,19 +126,21 @@ impl HistoryPage<'_> {
         let mut moments = Vec::new();
         for &index in ranks.keys() {
             let Operation { call, returned, .. } = self.operations[index];
-            moments.push((call - start, false, index));
+            // A fault without a time of its own has that of the event before it.
+            let is_fault = index >= self.first_fault;
+            moments.push((call - start, is_fault, false, index));
             // Operations that touch are concurrent, so calls come first.
-            moments.extend(returned.map(|at| (at.saturating_sub(start), true, index)));
+            moments.extend(returned.map(|at| (at.saturating_sub(start), is_fault, true, index)));
         }
         moments.sort_unstable();
         let mut of: BTreeMap<usize, (usize, Option<usize>)> = BTreeMap::new();
-        for (event, (_, is_return, index)) in moments.iter().enumerate() {
+        for (event, (_, _, is_return, index)) in moments.iter().enumerate() {
             let entry = of.entry(*index).or_insert((event, None));
             if *is_return {
                 entry.1 = Some(event);
             }
         }
-        Timeline { of, events: moments.into_iter().map(|(at, _, index)| (at, index)).collect() }
+        Timeline { of, events: moments.into_iter().map(|(at, .., index)| (at, index)).collect() }
     }
 
     fn run(&self, ranks: &BTreeMap<usize, usize>, timeline: &Timeline) -> RunData {
@@ -141,7 +156,9 @@ impl HistoryPage<'_> {
         let column = |index: usize| columns[&*self.operations[index].client];
         let (wrong, last) = (self.wrong(), timeline.events.len().saturating_sub(1));
         let returns = |index: &usize| timeline.of.get(index).and_then(|(_, returned)| *returned);
-        let end = wrong.iter().filter_map(returns).max().unwrap_or(last);
+        let last_of_clients = timeline.events.iter().rposition(|(_, index)| *index < self.first_fault);
+        let end = wrong.iter().filter_map(returns).max().or(last_of_clients).unwrap_or(last);
+        let faults = self.latest_faults();
         let places = self.places(timeline);
         let mut steps = Vec::with_capacity(ranks.len() + 1);
         for (event, (_, index)) in timeline.events.iter().enumerate() {
@@ -149,7 +166,8 @@ impl HistoryPage<'_> {
             if call == event {
                 let is_shown =
                     if wrong.is_empty() { ranks[index] < FIRST_SHOWN } else { wrong.contains(index) };
-                let score = if is_shown { 3.0 } else { 2.0 } + 1.0 / (1.0 + ranks[index] as f32);
+                let score = if is_shown || faults.contains(index) { 3.0 } else { 2.0 }
+                    + 1.0 / (1.0 + ranks[index] as f32);
                 let step = StepData { score, wrong: wrong.contains(index), ..self.step(*index) };
                 let (last, place) = (returned.unwrap_or(last), places.get(index).copied());
                 steps.push(StepData { first: call, last, node: column(*index), place, ..step });
@@ -199,14 +217,15 @@ impl HistoryPage<'_> {
     /// Describes an operation.
     fn step(&self, index: usize) -> StepData {
         let Operation { client, text, line, state, returned, .. } = &self.operations[index];
-        let result = if returned.is_some() { "" } else { ", without an answer" };
+        let is_fault = index >= self.first_fault;
+        let result = if returned.is_some() || is_fault { "" } else { ", without an answer" };
         let mut facts = vec![("line", line.to_string())];
         facts.extend(state.as_ref().map(|state| ("state after it", cut(state, LONGEST))));
         let before = self.cycle.iter().filter(|(from, ..)| *from == index);
         facts.extend(before.map(|(_, _, why)| ("comes first", why.clone())));
         StepData {
             text: format!("{client}: {}{result}", cut(text, LONGEST)),
-            look: "operation",
+            look: if is_fault { "fault" } else { "operation" },
             facts,
             ..StepData::default()
         }

@@ -80,7 +80,7 @@ function faults(view) {
   const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
   const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;
   if (data.summary) fact('All it takes', ...chips, element('span', { class: 'quiet' }, `${more}${rest}`));
-  else if (chips.length) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed ? '(stormglass shrink finds out which of them are needed)' : ''}`));
+  else if (chips.length) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed && !data.is_history ? '(stormglass shrink finds out which of them are needed)' : ''}`));
 }
 
 function decision(view) {

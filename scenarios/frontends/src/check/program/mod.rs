@@ -77,5 +77,6 @@ fn calls(program: &Program, imported: Imported<workloads::Recorded>) -> Result<F
         timed,
     });
     (file.clients, file.remarks) = (imported.clients, imported.remarks);
+    file.nemesis = imported.nemesis;
     Ok(file)
 }
