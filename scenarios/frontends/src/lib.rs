@@ -16,8 +16,9 @@ mod maelstrom;
 mod output;
 mod stack;
 mod story_file;
+mod workload_list;
 mod workloads;
 
 pub use command::{cli, command_line, execute, test_command};
 #[doc(hidden)]
-pub use workloads::{GeneratedWorkload, generated_workloads};
+pub use workload_list::{GeneratedWorkload, generated_workloads};

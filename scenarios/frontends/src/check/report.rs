@@ -6,6 +6,7 @@ use stormglass_checker::format::jsonl::Reader;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, Counterexample, Model};
+use stormglass_harness::internal::Identity;
 use stormglass_harness::internal::verdict::{Evidence, Gap};
 
 use super::{AnyModel, BuiltIn, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict};
@@ -21,6 +22,18 @@ pub(crate) enum AnomalyClass {
     Workload(Kind),
     /// Final reads lack acknowledged writes.
     ReadBack(Kind),
+}
+
+impl AnomalyClass {
+    /// Returns the identity of the failure, unless the claim of the check says all that is known.
+    pub(crate) fn identity(self) -> Option<Identity> {
+        let class = match self {
+            AnomalyClass::Level(_) => return None,
+            AnomalyClass::Isolation(phenomenon) => phenomenon.name(),
+            AnomalyClass::Workload(kind) | AnomalyClass::ReadBack(kind) => kind.name(),
+        };
+        Some(Identity::Anomaly { class: class.to_owned() })
+    }
 }
 
 pub(crate) enum Conclusion {

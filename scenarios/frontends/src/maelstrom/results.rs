@@ -9,7 +9,7 @@ use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
 use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
-use stormglass_harness::internal::{print_note, printable};
+use stormglass_harness::internal::{Identity, print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
 
@@ -28,7 +28,20 @@ use crate::check::{
 
 const STRICT: &str = " (--strict fails on this)";
 
-type Found = Option<(Verdict, Violation)>;
+/// What one of the checks has against a run.
+struct Objection {
+    verdict: Verdict,
+    violation: Violation,
+    identity: Option<Identity>,
+}
+
+impl Objection {
+    fn new(verdict: Verdict, violation: Violation) -> Objection {
+        Objection { verdict, violation, identity: None }
+    }
+}
+
+type Found = Option<Objection>;
 
 /// The end of a run. Dropping it writes the files, so that a run has them even if it ends without the checks.
 pub(super) struct Ending {
@@ -51,12 +64,20 @@ impl Ending {
     }
 
     /// Returns the most severe violation.
-    pub(super) fn check(&self) -> Found {
+    pub(super) fn check(&self) -> Option<(Verdict, Violation)> {
+        let Objection { verdict, violation, identity } = self.worst_objection()?;
+        if let Some(identity) = identity {
+            self.stage.evidence(|evidence| evidence.identify(&violation, vec![identity]));
+        }
+        Some((verdict, violation))
+    }
+
+    fn worst_objection(&self) -> Found {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
         let tolerated = &mut *self.tolerated.borrow_mut();
         if let Some(breach) = &journal.breach {
             let verdict = if breach.oracle == UNDECIDED { Verdict::Undecided } else { Verdict::Safety };
-            return Some((verdict, breach.clone()));
+            return Some(Objection::new(verdict, breach.clone()));
         }
         if settings.rate == 0.0 && !settings.has_final_reads() {
             // No operations were asked for: the test is that the nodes run and print only messages.
@@ -65,7 +86,7 @@ impl Ending {
         if !journal.is_complete {
             // Without its end a history shows neither what is lost nor what is unanswered.
             return workload(&self.stage, journal, settings, tolerated)
-                .filter(|(verdict, _)| *verdict == Verdict::Safety);
+                .filter(|found| found.verdict == Verdict::Safety);
         }
         self.stage.evidence(|evidence| record_operations(journal, settings, evidence));
         let figures = Figures::of(journal, settings.workload);
@@ -75,14 +96,12 @@ impl Ending {
             workload(&self.stage, journal, settings, tolerated),
             final_reads(journal, settings, tolerated),
         ];
-        let (verdict, mut violation) =
-            found.into_iter().flatten().reduce(|worst, next| if next.0 > worst.0 { next } else { worst })?;
+        let mut worst = found.into_iter().flatten().rev().max_by_key(|found| found.verdict)?;
         if figures.availability < 1.0 {
-            violation
-                .witness
-                .extend(self.clients.iter().find_map(Client::stray).map(|stray| format!("\n{stray}")));
+            let stray = self.clients.iter().find_map(Client::stray);
+            worst.violation.witness.extend(stray.map(|stray| format!("\n{stray}")));
         }
-        Some((verdict, violation))
+        Some(worst)
     }
 
     fn write(&self) -> io::Result<()> {
@@ -145,7 +164,7 @@ fn successes(journal: &Journal, figures: &Figures) -> Found {
     let witness = format!(
         "no {f} succeeded: {failed} failed, and {unknown} have an unknown outcome; the last one: {last}"
     );
-    Some((
+    Some(Objection::new(
         Verdict::Undecided,
         Violation::new(UNDECIDED, "each kind of operation succeeds at least once", witness),
     ))
@@ -157,7 +176,7 @@ fn availability(figures: &Figures, settings: &Settings) -> Found {
         "a share of {:.4} of the operations succeeded, and --availability asks for {expected}",
         figures.availability
     );
-    Some((Verdict::Liveness, Violation::new("claim", "enough operations succeed", witness)))
+    Some(Objection::new(Verdict::Liveness, Violation::new("claim", "enough operations succeed", witness)))
 }
 
 /// Maelstrom checks only the final reads that succeeded, so a node passes by not answering.
@@ -167,7 +186,10 @@ fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<Strin
         journal.history.operations.iter().filter(|read| read.is_final && is_answered(read)).count();
     let witness = format!("{unanswered} of {} final reads did not succeed", answered + unanswered);
     if unanswered > 0 && settings.strict {
-        return Some((Verdict::Liveness, Violation::new("claim", "every final read succeeds", witness)));
+        return Some(Objection::new(
+            Verdict::Liveness,
+            Violation::new("claim", "every final read succeeds", witness),
+        ));
     }
     tolerated.extend((unanswered > 0).then(|| format!("{witness}{STRICT}")));
     None
@@ -197,7 +219,10 @@ fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &m
         let mut report = match check.check_operations(&history, &journal.history.names) {
             Ok(report) => report,
             Err(error) => {
-                return Some((Verdict::Safety, Violation::new("claim", ANSWERS, error.to_string())));
+                return Some(Objection::new(
+                    Verdict::Safety,
+                    Violation::new("claim", ANSWERS, error.to_string()),
+                ));
             }
         };
         if journal.is_complete {
@@ -214,7 +239,7 @@ fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &m
         });
         objection(report, settings.workload, level, tolerated)
     };
-    levels.into_iter().filter_map(at_level).max_by_key(|(verdict, _)| *verdict)
+    levels.into_iter().filter_map(at_level).max_by_key(|found| found.verdict)
 }
 
 /// Returns whether `--strict` forbids an anomaly. Any eventually consistent system has stale reads.
@@ -232,6 +257,7 @@ fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated
         Some(_) => format!("the transactions are {name}"),
         None => format!("the history satisfies {name}"),
     };
+    let mut identity = None;
     let (verdict, mut violation) = match report.conclusion {
         Conclusion::NoViolation => {
             tolerated.extend(report.remarks);
@@ -239,6 +265,7 @@ fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated
         }
         Conclusion::Undecided { why } => (Verdict::Undecided, Violation::new(UNDECIDED, claim, why)),
         Conclusion::Violated { class, explanation } => {
+            identity = class.identity();
             let (claim, headline) = match class {
                 AnomalyClass::ReadBack(_) => {
                     (READ_BACK_CLAIM.to_owned(), "final reads lack acknowledged writes".to_owned())
@@ -255,5 +282,5 @@ fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated
         }
     };
     violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
-    Some((verdict, violation))
+    Some(Objection { verdict, violation, identity })
 }

@@ -9,7 +9,7 @@ use stormglass_checker::workloads::Operation;
 pub(super) enum Verb {
     /// Returns the whole value of its key.
     Read,
-    /// Returns a part of the state, and changes nothing.
+    /// Returns or consumes a part of the state, and stores no data.
     Lookup,
     Write,
     CompareAndSet,
@@ -26,7 +26,7 @@ impl Verb {
     fn of(name: &str) -> Verb {
         match name {
             "r" | "read" | "get" => Verb::Read,
-            "contains" | "poll" | "assign" => Verb::Lookup,
+            "contains" | "poll" | "assign" | "dequeue" | "pop" | "drain" => Verb::Lookup,
             "w" | "write" | "put" | "set" => Verb::Write,
             "cas" => Verb::CompareAndSet,
             "add" | "append" | "inc" | "broadcast" | "enqueue" | "push" | "deposit" | "send" => Verb::Add,
@@ -88,7 +88,7 @@ pub(crate) fn observes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| access.observes(operation))
 }
 
-/// Returns whether the operation may change the state.
+/// Returns whether the operation may store or delete data.
 pub(crate) fn changes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
 }

@@ -1,7 +1,6 @@
 //! The check of the history when the run is over.
 
 use stormglass_checker::workloads::Kind;
-use stormglass_harness::internal::Identity;
 use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
@@ -46,23 +45,13 @@ fn objection(stage: &Stage, check: &CheckSpec, report: Report) -> Option<(Verdic
             (Verdict::Undecided, Violation::new(ViolationKind::History.name(), check.claim(), witness))
         }
         Conclusion::Violated { class, explanation } => {
-            identities.extend(identity(class));
+            identities.extend(class.identity());
             (Verdict::Safety, violation(check, class, &explanation))
         }
     };
     violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
     stage.evidence(|evidence| evidence.identify(&violation, identities));
     Some((verdict, violation))
-}
-
-/// Returns the identity of an anomaly, unless the violation says all that is known.
-fn identity(class: AnomalyClass) -> Option<Identity> {
-    let class = match class {
-        AnomalyClass::Level(_) => return None,
-        AnomalyClass::Isolation(kind) => kind.name().to_owned(),
-        AnomalyClass::Workload(kind) | AnomalyClass::ReadBack(kind) => kind.to_string(),
-    };
-    Some(Identity::Anomaly { class })
 }
 
 fn violation(check: &CheckSpec, class: AnomalyClass, explanation: &str) -> Violation {
