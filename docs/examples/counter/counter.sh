@@ -4,7 +4,7 @@ if [ -e count ]; then
   read n <count || { echo "fatal: the count is gone" >&2; exit 1; }
 fi
 echo counting
-while sleep 0.8; do
+while sleep 0.5; do
   n=$((n + 1))
-  { sleep 0.2; echo $n; } >count
+  { sleep 0.5; echo $n; } >count
 done

@@ -77,7 +77,7 @@ fn the_guide_leads_to_a_verified_fix() {
 }
 
 fn an_edit_does_not_hide_a_bug() {
-    let Some(folder) = edited_to(&script(1, 3)) else { return };
+    let Some(folder) = edited_to(&format!("echo a new log line >&2; {}", script(1, 3))) else { return };
     let folder = folder.path();
     call(folder, &format!("{REPLAY} --tries 0")).code(0);
     call(folder, "fuzz ./s.toml --seeds 0 --corpus findings --findings new")

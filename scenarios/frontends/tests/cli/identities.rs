@@ -16,6 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("identities::each_failed_test_is_a_failure", each_failed_test_is_a_failure),
     ("identities::assertions_and_anomalies_have_their_own", assertions_and_anomalies_have_their_own),
     ("identities::shrinking_keeps_the_failure", shrinking_keeps_the_failure),
+    ("identities::shrunk_faults_become_a_sequence", shrunk_faults_become_a_sequence),
     ("identities::only_known_failures_are_accepted", only_known_failures_are_accepted),
     ("identities::a_damaged_file_accepts_nothing", a_damaged_file_accepts_nothing),
     ("identities::a_campaign_can_end_early", a_campaign_can_end_early),
@@ -121,6 +122,21 @@ fn shrinking_keeps_the_failure() {
     call(folder.path(), shrink).code(1).stdout("exit code 3").stdout("after:   one crash");
     call(folder.path(), &format!("{shrink} --time 1ms")).code(1).stdout("ran out of time");
     call(folder.path(), &format!("{shrink} --budget 1 --json")).code(1).stdout("\"runs\"\n");
+}
+
+fn shrunk_faults_become_a_sequence() {
+    let nodes = format!("{NODE}leader = 'leads'\n[faults]\nafter = '1s'\n");
+    let fault = r#"{ at = "1500ms", kind = "crashes", nodes = ["leader"], for = "20ms" }"#;
+    let needless = "{ at = '1s', kind = 'pauses', nodes = ['db'], for = '5ms' }";
+    let script = "[ -e seen ] && exit 3; : >seen; echo leads; sleep 99";
+    let Some(folder) = story(&format!("{nodes}sequence = [{needless}, {fault}]"), script) else { return };
+    let shrink = || call(folder.path(), "shrink s.toml:1 --jobs 1 --sequence").code(1);
+    shrink().stdout("crash: db (db is the leader)").stdout(&format!("sequence = [\n  {fault},\n]"));
+
+    fs::write(folder.path().join("s.toml"), format!("{nodes}kinds = ['crashes']")).unwrap();
+    let printed = shrink().out;
+    fs::write(folder.path().join("s.toml"), nodes + &printed[printed.find("\n#").unwrap()..]).unwrap();
+    call(folder.path(), "run s.toml --seed 2").code(1).stdout("exit code 3");
 }
 
 fn only_known_failures_are_accepted() {

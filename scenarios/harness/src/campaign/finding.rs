@@ -160,6 +160,15 @@ impl Finding {
         })
     }
 
+    /// Does the same for an edited program, in which a new log line may precede a silent exit.
+    pub(crate) fn recurs_after_edit(&self, outcome: &Outcome) -> bool {
+        let was_silent = |identity: Identity| {
+            let key = identity.without_message().key();
+            self.expected.as_ref().is_some_and(|it| it.verdict == outcome.verdict && it.has_identity(&key))
+        };
+        self.recurs_in(outcome) || outcome.identities().into_iter().any(was_silent)
+    }
+
     /// Returns whether a replay has the recorded failure. If the same check fails at the same event,
     /// its claim may have been reworded.
     pub(crate) fn has_failure_of(&self, outcome: &Outcome) -> bool {

@@ -10,7 +10,7 @@ use super::CommandResult;
 use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
 use super::subject::{Named, Subject};
-use crate::campaign::{Finding, Workers, build};
+use crate::campaign::{Finding, Unit, Workers, build};
 use crate::cli::output::{is_stdout, output_file, output_or, write_output};
 use crate::outcome::{Identity, Outcome, Profile};
 use crate::run::catalog::Catalog;
@@ -37,6 +37,9 @@ pub(crate) struct Shrink {
     /// The id of the failure to keep, if the run has several [default: all]
     #[arg(long, value_name = "ID")]
     failure: Option<String>,
+    /// Also print the remaining faults as a `sequence` for the story file
+    #[arg(long, conflicts_with = "json")]
+    sequence: bool,
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
@@ -103,6 +106,21 @@ fn ids_to_keep(
     Ok(finding.and_then(|it| it.expected.as_ref()).map(ids).unwrap_or_default())
 }
 
+/// Returns the faults of a finding as a part of a story file.
+fn sequence(finding: &Finding, workers: Workers) -> Result<String, CommandError> {
+    let unit = Unit { lists_sequence: true, ..finding.unit() };
+    let entries = workers.one().run_all(vec![unit])?.remove(0).weather;
+    if entries.is_empty() {
+        return Ok("the run has no faults that a `sequence` can express".to_owned());
+    }
+    let entries = String::from_iter(entries.iter().flat_map(|entry| ["  ", entry, ",\n"]));
+    Ok(format!(
+        "\n# For [faults], in place of `kinds`, `storm` and `max-down`. It lacks crash points and faults of\n\
+         # single messages and blocks, so confirm with `fuzz` that it fails before you fix the bug.\n\
+         sequence = [\n{entries}]"
+    ))
+}
+
 impl Shrink {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
@@ -112,6 +130,9 @@ impl Shrink {
         };
         let path = output_or(self.output, default, FileKind::Finding)?;
         let mut effort = effort(subject.profile(stories), self.workers);
+        if self.sequence && stories.profile(&subject.unit.story) != Profile::Cluster {
+            return Err(CommandError::usage("--sequence: only a story file can have a `sequence`"));
+        }
         if let Some(budget) = self.budget {
             (effort.budget, effort.time) = (budget, Duration::MAX);
         }
@@ -167,6 +188,9 @@ impl Shrink {
                 Some(Limit::Runs) => print_line("  shrinking used up its budget of runs (--budget)")?,
                 None => {}
             }
+        }
+        if self.sequence {
+            print_line(&sequence(&finding, self.workers)?)?;
         }
         Ok(outcome.verdict.exit_code())
     }

@@ -125,6 +125,14 @@ impl Identity {
         }
     }
 
+    /// Returns the identity that this failure would have if the program had printed nothing.
+    pub(crate) fn without_message(mut self) -> Identity {
+        if let Identity::Exit { origin, .. } | Identity::Signal { origin, .. } = &mut self {
+            origin.message = None;
+        }
+        self
+    }
+
     /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
     /// same when a Rust panic moves to another line of its file.
     pub fn id(&self) -> String {

@@ -9,9 +9,10 @@ use crate::campaign::{CampaignResult, FailureReport, StoryTally};
 
 /// Returns the text of a failure without colours.
 pub(super) fn plain_failure(failure: &FailureReport<'_>) -> String {
-    let FailureReport { identity, outcome, replay, frequency, known, .. } = failure;
+    let FailureReport { identity, outcome, replay, frequency, known, kept, .. } = failure;
     let witness = outcome.fall.as_ref().map(super::witness).unwrap_or_default().join("\n");
-    let replay = command(&format!("replay {replay}"));
+    let replays = std::iter::once(replay.as_str()).chain(kept.iter().copied().filter(|kept| kept != replay));
+    let replay = Vec::from_iter(replays.map(|run| command(&format!("replay {run}")))).join("\nreplay: ");
     let known = known.map(|reason| format!("\nknown: {reason}")).unwrap_or_default();
     let (id, title) = (identity.id(), title(identity, outcome));
     format!("{} ({frequency})\n{witness}\nreplay: {replay}\nid {id}: {title}{known}", headline(outcome))

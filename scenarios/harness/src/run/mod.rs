@@ -102,6 +102,9 @@ pub struct Unit {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
+    /// Whether the `weather` of the outcome is the run's faults as the entries of a `sequence`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_sequence: bool,
     /// The processor time of the run, and the memory of a node. The worker sets them.
     #[serde(skip)]
     pub timeout: Option<Duration>,
@@ -253,6 +256,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, start.is_some())));
+    record.borrow().storm.borrow_mut().sequence = unit.lists_sequence.then(Vec::new);
     let shift = SHIFT.to_string();
     record.borrow_mut().shifts_faults =
         unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
@@ -313,6 +317,9 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
 
 /// Returns the lines of an outcome about the faults of its run.
 fn take_weather(record: &mut Record) -> Vec<String> {
+    if let Some(entries) = record.storm.borrow_mut().sequence.take() {
+        return entries;
+    }
     let mut lines = std::mem::take(&mut record.weather);
     let struck = record.storm.take().struck;
     lines.extend(struck.iter().take(MAX_LISTED_FAULTS).cloned());

@@ -1,11 +1,11 @@
 //! The kinds of faults.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use crate::support::streams::WeatherFault;
 
 /// A kind of fault. Story files write them as `power-losses`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Kind {

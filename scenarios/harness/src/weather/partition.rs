@@ -64,8 +64,8 @@ impl Shape {
 
 /// Two groups without links between them, or without those from the first to the second.
 pub(crate) struct Cut {
-    from: Vec<NodeId>,
-    to: Vec<NodeId>,
+    pub(super) from: Vec<NodeId>,
+    pub(super) to: Vec<NodeId>,
     one_way: bool,
 }
 

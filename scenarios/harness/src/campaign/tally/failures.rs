@@ -63,6 +63,8 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) outcome: &'a Outcome,
     /// The arguments of `replay`.
     pub(crate) replay: String,
+    /// The arguments that replay the findings of the corpus that have it.
+    pub(crate) kept: Vec<&'a str>,
     /// A phrase that says how often it happened.
     pub(crate) frequency: String,
     /// The seeds that have it; `None` if only the corpus does.
@@ -126,17 +128,22 @@ impl StoryTally {
         let mut of_corpus = BTreeMap::new();
         for (replay, outcome) in &self.corpus_failures {
             for identity in outcome.identities() {
-                of_corpus.entry(identity.key()).or_insert_with_key(|key| FailureReport {
-                    identity,
-                    outcome,
-                    replay: replay.clone(),
-                    frequency: "a finding of the corpus that still fails".into(),
-                    runs: None,
-                    known: self.known.get(key),
-                });
+                of_corpus
+                    .entry(identity.key())
+                    .or_insert_with_key(|key| FailureReport {
+                        identity,
+                        outcome,
+                        replay: replay.clone(),
+                        frequency: "a finding of the corpus that still fails".into(),
+                        kept: Vec::new(),
+                        runs: None,
+                        known: self.known.get(key),
+                    })
+                    .kept
+                    .push(replay);
             }
         }
-        of_corpus.retain(|key, _| !self.failures.contains_key(key));
+
         let of_seeds = self.failures.iter().filter_map(|(key, failure)| {
             // A result of an earlier version may have another key for its only identity.
             let identity = failure.first.identities().into_iter().min_by_key(|it| it.key() != *key)?;
@@ -146,9 +153,11 @@ impl StoryTally {
                 outcome: &failure.first,
                 replay: failure.first.reference(),
                 frequency: format!("{} of the story's runs", failure.count),
+                kept: of_corpus.remove(key).map(|it| it.kept).unwrap_or_default(),
                 runs: Some(failure),
             })
         });
+        let of_seeds = Vec::from_iter(of_seeds);
         of_corpus.into_values().chain(of_seeds)
     }
 

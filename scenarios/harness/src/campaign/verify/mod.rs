@@ -135,11 +135,12 @@ pub(crate) fn verify(
     search(finding, pool, goal.saturating_mul(MAX_WASTE), time, &mut |unit, outcome| {
         tries += 1;
         let is_new = |identity: &Identity| !baseline.others.contains(&identity.id());
-        if finding.recurs_in(&outcome) {
+        let has_new = outcome.verdict.is_failure() && outcome.identities().iter().any(is_new);
+        if finding.recurs_in(&outcome) || has_new && finding.recurs_after_edit(&outcome) {
             same = Some(Box::new(Finding::new(outcome, unit.overrides)));
         } else if outcome.verdict == Verdict::Holds {
             passed += u64::from(!had_faults || outcome.tested().nothing.is_empty());
-        } else if other.is_none() && outcome.verdict.is_failure() && outcome.identities().iter().any(is_new) {
+        } else if other.is_none() && has_new {
             other = Some(Box::new(Finding::new(outcome, unit.overrides)));
         }
         let is_over = same.is_some() || passed >= goal || other.is_some() && tries >= goal;

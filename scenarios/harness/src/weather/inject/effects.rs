@@ -26,6 +26,7 @@ impl Injector<'_> {
             return;
         }
         self.report(due, &Vec::from_iter(cuts.iter().map(|cut| cut.describe(self.world))).join("; "));
+        cuts.iter().for_each(|cut| self.list_cut(due, cut));
         cuts.iter().for_each(|cut| cut.apply(self.world));
         links.iter().for_each(|link| *self.cuts.borrow_mut().entry(*link).or_default() += 1);
         self.until(due.strike.end()).await;
@@ -70,6 +71,7 @@ impl Injector<'_> {
             return self.command(due, node);
         }
         self.report(due, &world.name(node));
+        self.list_fault(due, node, None);
         let end = self.until(due.strike.end());
         match kind {
             Kind::Pauses | Kind::ClientPauses => {
@@ -250,6 +252,7 @@ impl Injector<'_> {
         let command = commands.get(&name).expect("a story with commands calls `Stage::add_command` for each");
         if self.world.is_up(node) {
             self.report(due, &format!("{name} on {}", self.world.name(node)));
+            self.list_fault(due, node, Some(&name));
             self.record(due, node, &format!("it runs the command {name}"));
             self.shared.borrow_mut().has_run_command = true;
             command(node);

@@ -1,6 +1,7 @@
 //! Injects the strikes of a plan. This file decides when and where; `effects` has what each kind does.
 
 mod effects;
+mod sequence;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -44,6 +45,8 @@ pub(crate) struct Shared {
     pub(crate) damaged: Vec<NodeId>,
     /// A line for each strike that has taken place.
     pub(crate) struck: Vec<String>,
+    /// The same strikes in the syntax of a story file, if they are wanted.
+    pub(crate) sequence: Option<Vec<String>>,
     pub(crate) has_run_command: bool,
     /// Resolves when the story wants the storm to end before its time.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,

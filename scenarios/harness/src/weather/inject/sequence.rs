@@ -1,0 +1,56 @@
+//! Writes the strikes that have taken place as entries of a story file's `sequence`.
+
+use std::time::Duration;
+
+use serde_json::json;
+use stormglass_sim::NodeId;
+
+use super::{Due, Injector};
+use crate::weather::Kind;
+use crate::weather::partition::Cut;
+
+impl Injector<'_> {
+    /// Adds a fault of one node.
+    pub(super) fn list_fault(&self, due: &Due<'_>, node: NodeId, command: Option<&str>) {
+        self.list(due, || {
+            let name = if self.is_leader(node) { "leader".into() } else { self.world.name(node) };
+            let command = command.map(|command| format!(", command = {}", json!(command)));
+            format!("nodes = [{}]{}", json!(*name), command.unwrap_or_default())
+        });
+    }
+
+    /// Adds a partition. A sequence always cuts both directions.
+    pub(super) fn list_cut(&self, due: &Due<'_>, cut: &Cut) {
+        let names = |nodes: &[NodeId]| json!(Vec::from_iter(nodes.iter().map(|node| self.world.name(*node))));
+        let servers = &self.targets.servers;
+        let isolates_leader = |one: &[NodeId], rest: &[NodeId]| {
+            matches!(one, [node] if self.is_leader(*node))
+                && rest.len() + 1 == servers.len()
+                && rest.iter().all(|node| servers.contains(node))
+        };
+        if !cut.from.is_empty() && !cut.to.is_empty() {
+            self.list(due, || {
+                match isolates_leader(&cut.from, &cut.to) || isolates_leader(&cut.to, &cut.from) {
+                    true => "nodes = [\"leader\"]".to_owned(),
+                    false => format!("nodes = {}, from = {}", names(&cut.from), names(&cut.to)),
+                }
+            });
+        }
+    }
+
+    /// Returns whether the story has named this node as the leader at this very moment.
+    fn is_leader(&self, node: NodeId) -> bool {
+        self.leader.get().is_some_and(|leader| leader.node == node && leader.at == self.world.now())
+    }
+
+    fn list(&self, due: &Due<'_>, targets: impl FnOnce() -> String) {
+        let Some(entries) = &mut self.shared.borrow_mut().sequence else { return };
+        let time = |time: Duration| format!("\"{}ms\"", time.as_micros() as f64 / 1e3);
+        let lasts = match due.strike.kind {
+            Kind::Resets | Kind::Commands => String::new(),
+            _ => format!(", for = {}", time(self.left(due.strike))),
+        };
+        let at = time(self.world.now() - self.began);
+        entries.push(format!("{{ at = {at}, kind = {}, {}{lasts} }}", json!(due.strike.kind), targets()));
+    }
+}
