@@ -13,7 +13,7 @@ use std::rc::Rc;
 
 use stormglass_harness::internal::printable;
 use stormglass_harness::internal::verdict::End;
-use stormglass_sim::process::{Exit, Program, Stream};
+use stormglass_sim::process::{Program, Stream};
 use stormglass_sim::{World, guard};
 
 use self::symptoms::SymptomReader;
@@ -140,11 +140,6 @@ fn print(stream: Stream, line: &str) {
 /// Returns a line as text that cannot control a terminal.
 pub(crate) fn shown(line: &[u8]) -> String {
     printable(&String::from_utf8_lossy(line.trim_ascii_end()).replace('\t', "    "))
-}
-
-/// Returns whether a program has failed by itself, and not by an injected fault.
-pub(crate) fn has_failed(exit: Exit) -> bool {
-    exit != Exit::Stopped && !exit.is_success()
 }
 
 #[cfg(test)]

@@ -36,6 +36,9 @@ pub(super) struct FixSearch {
 /// The result of the search, which is the key `verification` of `replay --json`.
 #[derive(Serialize)]
 pub(super) struct Verification {
+    /// The headline of the failure that was searched for.
+    #[serde(skip)]
+    failure: String,
     #[serde(flatten)]
     answer: Answer,
     /// The finding of the try that has failed.
@@ -69,7 +72,8 @@ impl FixSearch {
         progress.message("searching around the finding".to_owned());
         let pool = &mut workers.pool();
         let answer = verify(finding, &baseline, self.tries, pool, left())?;
-        let Some(fresh) = answer.finding() else { return Ok(Verification { answer, file: None }) };
+        let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
+        let Some(fresh) = answer.finding() else { return Ok(Verification { failure, answer, file: None }) };
         // A finding with recorded programs can be measured later.
         let time = if fresh.profile().is_loaded_from_file() { Duration::ZERO } else { left() / 10 };
         let baseline = measure(fresh, pool, u64::MAX, time)?;
@@ -80,7 +84,7 @@ impl FixSearch {
         // The answer matters more than the file.
         let saved =
             saved.inspect_err(|error| print_note(format!("{} is not saved: {error}", file.display())));
-        Ok(Verification { answer, file: saved.ok().map(|()| file) })
+        Ok(Verification { failure, answer, file: saved.ok().map(|()| file) })
     }
 }
 
@@ -107,6 +111,11 @@ impl Verification {
     }
 
     pub(super) fn text(&self) -> String {
+        let reason = "the recorded run no longer shows its failure, so similar runs were tried";
+        format!("{reason}\n  failure: {}\n{}", self.failure, self.answer_text())
+    }
+
+    fn answer_text(&self) -> String {
         let answer = &self.answer;
         if let Some(outcome) = answer.finding().and_then(|fresh| fresh.expected.as_ref()) {
             return match &self.file {

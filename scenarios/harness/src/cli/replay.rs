@@ -95,17 +95,10 @@ impl Replay {
         if self.json {
             print_json(&Report { outcome: &outcome, verification: verification.as_ref() })?;
         } else if let Some(verification) = &verification {
-            let other =
-                if outcome.verdict.is_failure() { describe(&outcome, &replay) } else { String::new() };
-            let failure = file
-                .iter()
-                .filter_map(|(_, finding)| finding.expected.as_ref())
-                .map(titles)
-                .collect::<String>();
-            print_line(&format!(
-                "{other}the recorded run no longer shows its failure, so similar runs were tried"
-            ))?;
-            print_line(&format!("  failure: {failure}\n{}", verification.text()))?;
+            if outcome.verdict.is_failure() {
+                print_line(describe(&outcome, &replay).trim_end())?;
+            }
+            print_line(&verification.text())?;
         } else {
             print_line(&describe(&outcome, &replay))?;
             if let Some(summary) = summary {
