@@ -189,6 +189,17 @@ async fn a_story_may_test_a_refusal(stage: Stage) {
     stage.client("stranger", async { _ = TcpStream::connect("server:80").await.unwrap_err() });
 }
 
+#[story(edition = 2, seeds = 3, from = 0, native = true)]
+#[should_panic(expected = "all reads or all writes after the storm have failed")]
+async fn one_lasting_outage_is_enough(stage: Stage) {
+    let history = stage.history(Kv::default());
+    history.get("x", async { None::<String> }).await;
+    stage.storm(Weather::lasting(SECOND, SECOND), &[], &[]).await;
+    stormglass::sim::time::sleep(20 * SECOND).await;
+    let answer = if stage.seed().0 == 1 { Err("timeout") } else { Ok(None::<String>) };
+    _ = history.get("x", async { answer }).await;
+}
+
 /// Records an operation that is answered only in seeds 2 and above.
 async fn answer_from_seed_two(stage: Stage) {
     let answer = if stage.seed().0 >= 2 { Ok(None::<String>) } else { Err("timeout") };

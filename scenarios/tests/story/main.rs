@@ -7,6 +7,8 @@ mod editions;
 mod failing;
 mod failures;
 mod passing;
+mod sabotage;
+mod store;
 
 use std::path::Path;
 use std::process::Command;

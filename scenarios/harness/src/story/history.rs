@@ -194,6 +194,21 @@ impl<M: Model> History<M> {
         })
     }
 
+    /// If all reads or all writes that were called since `start` are unanswered, returns for how
+    /// long after `start` the clients have tried them.
+    pub(crate) fn outage_since(&self, start: Duration) -> Option<Duration> {
+        let start = nanos(start);
+        self.with(|Shared { model, records, .. }| {
+            let outage = |of_reads: bool| {
+                let operations = || records.iter().filter(|it| model.read_only(&it.input, None) == of_reads);
+                let is_answered = operations().filter_map(|it| it.returned.as_ref()).any(|it| it.at >= start);
+                let last_call = operations().map(|it| it.call).filter(|at| *at != WITHDRAWN).max()?;
+                last_call.checked_sub(start).filter(|_| !is_answered).map(Duration::from_nanos)
+            };
+            outage(true).max(outage(false))
+        })
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.with(|shared| shared.records.is_empty())
     }

@@ -35,6 +35,8 @@ pub(crate) struct Roles {
     finished: Vec<NodeId>,
     /// In edition 2, the number of answers that clients had received when the latest storm ended.
     answers_at_calm: Option<u64>,
+    /// In edition 2, when the latest storm ended.
+    calm_since: Option<Duration>,
 }
 
 impl Stage {
@@ -76,8 +78,13 @@ impl Stage {
     }
 
     pub(super) fn mark_calm(&self) {
-        let answers = self.is_strict().then(|| self.answers());
-        self.roles(|roles| roles.answers_at_calm = answers);
+        if self.is_strict() {
+            let answers = self.answers();
+            self.roles(|roles| {
+                roles.answers_at_calm = Some(answers);
+                roles.calm_since = Some(self.world().now());
+            });
+        }
     }
 
     pub(super) fn is_strict(&self) -> bool {
@@ -93,7 +100,7 @@ impl Stage {
     }
 
     /// Returns whether a node is a client. Without a role from the story, a process is one if it
-    /// contacts other nodes and has never listened.
+    /// contacts other nodes, has never listened, and no other node has tried to reach it.
     fn is_client(&self, node: NodeId) -> bool {
         let world = self.world();
         if self.has_client_task(node) || self.roles(|roles| roles.clients.contains(&node)) {
@@ -101,7 +108,14 @@ impl Stage {
         }
         let is_server = self.roles(|roles| roles.servers.contains(&node));
         let has_contacted = || world.traffic_of(node).accepted > 0 || world.failed_attempt(node).is_some();
-        !is_server && !self.is_native(node) && !self.has_listened(node) && has_contacted()
+        let seeks_it = |other| {
+            other != node && world.failed_attempt(other).is_some_and(|attempt| attempt.server == Some(node))
+        };
+        !is_server
+            && !self.is_native(node)
+            && !self.has_listened(node)
+            && has_contacted()
+            && !world.all_nodes().any(seeks_it)
     }
 
     fn expectation(&self, node: NodeId) -> Expectation {
@@ -228,7 +242,11 @@ impl Stage {
                 ..Answers::default()
             }
         };
-        self.evidence(|evidence| evidence.rust.histories.push(answers));
+        let outage = self.roles(|roles| roles.calm_since).and_then(|calm| history.outage_since(calm));
+        self.evidence(|evidence| {
+            evidence.rust.histories.push(answers);
+            evidence.rust.outage = evidence.rust.outage.max(outage);
+        });
     }
 
     fn node_record(&self, node: NodeId) -> NodeRecord {

@@ -22,8 +22,8 @@ pub enum Gap {
     InputMissing,
     /// No operation was answered.
     NoAnswer,
-    /// Operations were called after the storm, and none was answered.
-    NoAnswerInCalm,
+    /// Reads or writes were called after the storm, perhaps for a long time, and none was answered.
+    NoAnswerInCalm { is_lasting: bool },
     /// A program has done nothing but fail.
     FailedToStart { name: String, error: String },
     /// Clients have tried to reach a server, and none ever did.
@@ -92,7 +92,7 @@ impl Gap {
             | Gap::CommandFailed { .. }
             | Gap::LateOperations => Weight::Unchallenged,
             Gap::NoAnswer
-            | Gap::NoAnswerInCalm
+            | Gap::NoAnswerInCalm { is_lasting: false }
             | Gap::FailedToStart { .. }
             | Gap::Unreachable { .. }
             | Gap::NoReply
@@ -107,6 +107,7 @@ impl Gap {
             | Gap::StoryUnfinished => Weight::Untested,
             Gap::NeverStayedUp { .. }
             | Gap::NoReplyAfterRecovery
+            | Gap::NoAnswerInCalm { is_lasting: true }
             | Gap::NotServing { .. }
             | Gap::InputMissing
             | Gap::NotRunning { .. }
@@ -160,9 +161,9 @@ impl Gap {
                 "no operation returned",
                 "check that the clients reach the servers and report each call and its answer",
             ),
-            Gap::NoAnswerInCalm => text(
+            Gap::NoAnswerInCalm { .. } => text(
                 "an operation is answered after the storm",
-                "no operation returned after the storm",
+                "all reads or all writes after the storm have failed",
                 "let a client retry until the system has recovered",
             ),
             Gap::FailedToStart { name, error } => text(

@@ -5,13 +5,16 @@
 
 use std::time::Duration;
 
-use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
+use stormglass_sim::activity::{Activity, FailedAttempt, Traffic};
 
 use super::{Answers, End, Expectation, Extent, Gap, Objection, Process, Subject, Touch, exits};
 use crate::outcome::{Identity, Tested, Verdict, Violation, ViolationKind};
 
 /// A program that fails within this time has failed to start.
 const STARTUP: Duration = Duration::from_secs(1);
+
+/// Clients that fail for this long after the storm have not merely given up too early.
+const LASTING_OUTAGE: Duration = Duration::from_secs(10);
 
 /// The most characters of a program's message in a warning or a gap.
 const MAX_MESSAGE: usize = 200;
@@ -25,6 +28,8 @@ pub(crate) struct RustStory {
     /// The panics that the programs caught and the story has not declared.
     pub(crate) panics: Vec<Panic>,
     pub(crate) histories: Vec<Answers>,
+    /// For how long after the storm clients tried reads, or writes, if none of them was answered.
+    pub(crate) outage: Option<Duration>,
     /// Whether the story has evaluated a claim of its own.
     pub(crate) has_claim: bool,
     /// Whether all clients run indefinitely, and none has had an answer since the storm.
@@ -63,18 +68,24 @@ pub(crate) struct NodeRecord {
     pub(crate) failed_attempt: Option<FailedAttempt>,
 }
 
+struct FailedExit<'a> {
+    process: &'a Process,
+    at: Duration,
+    end: &'a End,
+}
+
 impl NodeRecord {
-    /// Returns its first exit that is a failure, with the time of that exit.
-    fn failure(&self) -> Option<(Duration, &End)> {
+    /// Returns its first exit that is a failure.
+    fn failure(&self) -> Option<FailedExit<'_>> {
         self.process.starts.iter().find_map(|start| {
             let end = start.own_end().filter(|end| exits::is_failure(&self.process, start, end))?;
-            Some((start.at + start.lasted, end))
+            Some(FailedExit { process: &self.process, at: start.at + start.lasted, end })
         })
     }
 
     /// Describes its failure if it has never done more than fail.
     fn failure_to_start(&self) -> Option<Gap> {
-        let (_, end) = self.failure()?;
+        let end = self.failure()?.end;
         let starts = &self.process.starts;
         let has_succeeded = self.process.has_succeeded();
         let is_early =
@@ -130,7 +141,7 @@ impl RustStory {
             gaps.extend(self.untested());
             warnings.extend(self.nodes.iter().filter_map(unfinished));
             if self.is_strict {
-                gaps.extend(self.lacking(activity).into_iter().chain(self.not_recovered(activity)));
+                gaps.extend(self.lacking(activity).into_iter().chain(self.not_recovered()));
             } else if gaps.is_empty() {
                 let warn =
                     |gap: Gap| format!("{}; with `edition = 2` such a run tests nothing", gap.text().what);
@@ -148,21 +159,19 @@ impl RustStory {
         self.nodes.iter().filter(|node| node.process.expectation == Expectation::Server)
     }
 
-    fn first_failure(&self) -> Option<(&Process, &End)> {
-        let failures = self.nodes.iter().filter_map(|node| Some((node, node.failure()?)));
-        let (node, (_, end)) = failures.min_by_key(|(_, (at, _))| *at)?;
-        Some((&node.process, end))
+    fn first_failure(&self) -> Option<FailedExit<'_>> {
+        self.nodes.iter().filter_map(NodeRecord::failure).min_by_key(|exit| exit.at)
     }
 
     /// Returns the identities of a violation, if it is about an exit.
     pub(super) fn identities(&self, violation: &Violation) -> Option<Vec<Identity>> {
-        let (process, end) = self.first_failure()?;
+        let FailedExit { process, end, .. } = self.first_failure()?;
         (self.failed_exit()?.violation == *violation)
             .then(|| end.symptoms.clone().identities(&process.role, end.exit))
     }
 
     fn failed_exit(&self) -> Option<Objection> {
-        let (process, end) = self.first_failure()?;
+        let FailedExit { process, end, .. } = self.first_failure()?;
         let mut violation = exits::violation(process, end);
         violation.witness.push_str("\nif the story expects this, call `stage.allow_exits` for the node");
         Some(Objection { verdict: Verdict::Safety, violation })
@@ -192,7 +201,7 @@ impl RustStory {
             format!("a task or thread of {node} panicked: {message}{place}")
         });
         let errors = self.nodes.iter().filter_map(|node| {
-            Some(format!("{} ended with {}", node.process.name, describe(node.failure()?.1)))
+            Some(format!("{} ended with {}", node.process.name, describe(node.failure()?.end)))
         });
         let quit = self.quit_server().map(|name| format!("the server {name} ended with exit code 0"));
         panics.chain(errors).chain(quit).map(|text| format!("{text}; with `edition = 2` this is a failure"))
@@ -247,7 +256,7 @@ impl RustStory {
     }
 
     /// Finds a system that does not serve again after the storm.
-    fn not_recovered(&self, activity: &Activity) -> Option<Gap> {
+    fn not_recovered(&self) -> Option<Gap> {
         // A server that the story itself has left down is not expected back.
         let is_expected = |server: &&NodeRecord| {
             let was_shut_down = server.state == State::Ended
@@ -262,8 +271,10 @@ impl RustStory {
             self.awaits_answer && was_answered && self.servers().all(|server| is_expected(&server));
         let down = self.servers().filter(is_expected).find(is_down);
         if down.is_none() && !is_silent {
-            let calm = activity.operations(Phase::Calm);
-            return (calm.ok == 0 && calm.unknown > 0).then_some(Gap::NoAnswerInCalm);
+            let is_intact = self.servers().all(|server| is_expected(&server) && !server.is_damaged);
+            return self
+                .outage
+                .map(|outage| Gap::NoAnswerInCalm { is_lasting: is_intact && outage >= LASTING_OUTAGE });
         }
         Some(match (self.servers().find(|server| server.is_damaged), down) {
             (Some(damaged), _) => Gap::LostToDamage { role: damaged.process.name.clone() },
