@@ -19,11 +19,12 @@ async fn visitor() {
     }
 }
 
-#[stormglass::story]
+#[stormglass::story(edition = 2)]
 #[ignore = "another test runs it"]
 async fn no_number_is_given_twice(stage: Stage) {
     let server = stage.world().process("server", visits::serve);
     let client = stage.world().process("visitor", visitor);
+    stage.runs_indefinitely(client);
     let weather = Weather::lasting(Duration::from_secs(1), Duration::from_secs(10));
     stage.storm(weather.links().power_losses(), &[server], &[client]).await;
 }

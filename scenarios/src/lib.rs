@@ -10,7 +10,7 @@
 //! use stormglass::checker::models::kv::Kv;
 //! use stormglass::{Stage, Weather};
 //!
-//! #[stormglass::story(seeds = 200)]
+//! #[stormglass::story(edition = 2, seeds = 200)]
 //! async fn clients_see_one_copy(stage: Stage) {
 //!     let server = stage.world().process("server", store::serve);
 //!     let history = stage.history(Kv::default());

@@ -30,7 +30,8 @@ pub use stormglass_checker as checker;
 /// to finish. A failure is reduced, explained on a page, and kept in a file that later tests run first. The variable
 /// `STORMGLASS_SEED` makes the test run one seed only.
 ///
-/// Settings are its arguments, as in `story(seeds = 500, limit = "2h")`. The manual lists them in `docs/guides/stories.md`.
+/// Settings are its arguments, as in `story(edition = 2, seeds = 500)`. The manual lists them in
+/// `docs/guides/stories.md`. New tests should set [`edition = 2`](Story::edition).
 ///
 /// Each seed runs in another process, so the function cannot change the memory of the test. With `#[should_panic]` a failure is
 /// neither reduced nor kept.

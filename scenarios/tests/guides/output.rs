@@ -68,6 +68,7 @@ fn test_program(part: &str, name: &str, module: &str, folder: &Path) -> usize {
         let mut program = Command::new(env::current_exe().expect("it has a path"));
         program
             .env_remove("STORMGLASS_SEED")
+            .env_remove("RUST_BACKTRACE")
             .envs(typed.split(' ').next().and_then(|word| word.split_once('=')));
         match typed.split_once(" -- ") {
             // Which finding is printed first depends on the number of processes.
