@@ -4,7 +4,8 @@ if [ -e count ]; then
   read n <count || { echo "fatal: the count is gone" >&2; exit 1; }
 fi
 echo counting
-while sleep 0.5; do
+while :; do
   n=$((n + 1))
-  { sleep 0.5; echo $n; } >count
+  { sleep 1; echo $n; } >count
+  sleep 60
 done
