@@ -125,8 +125,7 @@ fn a_damaged_cache_is_no_failure_of_the_program() {
 }
 
 fn settings_mean_what_they_mean_to_docker() {
-    let toml =
-        "deadline = '3s'\n[[node]]\nname = 'db'\nimage = 'docker-archive:box.tar:box'\nrun = ['sleep', '99']";
+    let toml = "deadline = '3s'\n[[node]]\nname = 'db'\nimage = 'docker-archive:box.tar:box'\nrun = ['sh', '-c', 'sleep 99']";
     let Some(project) = Project::new(toml, "") else { return };
     let config = json!({
         "Shell": ["/bin/sh", "-c", "test $0 = probe"],

@@ -51,7 +51,7 @@ fn only_the_same_kind_is_replaced() {
     }
     fs::write(folder.join("backup.gz"), [0x1f, 0x8b, 8, 0]).unwrap();
     call(folder, "bundle s.toml:1 -o backup.gz").code(64).stderr("not replaced");
-    call(folder, "maelstrom test -w echo --bin c.sh --html c.sh").code(64).stderr("not replaced");
+    call(folder, "maelstrom test -w echo --bin c.sh --html c.sh").code(254).stderr("not replaced");
     assert_eq!(fs::read_to_string(folder.join("c.sh")).unwrap(), "exit 3");
 }
 
