@@ -167,7 +167,7 @@ fn combinations() {
         ("--model list-append --level sequential", "--level sequential does not go with --model list-append"),
         (
             "--model kv --level serializable",
-            "whose levels are: linearizable, sequential, convergence, fork-linearizable, read-your-writes, ",
+            "whose levels are: linearizable, sequential, fork-linearizable, read-your-writes, ",
         ),
         ("--model kv --level convergence", "--model append-list and set only"),
         ("--model kv --initial a=1 --level sequential", "--initial goes with the levels linearizable and"),
