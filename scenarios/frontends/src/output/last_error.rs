@@ -19,6 +19,8 @@ enum Expected {
     Nothing,
     /// The message of a Rust panic.
     Message,
+    /// The message of a Rust panic that follows another one.
+    Consequence,
     /// Python's frames, the outermost first, and then the exception.
     Traceback,
     /// The frames of Java or JavaScript, the innermost first, or the beginning of Go's.
@@ -52,6 +54,8 @@ impl LastError {
                 let file = place.split(':').next().and_then(|path| path.rsplit('/').next());
                 self.begin(None, Expected::Message);
                 self.report.frames.extend(file.map(str::to_owned));
+            } else {
+                self.expected = Expected::Consequence;
             }
         } else if text.starts_with("Traceback (most recent call last)") {
             self.begin(None, Expected::Traceback);
@@ -81,6 +85,7 @@ impl LastError {
                     *frames = vec![function.to_owned()];
                 }
             }
+            Expected::Consequence => self.expected = Expected::Nothing,
             Expected::Message | Expected::Traceback => {
                 self.report.message = Some(text.to_owned());
                 self.expected = Expected::Nothing;

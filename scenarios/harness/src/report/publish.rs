@@ -266,6 +266,6 @@ pub(super) mod tests {
         let page = markdown(&result(), usize::MAX);
         assert!(page.contains("| kv/x | a \\| retry | 0 | **never** |"), "{page}");
         assert!(page.contains("\nNo run reached:\n\n- a line (mine::server)\n"), "{page}");
-        assert!(page.contains("## kv/x: `always: x < # & stays`\n"), "{page}");
+        assert!(page.contains("## kv/x: `violated: x < 1 & stays`\n"), "{page}");
     }
 }

@@ -111,7 +111,8 @@ impl StoryTally {
         for key in identities.iter().map(Identity::key) {
             if let Some(failure) = self.failures.get_mut(&key) {
                 failure.merge(&run);
-                counted.needs_file |= failure.findings.iter().any(|sample| sample.seed == seed);
+                counted.needs_file |=
+                    failure.seeds.partition_point(|lower| *lower <= seed) <= FILES_PER_FAILURE;
             } else if self.failures.len() < MAX_FAILURES {
                 self.failures.insert(key, run.clone());
                 counted = Counted { is_new: true, needs_file: true };
