@@ -292,7 +292,7 @@ fn corpus_with_overrides() {
     for shard in 1..=2 {
         call(folder.path(), &format!("{line} --corpus corpus --shard {shard}/2 --json {shard}.json"));
     }
-    call(folder.path(), "merge 1.json 2.json --json merged.json").code(1).stdout("2 distinct failures");
+    call(folder.path(), "merge 1.json 2.json --json merged.json").code(1).stdout("; 1 distinct failure");
     assert_eq!(result(folder.path(), "merged.json"), result(folder.path(), "whole.json"));
 }
 
