@@ -280,6 +280,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     }
     let objections = objections(&record, &ran.findings);
     let mut record = record.take();
+    record.evidence.ended_at = ran.now;
     let weather = take_weather(&mut record);
     let extent = match ran.value {
         Some(()) => Extent::Complete,

@@ -98,7 +98,7 @@ impl ProcessLog {
         } else {
             self.stage.record.borrow().storm.borrow().has_run_command.then_some(Touch::Command)
         };
-        self.stage.evidence(|evidence| evidence.observed_at = now);
+
         self.change(|process| {
             let is_main = process.subject == Subject::Node;
             let start = process.current_start(now);

@@ -25,8 +25,8 @@ pub(crate) enum Extent {
 pub struct Evidence {
     pub(crate) processes: Vec<Process>,
     pub(crate) rust: RustStory,
-    /// The virtual time up to which the records of the running processes are current.
-    pub(crate) observed_at: Duration,
+    /// The virtual time at the end of the run.
+    pub(crate) ended_at: Duration,
     /// For each check that the story has requested, whether it ran.
     checks: BTreeMap<String, bool>,
     gaps: Vec<Gap>,

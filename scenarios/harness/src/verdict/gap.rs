@@ -42,6 +42,8 @@ pub enum Gap {
     NoWriteReadBack,
     /// All reads came before the faults.
     NoReadAfterFaults,
+    /// The last writes of a hand-written client failed, long after the faults had ended.
+    LastWritesFailed,
     /// Faults stopped all clients before they could finish their checks.
     ClientsStopped,
     /// A check that the story has requested did not run.
@@ -101,6 +103,7 @@ impl Gap {
             | Gap::NoWrite
             | Gap::NoWriteReadBack
             | Gap::NoReadAfterFaults
+            | Gap::LastWritesFailed
             | Gap::ClientsStopped
             | Gap::CheckSkipped { .. }
             | Gap::LostToDamage { .. }
@@ -251,7 +254,7 @@ impl Gap {
                 &format!("{name} has not listened on any port since its restart"),
                 "if it has recovered nevertheless, give it a `ready` or a `healthcheck` that shows this",
             ),
-            Gap::NoWriteAfterRecovery => text(
+            Gap::LastWritesFailed | Gap::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",
                 "writes keep failing although all faults have ended",
                 "read the clients' errors with --logs; `recovery` gives the system more time",

@@ -214,7 +214,7 @@ fn no_server(evidence: &Evidence) -> Option<Gap> {
         let is_evidence = |start: &Start| {
             let was_interrupted = start.end.as_ref().is_some_and(|end| end.is_injected());
             start.lasted
-                >= if was_interrupted { BARELY_STARTED } else { STAYED_UP.min(evidence.observed_at / 2) }
+                >= if was_interrupted { BARELY_STARTED } else { STAYED_UP.min(evidence.ended_at / 2) }
                 || was_shut_down(evidence, start)
         };
         !ends_by_itself || unsettled_start(process).is_none() || process.starts.iter().any(is_evidence)

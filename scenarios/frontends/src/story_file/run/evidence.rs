@@ -37,6 +37,7 @@ impl Run {
         if were_stopped && self.log.is_none() && self.clients_of(schema::Phase::Final).is_empty() {
             gaps.push(Gap::ClientsStopped);
         }
+        gaps.extend(self.have_last_writes_failed(nodes).then_some(Gap::LastWritesFailed));
         let names = Vec::from_iter(self.setup.clients.iter().map(|client| client.host.name.clone()));
         self.stage.evidence(|evidence| {
             gaps.into_iter().for_each(|gap| evidence.add_gap(gap));

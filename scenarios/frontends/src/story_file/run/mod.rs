@@ -55,6 +55,7 @@ struct Run {
     /// The last lines of each node and client.
     recent: RefCell<BTreeMap<&'static str, Recent>>,
     listeners: RefCell<BTreeMap<&'static str, Rc<Listener>>>,
+    storm_ended_at: Cell<Option<Duration>>,
     /// Whether all phases have ended.
     is_complete: Rc<Cell<bool>>,
 }
@@ -78,6 +79,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
             log,
             recent: RefCell::default(),
             listeners: RefCell::default(),
+            storm_ended_at: Cell::default(),
             is_complete,
         })
         .phases()
@@ -204,6 +206,7 @@ impl Run {
             drop(stormglass_sim::task::spawn(progress::watch(nodes.to_vec(), clients.to_vec(), limit)));
         }
         faults.await;
+        self.storm_ended_at.set(Some(self.world.now()));
     }
 
     /// Waits for all nodes but those whose data the storm has destroyed.

@@ -27,6 +27,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// With fewer failed writes than this, the clients may just have been unlucky.
 const MIN_FAILED_WRITES: usize = 20;
 
+/// The same for writes after the recovery, which no fault can explain.
+const MIN_LATE_WRITES: usize = 3;
+
 const POLL: Duration = Duration::from_millis(100);
 const READY_AGAIN: &str = "the nodes are ready again after the storm";
 
@@ -72,15 +75,25 @@ impl Run {
         }
     }
 
+    /// Returns whether a disk has failed. Many databases then refuse writes on purpose.
+    fn may_refuse_writes(&self, nodes: &[Rc<Node>]) -> bool {
+        nodes.iter().any(|node| self.stage.is_damaged(node.id) || self.world.had_disk_fault(node.id))
+    }
+
+    /// Returns whether the clients' last writes have all failed, although they came after the recovery.
+    pub(super) fn have_last_writes_failed(&self, nodes: &[Rc<Node>]) -> bool {
+        let Some((log, storm_end)) = self.log.as_ref().zip(self.storm_ended_at.get()) else { return false };
+        let is_late = |called: &&Duration| **called > storm_end + self.recovery_time();
+        let failed = log.answers.borrow().writes_in_vain.iter().filter(is_late).count();
+        failed >= MIN_LATE_WRITES && !self.may_refuse_writes(nodes)
+    }
+
     /// Keeps the adapters working until a write succeeds, if their latest writes have failed. Final
     /// reads alone would not notice a system that stays read-only.
     pub(super) async fn wait_for_write(&self, nodes: &[Rc<Node>]) {
         let Some(log) = &self.log else { return };
         let failed_writes = || log.answers.borrow().failed_writes;
-        // Many databases refuse writes on purpose after an error of their disk.
-        let may_refuse =
-            |node: &Rc<Node>| self.stage.is_damaged(node.id) || self.world.had_disk_fault(node.id);
-        if failed_writes() == 0 || log.answers.borrow().first_write.is_none() || nodes.iter().any(may_refuse)
+        if failed_writes() == 0 || log.answers.borrow().first_write.is_none() || self.may_refuse_writes(nodes)
         {
             return;
         }
