@@ -22,6 +22,8 @@ pub enum FileKind {
     Mutants,
     Explanation,
     History,
+    /// The result of some other command, which always begins with this text.
+    Prefixed(&'static str),
 }
 
 /// The header of a capture: nanosecond times, version 2.4, two unused words, the longest packet,
@@ -80,10 +82,16 @@ impl FileKind {
             .map(|(kind, _)| *kind)
     }
 
+    fn matches(self, mut file: File) -> bool {
+        let FileKind::Prefixed(prefix) = self else { return FileKind::of(file) == Some(self) };
+        let mut head = vec![0; prefix.len()];
+        file.read_exact(&mut head).is_ok() && head == prefix.as_bytes()
+    }
+
     /// Fails if the path leads to a regular file that is neither empty nor of this kind.
     pub(crate) fn check_replaceable(self, path: &Path) -> io::Result<()> {
         let has_content = path.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
-        if has_content && FileKind::of(File::open(path)?) != Some(self) {
+        if has_content && !self.matches(File::open(path)?) {
             return Err(self.refusal());
         }
         Ok(())
@@ -103,9 +111,24 @@ impl FileKind {
             FileKind::Mutants => "a result of `mutants`",
             FileKind::Explanation => "a result of `explain`",
             FileKind::History => "a history",
+            FileKind::Prefixed(_) => "an earlier result",
         };
         io::Error::other(format!(
             "the file exists and is not {noun} from Stormglass, so it is not replaced; remove it or choose another path"
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_prefixed_result_replaces_only_its_own_kind() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for (content, is_replaceable) in [("", true), ("sum 3", true), ("su", false), ("my notes", false)] {
+            std::fs::write(&file, content).unwrap();
+            assert_eq!(FileKind::Prefixed("sum ").check_replaceable(file.path()).is_ok(), is_replaceable);
+        }
     }
 }

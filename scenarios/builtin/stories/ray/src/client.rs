@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use stormglass_harness::internal::{CommandError, CommandResult, duration, span};
+use stormglass_harness::internal::{CommandError, CommandResult, FileKind, duration, output_file, span};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
 use stormglass_kit::client::{UNKNOWN, print_result};
@@ -35,7 +35,7 @@ pub(crate) struct Client {
     #[arg(long, value_name = "TIME", default_value = "10min", value_parser = duration)]
     patience: Duration,
     /// Write the result to FILE, too
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed("height ")))]
     output: Option<PathBuf>,
 }
 
