@@ -18,6 +18,7 @@ use super::figures::{Figures, Outcomes};
 use super::history::is_answered;
 use super::journal::{ANSWERS, Journal, UNDECIDED};
 use super::message::quoted;
+use super::nemesis::Nemesis;
 use super::settings::Settings;
 use super::store::Store;
 use super::workload::Workload;
@@ -196,8 +197,12 @@ fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<Strin
 }
 
 fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
+    // A node that is down or paused cannot answer.
+    let has_outages = settings.nemesis.iter().any(|kind| matches!(kind, Nemesis::Crash | Nemesis::Pause));
     let has_ended = |operation: &&Operation| {
-        journal.is_complete || settings.workload != Workload::Echo || operation.outcome != Outcome::Unknown
+        journal.is_complete && !has_outages
+            || settings.workload != Workload::Echo
+            || operation.outcome != Outcome::Unknown
     };
     let history: Vec<Operation> = journal.history.operations.iter().filter(has_ended).cloned().collect();
     let workload = settings.workload.checked_as();

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
 use stormglass_harness::internal::Profile;
+use stormglass_harness::internal::verdict::Gap;
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::sync::Notify;
 use stormglass_sim::time::{sleep, timeout};
@@ -29,6 +30,12 @@ const SETUP: Duration = Duration::from_secs(10);
 
 /// The time between the end of the faults and the final reads.
 const RECOVERY: Duration = Duration::from_secs(10);
+
+/// The time after the faults within which a write should succeed again.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// With fewer failed writes in a row than this, the clients may just have been unlucky.
+const MIN_FAILED_WRITES: usize = 10;
 
 /// Returns the story of the test in this store, named `maelstrom/WORKLOAD`.
 pub(crate) fn story(store: Store) -> Story {
@@ -86,9 +93,12 @@ impl Test {
         let end = world.now() + self.settings.time_limit;
         let generator = Rc::new(RefCell::new(generator(&self.settings)));
         join(self.operations(&generator, end), nemesis::run(self, end)).await;
-        if self.settings.has_final_reads() {
+        self.wait_for_write(&generator).await;
+        if self.settings.has_final_reads() || !self.settings.nemesis.is_empty() {
             world.note("the nodes recover");
             sleep(RECOVERY).await;
+        }
+        if self.settings.has_final_reads() {
             let read = |worker: &Rc<Worker>| {
                 let reader = worker.clone();
                 let reads = generator.borrow().final_reads(self.settings.max_txn_length as usize);
@@ -97,6 +107,32 @@ impl Test {
             join_all(self.workers.iter().map(read)).await;
         }
         self.network.journal.borrow_mut().is_complete = true;
+    }
+
+    /// Continues the operations until a write succeeds, if the latest ones have failed. Final reads
+    /// alone would not notice nodes that stay read-only.
+    async fn wait_for_write(&self, generator: &Rc<RefCell<Generator>>) {
+        let world = self.stage.world();
+        let writes = || {
+            let journal = self.network.journal.borrow();
+            let writes =
+                journal.history.operations.iter().filter(|it| self.settings.workload.shows_progress(it));
+            Vec::from_iter(writes.map(|write| write.answer().is_some()))
+        };
+        let (before, deadline) = (writes(), world.now() + WRITE_TIMEOUT);
+        let Some(failed) = before.iter().rev().position(|is_acknowledged| *is_acknowledged) else { return };
+        if failed < if self.settings.nemesis.is_empty() { MIN_FAILED_WRITES } else { 1 } {
+            return;
+        }
+        while world.now() < deadline {
+            self.operations(generator, world.now() + Duration::from_secs(1)).await;
+            if writes()[before.len()..].contains(&true) {
+                return;
+            }
+        }
+        if writes().len() - before.len() >= MIN_FAILED_WRITES {
+            self.stage.evidence(|evidence| evidence.add_gap(Gap::NoWriteAfterRecovery));
+        }
     }
 
     pub(super) async fn initialize(&self, node: &Node) {

@@ -4,7 +4,6 @@ use stormglass_sim::process::Exit;
 
 /// Something that a run lacks for a full pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the comment of each variant covers its fields")]
 pub enum Gap {
     /// The story asks for faults, and none took effect.
     NoFault,
@@ -120,7 +119,7 @@ impl Gap {
         }
     }
 
-    #[allow(clippy::too_many_lines, reason = "it is a table")]
+    #[expect(clippy::too_many_lines, reason = "it is a table")]
     pub(super) fn text(&self) -> Text {
         let text = |claim, what: &str, advice: &str| Text { claim, what: what.into(), advice: advice.into() };
         match self {
@@ -257,7 +256,7 @@ impl Gap {
             Gap::LastWritesFailed | Gap::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",
                 "writes keep failing although all faults have ended",
-                "read the clients' errors with --logs; `recovery` gives the system more time",
+                "the logs have the clients' errors; in a story file, `recovery` gives the system more time",
             ),
         }
     }

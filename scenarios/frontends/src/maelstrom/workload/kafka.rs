@@ -75,7 +75,9 @@ impl Worker {
     }
 
     /// Polls all keys from their beginning, up to the highest offsets that sends have returned.
-    pub(super) async fn poll_everything(&self) {
+    /// Returns false if the node has stopped delivering messages before that.
+    pub(super) async fn poll_everything(&self) -> bool {
+        let mut is_stuck = false;
         let (ends, start) = (self.highest_sent(), Instant::now());
         let is_behind =
             || ends.iter().any(|(key, end)| self.positions.borrow().get(key).is_none_or(|next| next <= end));
@@ -84,10 +86,12 @@ impl Worker {
             let before = self.positions.borrow().clone();
             let op = if before.is_empty() { Op::Assign(ends.keys().cloned().collect()) } else { Op::Poll };
             self.perform(op, true).await;
-            if before == *self.positions.borrow() {
+            is_stuck = before == *self.positions.borrow();
+            if is_stuck {
                 sleep(Duration::from_millis(500)).await;
             }
         }
+        !is_stuck
     }
 
     fn highest_sent(&self) -> BTreeMap<String, i64> {

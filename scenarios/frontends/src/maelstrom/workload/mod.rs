@@ -57,6 +57,12 @@ impl Workload {
         self == Workload::LinKv || self.has_transactions()
     }
 
+    /// Returns whether the success of an operation shows that the nodes work: a write, or any request
+    /// of a workload without data.
+    pub(super) fn shows_progress(self, operation: &workloads::Operation) -> bool {
+        !self.mix().has_state() || crate::check::changes(operation) && operation.f != "crash"
+    }
+
     pub(super) fn is_set(self) -> bool {
         matches!(self, Workload::Broadcast | Workload::GSet)
     }

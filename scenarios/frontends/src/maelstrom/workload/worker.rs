@@ -83,7 +83,11 @@ impl Worker {
     pub(in crate::maelstrom) async fn read_finally(&self, reads: Vec<Op>) {
         let workload = self.settings.workload;
         if workload == Workload::Kafka {
-            return self.poll_everything().await;
+            // Maelstrom allows messages that are never delivered.
+            if !self.poll_everything().await && self.settings.strict {
+                self.client.network.journal.borrow_mut().history.abandoned_reads += 1;
+            }
+            return;
         }
         if self.client.number > self.settings.final_readers() as u64 {
             return;
