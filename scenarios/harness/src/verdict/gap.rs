@@ -4,6 +4,7 @@ use stormglass_sim::process::Exit;
 
 /// Something that a run lacks for a full pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the comment of each variant covers its fields")]
 pub enum Gap {
     /// The story asks for faults, and none took effect.
     NoFault,
