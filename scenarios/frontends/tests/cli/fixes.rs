@@ -16,6 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("fixes::an_edit_does_not_hide_a_bug", an_edit_does_not_hide_a_bug),
     ("fixes::a_pass_needs_a_rate_and_enough_tries", a_pass_needs_a_rate_and_enough_tries),
     ("fixes::another_symptom_is_no_fix", another_symptom_is_no_fix),
+    ("fixes::a_stored_finding_keeps_its_identity_and_rate", a_stored_finding_keeps_its_identity_and_rate),
     ("fixes::a_rust_finding_has_its_rate", a_rust_finding_has_its_rate),
     ("fixes::measuring_runs_no_recorded_host_command", measuring_runs_no_recorded_host_command),
 ];
@@ -119,6 +120,16 @@ fn another_symptom_is_no_fix() {
     fs::write(folder.path().join("c.sh"), script(0, 4)).unwrap();
     call(folder.path(), &format!("{REPLAY} --tries 1")).code(1).stdout("exit code 4");
     call(folder.path(), "shrink findings/f.json").code(64).stderr("no longer has the finding's failure");
+}
+
+fn a_stored_finding_keeps_its_identity_and_rate() {
+    let Some(folder) = story("", "echo 'fatal: the count is gone' >&2; exit 1") else { return };
+    let folder = folder.path();
+    fs::write(folder.join("f.json"), include_str!("format4.json")).unwrap();
+    fs::write(folder.join("story.toml"), CLIENT.replace("'c'", "'counter'")).unwrap();
+    assert!(!call(folder, "replay f.json --json").code(1).out.contains("verification"));
+    fs::write(folder.join("c.sh"), "true").unwrap();
+    call(folder, "replay f.json").code(0).stdout("it failed in 8 of 8 before");
 }
 
 fn a_rust_finding_has_its_rate() {
