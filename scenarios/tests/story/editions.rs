@@ -200,6 +200,21 @@ async fn one_lasting_outage_is_enough(stage: Stage) {
     _ = history.get("x", async { answer }).await;
 }
 
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "c no longer listens")]
+async fn every_replica_must_come_back(stage: Stage) {
+    let server = || async {
+        if std::fs::create_dir("lock").is_err() {
+            pending::<()>().await;
+        }
+        greeter("0.0.0.0:80").await
+    };
+    let servers = ["a", "b", "c"].map(|name| stage.world().process(name, server));
+    sleep(SECOND).await;
+    stage.world().crash(servers[2]);
+    stage.storm(Weather::lasting(SECOND, SECOND), &servers, &[]).await;
+}
+
 /// Records an operation that is answered only in seeds 2 and above.
 async fn answer_from_seed_two(stage: Stage) {
     let answer = if stage.seed().0 >= 2 { Ok(None::<String>) } else { Err("timeout") };

@@ -263,6 +263,7 @@ impl Stage {
             is_in_storm: self.roles(|roles| roles.servers.contains(&node) || roles.clients.contains(&node)),
             is_damaged: self.is_damaged(node),
             has_listened: self.has_listened(node),
+            has_listened_since_start: world.has_listened(node),
             is_listening: world.is_listening(node),
             traffic: world.traffic_of(node),
             failed_attempt: world.failed_attempt(node),

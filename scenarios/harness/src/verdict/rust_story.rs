@@ -63,6 +63,7 @@ pub(crate) struct NodeRecord {
     pub(crate) is_in_storm: bool,
     pub(crate) is_damaged: bool,
     pub(crate) has_listened: bool,
+    pub(crate) has_listened_since_start: bool,
     pub(crate) is_listening: bool,
     pub(crate) traffic: Traffic,
     pub(crate) failed_attempt: Option<FailedAttempt>,
@@ -109,6 +110,11 @@ impl NodeRecord {
         })
     }
 
+    fn is_stuck_in_restart(&self) -> bool {
+        let has_reopened = self.has_listened_since_start || self.is_listening;
+        self.state == State::Running && self.has_listened && !has_reopened && !self.is_damaged
+    }
+
     /// Returns whether it has exited with 0 although nothing asked it to.
     fn has_quit(&self) -> bool {
         let mut ends =
@@ -142,6 +148,10 @@ impl RustStory {
             warnings.extend(self.nodes.iter().filter_map(unfinished));
             if self.is_strict {
                 gaps.extend(self.lacking(activity).into_iter().chain(self.not_recovered()));
+                let stuck = self.servers().filter(|server| server.is_stuck_in_restart());
+                warnings.extend(
+                    stuck.map(|it| format!("{} has not listened since its restart", it.process.name)),
+                );
             } else if gaps.is_empty() {
                 let warn =
                     |gap: Gap| format!("{}; with `edition = 2` such a run tests nothing", gap.text().what);
@@ -263,9 +273,13 @@ impl RustStory {
                 && server.process.last_end().is_some_and(|end| end.is_injected() || end.exit.is_success());
             server.state != State::Stopped && !was_shut_down
         };
-        // In some systems only the leader listens, so one server is enough.
-        let is_served = self.servers().any(|server| server.is_listening);
-        let is_down = |server: &&NodeRecord| server.has_listened && !is_served;
+        let listening = self.servers().filter(|server| server.is_listening).count();
+        let is_down = |server: &&NodeRecord| match listening {
+            0 => server.has_listened,
+            // In some systems only the leader listens.
+            1 => false,
+            _ => server.is_stuck_in_restart(),
+        };
         let was_answered = self.clients().any(|client| client.traffic.received > 0);
         let is_silent =
             self.awaits_answer && was_answered && self.servers().all(|server| is_expected(&server));
