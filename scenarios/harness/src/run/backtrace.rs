@@ -2,12 +2,20 @@
 
 use stormglass_sim::{Finding, FindingKind};
 
+use super::Unit;
 use crate::outcome::{Outcome, ViolationKind};
+use crate::story::Story;
 
 /// The most lines of a backtrace that are shown.
 const MAX_LINES: usize = 120;
 
-pub(super) fn is_requested() -> bool {
+/// Returns whether a run captures backtraces. One takes longer than most runs, so a test leaves it
+/// to the traced run of its failure.
+pub(super) fn is_captured(story: &Story, unit: &Unit) -> bool {
+    unit.captures_stacks || story.rules.is_test && unit.trace.is_some() && is_requested()
+}
+
+fn is_requested() -> bool {
     std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0")
 }
 

@@ -236,9 +236,7 @@ fn prepare(
     };
     let mut sim = new_sim(config);
     story.rules.configure(&mut sim);
-    // A backtrace takes longer than most runs, so a campaign leaves it to the traced run of a failure.
-    let has_backtraces = unit.captures_stacks || unit.trace.is_some() && backtrace::is_requested();
-    if !has_backtraces {
+    if !backtrace::is_captured(story, unit) {
         sim.without_backtraces();
     }
     if unit.traces_packets {
@@ -300,7 +298,9 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     // The world notices the cut-off only at its next event, which is later.
     outcome.at_ns = outcome.at_ns.min(unit.until_ns.unwrap_or(u64::MAX));
     outcome.weather = weather;
-    backtrace::append(&mut outcome, &ran.findings);
+    if backtrace::is_captured(story, unit) {
+        backtrace::append(&mut outcome, &ran.findings);
+    }
     outcome.converged_ns = record.converged.map(nanos);
     for (event, times) in record.seen {
         *outcome.seen.entry(event).or_default() += times;
