@@ -14,8 +14,8 @@ pub use crate::cli::{Harness, USAGE, exit_code, parse, parse_words, test_command
 pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
 pub use crate::outcome::{Identity, Origin, Symptoms};
 pub use crate::page::{HistoryPage, Operation, Page, circle};
-pub use crate::report::{absent_line, details as failure_details, title as failure_title};
 pub use crate::report::{command as command_line, failure as failure_text, headline as failure_headline};
+pub use crate::report::{details as failure_details, remark_lines, title as failure_title};
 pub use crate::run::Unit;
 pub use crate::run::catalog::{Catalog, FrontEnd};
 pub use crate::story::history::violation;

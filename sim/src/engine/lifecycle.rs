@@ -146,7 +146,7 @@ pub(crate) fn start(node: NodeId) {
             state.error = None;
             state.observed.was_terminated = false;
             state.observed.had_disk_fault = false;
-            state.observed.had_listened |= std::mem::take(&mut state.observed.has_listened);
+            state.observed.has_listened = false;
             state.observed.started_at = world.now;
             let (starts, factory, site) = (state.starts, state.factory.clone(), state.site);
             world.activity.add_start(node);

@@ -54,8 +54,8 @@ pub(crate) struct Observed {
     pub(crate) is_linked: bool,
     pub(crate) endings: Vec<Ending>,
     pub(crate) was_damaged: bool,
-    /// Whether an earlier start has opened a TCP listener.
-    pub(crate) had_listened: bool,
+    /// Whether any start has opened a TCP listener, even one on the loopback address.
+    pub(crate) has_ever_listened: bool,
     /// These four describe the current start.
     pub(crate) started_at: u64,
     pub(crate) has_listened: bool,

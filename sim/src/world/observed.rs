@@ -17,14 +17,14 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.is_linked)
     }
 
-    /// Returns whether the latest start of a node has opened a TCP listener.
+    /// Returns whether the latest start of a node has opened a TCP listener for other nodes.
     pub fn has_listened(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.has_listened)
     }
 
     /// Returns whether any start of a node has opened a TCP listener.
     pub fn has_ever_listened(self, node: NodeId) -> bool {
-        self.has_listened(node) || with_world(|world| world.nodes[node.index()].observed.had_listened)
+        with_world(|world| world.nodes[node.index()].observed.has_ever_listened)
     }
 
     /// Returns whether the latest start of a node has met an injected disk fault or a full disk.

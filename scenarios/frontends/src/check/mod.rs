@@ -33,6 +33,7 @@ mod store;
 mod subject;
 mod table;
 mod transactions;
+mod weakness;
 mod workloads;
 
 use std::path::PathBuf;

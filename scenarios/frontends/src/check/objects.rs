@@ -69,6 +69,8 @@ impl CheckSpec {
             return Err(CheckError::Empty(nothing(recorded.format, number)));
         }
         let model = self.opened(model, &recorded.operations)?;
+        let warning =
+            super::weakness::warning(&model, &recorded.operations).filter(|_| level.asks_for_time());
         if let Some(state) = self.initial.as_ref().filter(|_| !self.model.has_own_state()) {
             initial::add(state, &model, self.model, &mut recorded.operations, &mut imported.clients)
                 .map_err(CheckError::Initial)?;
@@ -104,6 +106,9 @@ impl CheckSpec {
         result.remark = format!("{}{}", count("operation", number, unknown), result.remark);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
+        if result.outcome == Outcome::Checked(Verdict::Holds) {
+            result.remarks.extend(warning.map(str::to_owned));
+        }
         result.format = Some(imported.history.format.to_string());
         result.page = drawn.map(|operations| {
             self.page(level, &result, imported.history.timed, operations, &imported.nemesis)

@@ -17,9 +17,9 @@ use clap::Args;
 use owo_colors::OwoColorize;
 use stormglass_harness::internal::verdict::is_mostly_untested;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Unit, Workers, absent_line, command_line,
-    date, duration, failure_details, failure_headline, input_file, output_file, parse_first_seed, parse_seed,
-    print_json, print_note, printable, shell_word, span, write_output, write_private,
+    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Unit, Workers, command_line, date,
+    duration, failure_details, failure_headline, input_file, output_file, parse_first_seed, parse_seed,
+    print_json, print_note, printable, remark_lines, shell_word, span, write_output, write_private,
 };
 use stormglass_harness::{Outcome, Tested, Verdict};
 use stormglass_sim::Seed;
@@ -235,7 +235,7 @@ impl Exec {
             Some(_) => format!("{}{digest}{}", headline(&outcome), failure_details(&outcome)),
             None => format!("seed {}  passed after {} (simulated){digest}", outcome.seed, span(outcome.at())),
         });
-        self.kept(command).into_iter().chain(absent_line(&outcome.tested())).for_each(print_note);
+        self.kept(command).into_iter().chain(remark_lines(&outcome.tested())).for_each(print_note);
         Ok(outcome)
     }
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use owo_colors::OwoColorize;
 use serde::Serialize;
 use stormglass_harness::internal::{
-    Catalog, CommandError, Identity, Progress, Saved, Tested, Unit, absent_line, command_line,
-    failure_details, failure_headline, failure_title, print_line, print_note, printable, repeats,
-    save_failure, shell_word, span,
+    Catalog, CommandError, Identity, Progress, Saved, Tested, Unit, command_line, failure_details,
+    failure_headline, failure_title, print_line, print_note, printable, remark_lines, repeats, save_failure,
+    shell_word, span,
 };
 use stormglass_harness::{Outcome, Verdict};
 
@@ -137,7 +137,7 @@ impl Exec {
             report.verdict = Verdict::Broken;
         }
         self.save_kinds(stories, command, &mut kinds, &failures, report.verdict != Verdict::Broken)?;
-        self.kept(command).into_iter().chain(absent_line(&tested)).try_for_each(|line| self.say(&line))?;
+        self.kept(command).into_iter().chain(remark_lines(&tested)).try_for_each(|line| self.say(&line))?;
         self.say(&self.summary(&failures, &undecided, time))?;
         report.failures.extend(failures.into_values());
         report.kinds.extend(kinds);

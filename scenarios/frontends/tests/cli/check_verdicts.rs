@@ -12,6 +12,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("check_orders_one_client_at_equal_times", equal_times),
     ("check_warns_of_coarse_times", coarse),
     ("check_of_convergence_allows_for_unknown_outcomes", convergence),
+    ("check_warns_of_a_history_that_could_not_fail", weak),
     ("check_rejects_an_empty_history", nothing),
     ("check_names_the_exhausted_budget", ran_out),
     ("check_is_undecided_if_its_second_search_is", second_search),
@@ -211,4 +212,23 @@ fn observations() {
 "#;
     check(lookup, "--model set --level convergence").code(1);
     check(&lookup.replace("false", "true"), "--model set --level convergence").code(0);
+}
+
+fn weak() {
+    let history = |read_key: &str, scale: u64| {
+        String::from_iter((1..=12).map(|step: u64| {
+            let operation = match step {
+                12 => r#""op":"put","key":"x","value":1"#.to_owned(),
+                _ => format!(r#""op":"get","key":"{read_key}","output":null"#),
+            };
+            format!(
+                "{{\"client\":{step},{operation},\"call\":{},\"return\":{}}}\n",
+                2 * step,
+                (2 * step + 1) * scale
+            )
+        }))
+    };
+    assert!(!check(&history("x", 1), "--model kv").code(0).out.contains("warning"));
+    check(&history("y", 1), "--model kv").code(0).stdout("no key that was written is ever read");
+    check(&history("x", 1000), "--model kv").code(0).stdout("all operations overlap");
 }

@@ -8,6 +8,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("tested::a_result_counts_faults_and_operations", a_result_counts_faults_and_operations),
     ("tested::a_campaign_that_tested_nothing_is_undecided", a_campaign_that_tested_nothing_is_undecided),
     ("tested::a_server_must_stay_up", a_server_must_stay_up),
+    ("tested::clients_must_reach_a_server_that_listens", clients_must_reach_a_server_that_listens),
+    ("tested::likely_mistakes_of_clients_are_named", likely_mistakes_of_clients_are_named),
     (
         "tested::only_a_fault_that_took_effect_explains_an_exit",
         only_a_fault_that_took_effect_explains_an_exit,
@@ -131,6 +133,45 @@ fn servers_recover_even_if_the_clients_finish_first() {
     let Some(ran) = run(&toml, "mkdir lock && sleep 999") else { return };
     ran.code(1).stdout("n1 ended by itself with exit code 1 after 3");
     run(&toml, "sleep 999").unwrap().code(0).stdout("1 crash; 1 restart");
+}
+
+fn clients_must_reach_a_server_that_listens() {
+    let functions = "serve() { perl -e 'socket S, 2, 1, 0; bind S, pack q(SnNx8), 2, 80, shift; listen S, 9; sleep shift' $1 $2; }
+        call() { perl -e 'socket S, 2, 1, 0; connect S, pack q(Sna4x8), 2, shift, scalar gethostbyname q(n1)' $1; }";
+    let node = "[[node]]\nname = 'n'\ncount = 1\nrun = ['sh', 'c.sh', 'server']\n";
+    let client = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh', 'client']\n";
+    let checked = format!("{client}[check]\nmodel = 'register'");
+    let restarted = format!("ready = 'up'\n{}", fault("crashes"));
+    for (more, server, client, code, expected) in [
+        (client, "serve 0 999", "call 80", 0, "holds"),
+        (client, "serve 0 999", "call 81", 3, "c was refused at n1:81"),
+        (&checked, "serve 0 999", &format!("{WRITE}; {READ}"), 3, "without contacting any node"),
+        (&restarted, "echo up; mkdir lock && serve 0 999; sleep 999", ":", 3, "has not listened"),
+        (NODE, "serve 0 3", ":", 3, "looks like a server"),
+        // The number is 127.0.0.1.
+        (NODE, "serve 2130706433 3", ":", 0, "was taken for a job"),
+    ] {
+        let script = format!("{functions}\nserver() {{ {server}; }}\nclient() {{ sleep 1; {client}; }}\n$1");
+        run(&format!("{node}{more}"), &script).map(|ran| ran.code(code).stdout(expected));
+    }
+}
+
+fn likely_mistakes_of_clients_are_named() {
+    let client = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
+    let Some(ran) = run(client, WRITE) else { return };
+    ran.code(0).stdout("the story has no [check]");
+    let folder = story(client, "echo '--- FAIL: TestSum (0.00s)'").unwrap();
+    call(folder.path(), "run s.toml --seed 1").code(0).stdout("reported that TestSum failed");
+    call(folder.path(), "exec --seed 1 -- sh c.sh").code(0).stderr("reported that TestSum failed");
+
+    let without_cas = r#"while read -r line; do key=${line#*key\":}; key=${key%%[!0-9]*}; case $line in
+        *cas*) echo '{"type":"fail"}';;
+        *write*) value=${line##*:}; eval "v$key=${value%?}"; echo {};;
+        *) eval "value=\${v$key:-null}"; echo "{\"output\":$value}";;
+    esac done"#;
+    let toml = client.replace("run", "adapter") + "[check]\nmodel = 'cas-register'";
+    let folder = story(&toml, without_cas).unwrap();
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 2").code(3).stdout("no `cas` was ever answered");
 }
 
 fn a_long_storm_reaches_short_clients() {

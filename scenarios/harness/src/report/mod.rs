@@ -18,7 +18,7 @@ pub use invocation::command;
 pub(crate) use junit::junit;
 pub(crate) use publish::{annotations, markdown};
 pub(crate) use summary::{open_parts, standing, summary};
-pub use tested::absent_line;
+pub use tested::remark_lines;
 pub(crate) use tested::tested_lines;
 pub use text::{details, failure, headline};
 pub(crate) use text::{verdict_line, weather};

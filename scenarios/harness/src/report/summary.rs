@@ -40,7 +40,7 @@ pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Durat
             extras(tally)
         ));
         if is_detailed && tally.runs > 0 {
-            text.push_str(&coverage_lines(tally.runs, &tally.tested));
+            text.push_str(&coverage_lines(tally));
             text.push_str(&tested_lines(&tally.tested));
         }
         for (replay, outcome) in &tally.corpus_failures {

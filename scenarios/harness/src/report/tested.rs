@@ -1,5 +1,6 @@
 //! The lines that say what a run or a campaign has tested.
 
+use crate::campaign::StoryTally;
 use crate::outcome::{Operations, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::plural;
@@ -55,7 +56,8 @@ fn evidence_lines(tested: &Tested) -> Vec<String> {
 
 /// Returns the indented lines that say how many runs of a campaign tested something, and why the
 /// others did not.
-pub(super) fn coverage_lines(runs: u64, tested: &Tested) -> String {
+pub(super) fn coverage_lines(tally: &StoryTally) -> String {
+    let (runs, tested) = (tally.runs, &tally.tested);
     let starts = match tested.shared_starts.len() {
         0 => String::new(),
         1 => ", all from one shared start".to_owned(),
@@ -64,7 +66,7 @@ pub(super) fn coverage_lines(runs: u64, tested: &Tested) -> String {
     };
     let mut lines = format!(
         "  {} of {runs} runs tested something{starts}\n",
-        runs.saturating_sub(tested.untested_runs())
+        runs.saturating_sub(tested.untested_runs() + tally.undecided + tally.broken + tally.inconclusive)
     );
     // If most runs tested nothing, the warnings of the campaign give the reasons.
     for (why, count) in tested.nothing.iter().filter(|_| !is_mostly_untested(runs, tested)) {
@@ -74,7 +76,12 @@ pub(super) fn coverage_lines(runs: u64, tested: &Tested) -> String {
 }
 
 /// Returns the line about the features of Linux that programs asked for and did not get, if there are any.
-pub fn absent_line(tested: &Tested) -> Option<String> {
+fn absent_line(tested: &Tested) -> Option<String> {
     let features = Vec::from_iter(tested.absent.keys().map(|feature| printable(feature)));
     (!features.is_empty()).then(|| format!("absent, as in a kernel without them: {}", features.join(", ")))
+}
+
+/// Returns the notes of a result and its unsupported features, for commands that print no counts.
+pub fn remark_lines(tested: &Tested) -> Vec<String> {
+    tested.notes.keys().map(|note| format!("note: {}", printable(note))).chain(absent_line(tested)).collect()
 }

@@ -69,6 +69,13 @@ impl ProcessLog {
         });
     }
 
+    /// Records that the current start has accepted a connection or passed a command.
+    pub fn passed_probe(&self) {
+        self.change(|process| {
+            process.starts.last_mut().into_iter().for_each(|start| start.was_probed = true)
+        });
+    }
+
     /// Records the end of the current start. If that is a failure, it ends the run.
     pub fn ended(&self, end: End) {
         self.observe();

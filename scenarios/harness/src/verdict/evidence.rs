@@ -112,6 +112,7 @@ impl Evidence {
             .extend(self.checks.iter().filter(|(_, ran)| **ran).map(|(check, _)| (check.clone(), 1)));
         tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
         tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;
+        tested.notes.extend(self.processes.iter().filter_map(exits::hidden_failure).map(|note| (note, 1)));
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 

@@ -97,3 +97,13 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = String> {
         Some(format!("{title} ended with {} {reason}", end.exit))
     })
 }
+
+/// Describes a process that reported a failed test and still exited with 0. That is no failure,
+/// because the test may have been retried, or may be expected to fail.
+pub(super) fn hidden_failure(process: &Process) -> Option<String> {
+    let test = process.last_end().filter(|end| end.exit.is_success())?.symptoms.tests.first()?;
+    Some(format!(
+        "{} exited with 0 although it reported that {test} failed: a pipe or a wrapper may hide the exit code",
+        process.title(&process.role)
+    ))
+}

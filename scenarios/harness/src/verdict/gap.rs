@@ -14,6 +14,8 @@ pub enum Gap {
     ClientsEndedBeforeFault,
     /// A command that the story uses as a fault failed every time.
     CommandFailed { name: String },
+    /// The adapters never answered one kind of generated operation.
+    OperationFailed { name: String },
     /// The faults struck a system that had not done anything yet.
     LateOperations,
     /// A test runner has reported that it ran no test.
@@ -92,6 +94,7 @@ impl Gap {
             | Gap::ClientsEndedBeforeStorm
             | Gap::ClientsEndedBeforeFault
             | Gap::CommandFailed { .. }
+            | Gap::OperationFailed { .. }
             | Gap::LateOperations => Weight::Unchallenged,
             Gap::NoAnswer
             | Gap::NoAnswerInCalm { is_lasting: false }
@@ -144,6 +147,11 @@ impl Gap {
                 &format!("the command `{name}` never exited with 0"),
                 "read its output with --logs",
             ),
+            Gap::OperationFailed { name } => text(
+                "each kind of operation succeeds once",
+                &format!("no `{name}` was ever answered"),
+                "read the adapters' errors with --logs",
+            ),
             Gap::LateOperations => text(
                 "an operation succeeds in the storm",
                 "operations only began to succeed after the storm",
@@ -195,7 +203,7 @@ impl Gap {
             Gap::NoRead => text(
                 "a read is answered",
                 "no read was answered",
-                "only reads can show a wrong state, so let a client read, and print the result as \"output\"",
+                "only reads can show a wrong state, so let a client read and report the result (in JSON, as \"output\")",
             ),
             Gap::NoWrite => text(
                 "a write is acknowledged",
@@ -205,7 +213,7 @@ impl Gap {
             Gap::NoWriteReadBack => text(
                 "a write is read back",
                 "no acknowledged write was read back",
-                "let a client read the keys that were written",
+                "the clients must read the keys that were written, and the servers must answer these reads",
             ),
             Gap::NoReadAfterFaults => text(
                 "a read follows the faults",
@@ -246,13 +254,13 @@ impl Gap {
             ),
             Gap::SeemsToHaveQuit { name } => text(
                 "a server stays up",
-                &format!("{name} looks like a server, but has exited with 0"),
-                "if it is meant to finish, give its [[node]] `job = true`",
+                &format!("{name} looks like a server, but it exited with 0 and is down"),
+                "if it is meant to finish, give its [[node]] `job = true`, or let a service await `service_completed_successfully`",
             ),
             Gap::StoppedListening { name } => text(
                 "a server listens again",
                 &format!("{name} has not listened on any port since its restart"),
-                "if it has recovered nevertheless, give it a `ready` or a `healthcheck` that shows this",
+                "if it has recovered nevertheless, give it a `healthcheck`, or a command as `ready`, that shows this",
             ),
             Gap::LastWritesFailed | Gap::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",

@@ -90,10 +90,12 @@ pub(crate) struct Start {
     pub(crate) at: Duration,
     /// Its uptime until it ended, or until it was last observed.
     pub(crate) lasted: Duration,
-    /// Whether it has listened on a TCP port.
+    /// Whether it has listened on a TCP port that other nodes can reach.
     pub(crate) has_listened: bool,
     /// Whether it has passed its readiness test.
     pub(crate) was_ready: bool,
+    /// Whether that test was a connection or a command, which shows more than a line of its log.
+    pub(crate) was_probed: bool,
     pub(crate) touch: Option<Touch>,
     pub(crate) end: Option<End>,
 }

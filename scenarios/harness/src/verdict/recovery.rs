@@ -203,7 +203,7 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
     }
     // In some systems only the leader listens, so one replica is enough.
     let is_served = replicas(evidence, process).any(|it| it.starts.last().is_some_and(|it| it.has_listened));
-    let is_excepted = last.end.is_some() || last.touch == Some(Touch::Damage) || last.was_ready;
+    let is_excepted = last.end.is_some() || last.touch == Some(Touch::Damage) || last.was_probed;
     (has_listened && !is_served && !is_excepted).then_some(Gap::StoppedListening { name })
 }
 

@@ -135,11 +135,12 @@ impl Drop for TcpListener {
 impl WorldState {
     /// Begins to listen on a port that is bound.
     pub(crate) fn open_listener(&mut self, listening: Listening) -> Key {
-        self.nodes[listening.node.index()].observed.has_listened = true;
-        let binding = listening.binding;
+        let Listening { node, binding, .. } = listening;
+        self.nodes[node.index()].observed.has_ever_listened = true;
         let key = self.net.streams.listeners.insert(listening);
         if let Some(binding) = self.net.bindings.get(binding) {
             binding.role = Role::Listener(key.index);
+            self.nodes[node.index()].observed.has_listened |= !binding.scope.ip.is_loopback();
         }
         key
     }

@@ -203,6 +203,16 @@ impl Log {
         Ok(())
     }
 
+    /// Returns the name of an operation that was called and never answered.
+    pub(super) fn unanswered_operation(&self) -> Option<String> {
+        let history = self.history.borrow();
+        let mut was_answered = BTreeMap::<&str, bool>::new();
+        for operation in &history.operations {
+            *was_answered.entry(&operation.f).or_default() |= operation.answer().is_some();
+        }
+        was_answered.into_iter().find(|(_, was_answered)| !was_answered).map(|(name, _)| name.to_owned())
+    }
+
     /// Records a call that is made now, or was made `since` an earlier time.
     pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>) -> Open {
         let mut history = self.history.borrow_mut();

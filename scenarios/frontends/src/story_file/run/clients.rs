@@ -14,6 +14,7 @@ use super::adapter::{Adapter, Workload};
 use super::nodes::Node;
 use crate::output;
 use crate::story_file::member::Member;
+use crate::story_file::operations::{Line, Role, object_of};
 use crate::story_file::schema::Phase;
 
 #[derive(Clone)]
@@ -51,6 +52,16 @@ impl Client {
         let mut program = run.program(member, &member.run);
         if let Some(log) = &run.log {
             program = log.clone().listen(&member.host.name, member.phase == Phase::Final, program);
+        } else {
+            let stage = run.stage.clone();
+            program = program.on_line(move |_, line| {
+                let operation = object_of(line).and_then(|line| Line::parse("", line, Role::Call).ok());
+                if operation.is_some_and(|line| line.fields.contains_key("op")) {
+                    stage.evidence(|evidence| {
+                        evidence.note("clients print operations, but the story has no [check] for them")
+                    });
+                }
+            });
         }
         // Only during the storm may a client go down with the node on which it runs.
         let may_be_stopped = server.is_some() && member.phase == Phase::Storm;

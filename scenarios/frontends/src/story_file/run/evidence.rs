@@ -29,6 +29,27 @@ impl Run {
         });
     }
 
+    /// Finds clients that should have contacted a server over the network, and never did.
+    fn unreachable(&self, nodes: &[Rc<Node>]) -> Option<Gap> {
+        let clients = Vec::from_iter(self.setup.clients.iter().filter(|it| it.phase != schema::Phase::Setup));
+        let hosts = Vec::from_iter(clients.iter().filter_map(|client| self.world.id(&client.host.name)));
+        // A client on a server's node may use loopback or files.
+        if nodes.is_empty()
+            || clients.iter().any(|client| client.on.is_some())
+            || hosts.iter().any(|host| self.world.traffic_of(*host).accepted > 0)
+        {
+            return None;
+        }
+        let attempt = match hosts.iter().find_map(|host| self.world.failed_attempt(*host)) {
+            Some(attempt) => attempt.text,
+            None if self.log.is_some() && nodes.iter().any(|node| self.world.has_listened(node.id)) => {
+                "the clients reported their operations without contacting any node".to_owned()
+            }
+            None => return None,
+        };
+        Some(Gap::Unreachable { attempt })
+    }
+
     pub(super) fn record_end(&self, nodes: &[Rc<Node>], clients: &[Client]) {
         let commands = Vec::from_iter(nodes.iter().flat_map(|node| node.commands.take()));
         let failed = commands.iter().find(|(name, _)| !commands.contains(&(name, true)));
@@ -38,6 +59,15 @@ impl Run {
             gaps.push(Gap::ClientsStopped);
         }
         gaps.extend(self.have_last_writes_failed(nodes).then_some(Gap::LastWritesFailed));
+        if let Some(log) = self.log.as_ref().filter(|_| clients.iter().all(|it| it.member.adapter.is_some()))
+        {
+            gaps.extend(
+                log.unanswered_operation()
+                    .filter(|_| !clients.is_empty())
+                    .map(|name| Gap::OperationFailed { name }),
+            );
+        }
+        gaps.extend(self.unreachable(nodes));
         let names = Vec::from_iter(self.setup.clients.iter().map(|client| client.host.name.clone()));
         self.stage.evidence(|evidence| {
             gaps.into_iter().for_each(|gap| evidence.add_gap(gap));

@@ -316,6 +316,9 @@ impl Node {
         if self.member.ready.is_some() && self.run.world.is_up(self.id) {
             self.observe();
             self.logs.main.became_ready();
+            if !matches!(self.member.ready, Some(Condition::Text(_))) {
+                self.logs.main.passed_probe();
+            }
         }
     }
 

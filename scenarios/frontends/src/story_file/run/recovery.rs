@@ -93,8 +93,7 @@ impl Run {
     pub(super) async fn wait_for_write(&self, nodes: &[Rc<Node>]) {
         let Some(log) = &self.log else { return };
         let failed_writes = || log.answers.borrow().failed_writes;
-        if failed_writes() == 0 || log.answers.borrow().first_write.is_none() || self.may_refuse_writes(nodes)
-        {
+        if failed_writes() == 0 || self.may_refuse_writes(nodes) {
             return;
         }
         self.wait_until_ready(nodes, READY_AGAIN).await;
@@ -107,7 +106,8 @@ impl Run {
             }
         };
         let has_timed_out = timeout(WRITE_TIMEOUT + self.recovery_time(), acknowledged).await.is_err();
-        if has_timed_out && failed_writes() >= MIN_FAILED_WRITES {
+        if has_timed_out && log.answers.borrow().first_write.is_some() && failed_writes() >= MIN_FAILED_WRITES
+        {
             self.stage.evidence(|evidence| evidence.add_gap(Gap::NoWriteAfterRecovery));
         }
     }
