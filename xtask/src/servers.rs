@@ -1,4 +1,4 @@
-//! `cargo xtask servers`: the stories of packaged servers in `scenarios/servers`.
+//! `cargo xtask servers`: the stories of packaged servers in `scenarios/external/servers`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,15 +28,16 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 
 impl Servers {
     pub(crate) fn run(&self) -> Result<(), String> {
-        let files =
-            entries(&root().join("scenarios/servers")).into_iter().flat_map(|folder| entries(&folder));
+        let files = entries(&root().join("scenarios/external/servers"))
+            .into_iter()
+            .flat_map(|folder| entries(&folder));
         let mut stories: Vec<PathBuf> =
             files.filter(|path| path.extension().is_some_and(|it| it == "toml")).collect();
         let name = |story: &Path| story.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         if let Some(unknown) =
             self.names.iter().find(|wanted| stories.iter().all(|story| name(story) != **wanted))
         {
-            return Err(format!("scenarios/servers has no story `{unknown}`"));
+            return Err(format!("scenarios/external/servers has no story `{unknown}`"));
         }
         stories.retain(|story| self.names.is_empty() || self.names.contains(&name(story)));
         let (program, mut failed) = (program::small(self.program.as_deref())?, Vec::new());

@@ -21,7 +21,7 @@ impl Services {
         let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         let mut command = Command::new(cargo);
         // A workspace of its own, so that the others need none of these crates.
-        command.arg("test").args(&self.name).current_dir(root().join("scenarios/services"));
+        command.arg("test").args(&self.name).current_dir(root().join("scenarios/external/crates/services"));
         command.env("SERVICES_SEEDS", self.seeds.to_string());
         let status = command.status().map_err(|error| format!("cargo does not start: {error}"))?;
         if status.success() { Ok(()) } else { Err("a test of a service failed".to_owned()) }

@@ -47,7 +47,7 @@ enum Part {
     Packages,
     /// Every test, the smaller builds of the command, and the results for recorded histories
     Test,
-    /// The tests of an axum service in `scenarios/services/`
+    /// The tests of an axum service in `scenarios/external/crates/services/`
     Services,
 }
 
@@ -94,18 +94,20 @@ impl Ci {
             (Part::Packages, _) if scope.packages.is_none() => {
                 timed("cargo package", || packages::package(&Workspace::read()?))?;
                 // `cargo update --workspace` in its folder fixes a lock file that no longer fits the manifests.
-                ["checker/fuzz", "scenarios/services", "sim/benches/log"].iter().try_for_each(|folder| {
-                    Step::new(format!(
-                        "update --workspace --locked --quiet --manifest-path {folder}/Cargo.toml"
-                    ))
-                    .run()
-                })
+                ["checker/fuzz", "scenarios/external/crates/services", "sim/benches/log"].iter().try_for_each(
+                    |folder| {
+                        Step::new(format!(
+                            "update --workspace --locked --quiet --manifest-path {folder}/Cargo.toml"
+                        ))
+                        .run()
+                    },
+                )
             }
             (Part::Test, Some(packages)) => self.test(&packages, scope, skipped),
             (Part::Services, _) if scope.services => {
                 let quick = "--config profile.dev.package.\"*\".opt-level=0";
                 self.build(format!(
-                    "test --manifest-path scenarios/services/Cargo.toml --no-default-features --tests {quick}"
+                    "test --manifest-path scenarios/external/crates/services/Cargo.toml --no-default-features --tests {quick}"
                 ))
                 .run()
             }

@@ -14,7 +14,7 @@ pub(super) struct Scope {
     pub(super) packages: Option<BTreeSet<String>>,
     /// The systems whose stories and servers are tested; `None` for all.
     pub(super) systems: Option<BTreeSet<String>>,
-    /// Whether the tests in `scenarios/services/` are affected.
+    /// Whether the tests in `scenarios/external/crates/services/` are affected.
     pub(super) services: bool,
 }
 
@@ -35,7 +35,7 @@ impl Scope {
         let (mut guides, mut services) = (false, false);
         for file in files {
             match workspace.owner(Path::new(file)) {
-                _ if file.starts_with("scenarios/services/") => services = true,
+                _ if file.starts_with("scenarios/external/crates/services/") => services = true,
                 // The tests of the commands use the examples and samples of `scenarios/`.
                 Some(package) if package.name == "stormglass" && !file.starts_with("scenarios/src/") => {
                     changed.insert("stormglass-tools".to_owned());

@@ -90,11 +90,12 @@ struct Case {
 }
 
 fn folder() -> PathBuf {
-    root().join("scenarios/real_bugs")
+    root().join("scenarios/external/crates/real_bugs")
 }
 
 fn read_cases(file: &str) -> Result<Vec<Case>, String> {
-    let text = fs::read(folder().join(file)).map_err(|error| format!("{file}: {error}"))?;
+    let text = fs::read(root().join("scenarios/external/cases").join(file))
+        .map_err(|error| format!("{file}: {error}"))?;
     let Cases { format, cases } =
         serde_json::from_slice(&text).map_err(|error| format!("{file}: {error}"))?;
     (format == FORMAT).then_some(cases).ok_or(format!("{file} has the format {format}, not {FORMAT}"))
@@ -109,13 +110,13 @@ impl Case {
 
 impl RealBugs {
     pub(crate) fn run(&self) -> Result<(), String> {
-        let mut cases = read_cases("cases.json")?;
-        cases.extend(read_cases("servers/cases.json")?);
+        let mut cases = read_cases("crates.json")?;
+        cases.extend(read_cases("servers.json")?);
         let clusters = Clusters::read()?;
         let mut names: Vec<&String> = cases.iter().map(|case| &case.name).chain(clusters.names()).collect();
         names.retain(|name| self.names.is_empty() || self.names.iter().any(|part| name.contains(part)));
         if names.is_empty() {
-            return Err("no case of scenarios/real_bugs has such a name".to_owned());
+            return Err("no case of scenarios/external/cases has such a name".to_owned());
         }
         let stormglass = self.program.clone().map_or_else(build::stormglass, Ok)?;
         let stormglass =

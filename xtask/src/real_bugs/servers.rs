@@ -1,4 +1,4 @@
-//! Installs one version of a server, for a story file of `scenarios/real_bugs/servers/`.
+//! Installs one version of a server, for a story file of `scenarios/external/servers/`.
 
 use std::ffi::OsString;
 use std::fs;
@@ -50,7 +50,7 @@ pub(super) fn subject(case: &Case, version: &str, stormglass: &Path) -> Result<S
         Some(package) => from_debian(package, version)?,
         None => from_conda(&case.package, version)?,
     };
-    let story = folder().join("servers").join(&case.workload);
+    let story = crate::root().join("scenarios/external/servers").join(&case.workload);
     let prepare = story.with_file_name("prepare.sh");
     if prepare.exists() {
         run(isolated(&prepare).arg(&installation))?;

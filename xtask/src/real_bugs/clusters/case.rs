@@ -1,4 +1,4 @@
-//! The cases of `scenarios/real_bugs/servers/clusters/`, and the story files that they stand for.
+//! The cases of `scenarios/external/cases/clusters/`, and the story files that they stand for.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,7 +6,6 @@ use std::path::Path;
 
 use serde::Deserialize;
 
-use crate::real_bugs::folder;
 use crate::root;
 
 #[derive(Deserialize)]
@@ -61,7 +60,9 @@ fn read(path: &Path) -> Result<String, String> {
 /// Reads all cases, by their names.
 pub(super) fn read_all() -> Result<BTreeMap<String, Case>, String> {
     let mut cases = BTreeMap::new();
-    for file in fs::read_dir(folder().join("servers/clusters")).map_err(|error| error.to_string())? {
+    for file in
+        fs::read_dir(root().join("scenarios/external/cases/clusters")).map_err(|error| error.to_string())?
+    {
         let path = file.map_err(|error| error.to_string())?.path();
         let more = toml::from_str(&read(&path)?);
         cases.append(&mut more.map_err(|error| format!("{}: {error}", path.display()))?);

@@ -1,0 +1,32 @@
+//! The code of the README and of the guide `docs/start/existing-service.md`.
+
+use std::process::Command;
+
+mod as_written {
+    use services::visits;
+
+    include!("../../../../../../docs/examples/visits_test.rs");
+}
+
+mod fixed {
+    use services::visits_fixed as visits;
+
+    include!("../../../../../../docs/examples/visits_test.rs");
+}
+
+#[test]
+fn the_cause_is_told_and_the_fix_holds() {
+    let folder = std::env::temp_dir().join(format!("stormglass-guide-{}", std::process::id()));
+    std::fs::create_dir_all(&folder).unwrap();
+    let output = |seed: Option<&str>, test: &str| {
+        let mut program = Command::new(std::env::current_exe().unwrap());
+        program.envs(seed.map(|seed| ("STORMGLASS_SEED", seed)));
+        String::from_utf8(program.args(["--ignored", test]).current_dir(&folder).output().unwrap().stdout)
+            .unwrap()
+    };
+    let failed = output(Some("15"), "guide::as_written::");
+    let fixed = output(None, "guide::fixed::");
+    std::fs::remove_dir_all(&folder).unwrap();
+    assert!(failed.contains("1 failed") && failed.contains("power loss: /visits"), "{failed}");
+    assert!(fixed.contains("1 passed"), "{fixed}");
+}
