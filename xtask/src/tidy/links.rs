@@ -1,4 +1,4 @@
-//! Relative links in Markdown lead to files and headings that exist.
+//! Relative links and source paths in Markdown lead to files and headings that exist.
 
 use super::Violation;
 use super::tree::{File, Tree};
@@ -14,6 +14,38 @@ pub(super) fn links_resolve(tree: &Tree) -> Vec<Violation> {
         }
     }
     found
+}
+
+/// A path in backticks that begins with one of these names a file of the project on any page.
+const TOP_FOLDERS: [&str; 6] = ["checker/", "docs/", "scenarios/", "sim/", "systems/", "xtask/"];
+
+/// On these pages every path does, even one that leaves out its first folders.
+const PAGES_ABOUT_CODE: [&str; 4] = ["ARCHITECTURE.md", "checker/", "docs/internals/", "sim/"];
+
+pub(super) fn quoted_paths_exist(tree: &Tree) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for page in tree.files().filter(|file| file.path.ends_with(".md") && file.path != "CHANGELOG.md") {
+        let is_about_code = PAGES_ABOUT_CODE.iter().any(|start| page.path.starts_with(start));
+        let is_own = |text: &&str| {
+            is_source_path(text) && (is_about_code || TOP_FOLDERS.iter().any(|top| text.starts_with(top)))
+        };
+        for (number, line) in prose(&page.text) {
+            let paths = line.split('`').skip(1).step_by(2).filter(is_own);
+            found.extend(paths.filter(|path| !tree.contains_anywhere(path)).map(|path| {
+                page.violation(number, format!("names `{path}`"), "name a file or folder that exists")
+            }));
+        }
+    }
+    found
+}
+
+/// Returns whether a text is a relative path without placeholders, and not one of a build's output.
+fn is_source_path(text: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-./".contains(c);
+    text.starts_with(char::is_alphabetic)
+        && text.contains('/')
+        && text.chars().all(is_plain)
+        && !text.contains("target/")
 }
 
 /// Returns the lines outside of code blocks, with their numbers.
@@ -90,6 +122,16 @@ mod tests {
         ] {
             assert!(is_accepted(text), "{text}");
         }
+    }
+
+    #[test]
+    fn dead_paths_in_backticks_are_found() {
+        let text = "`sim/src/`, `src/lib.rs`, `sim/NAME/`, `/dev/null`\n`sim/gone.rs`\n`src/main.rs`";
+        let files = [("ARCHITECTURE.md", text), ("docs/guide.md", text), ("sim/src/lib.rs", "")];
+        assert_eq!(
+            caught(quoted_paths_exist, &files),
+            ["ARCHITECTURE.md:2", "ARCHITECTURE.md:3", "docs/guide.md:2"]
+        );
     }
 
     #[test]

@@ -25,11 +25,12 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 15] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 16] = [
     layers::dependencies_point_down,
     layers::every_test_is_built,
     layers::only_specs_use_the_checker,
     links::links_resolve,
+    links::quoted_paths_exist,
     modules::no_import_cycles,
     names::a_system_has_its_parts,
     names::a_file_is_named_after_what_it_holds,

@@ -49,6 +49,12 @@ impl Tree {
         paths.any(|known| Path::new(known).starts_with(path))
     }
 
+    /// Returns whether this path leads to a file or a folder from some folder.
+    pub(super) fn contains_anywhere(&self, path: &str) -> bool {
+        let mut paths = self.files().map(|file| &file.path).chain(&self.others);
+        paths.any(|known| Path::new(known).ancestors().any(|it| it.ends_with(path)))
+    }
+
     /// Returns the Rust files.
     pub(super) fn rust(&self) -> impl Iterator<Item = &File> {
         self.files().filter(|file| file.path.ends_with(".rs"))
