@@ -80,7 +80,12 @@ impl ProcessLog {
     pub fn ended(&self, end: End) {
         self.observe();
         let now = self.stage.world().now();
-        self.change(|process| process.current_start(now).end = Some(end));
+        let had_listening_peers = self.are_peers_listening();
+        self.change(|process| {
+            let start = process.current_start(now);
+            start.end = Some(end);
+            start.had_listening_peers = had_listening_peers;
+        });
         let failure = self.stage.evidence(|it| verdict::failure_of_last_exit(it, &it.processes[self.index]));
         if let Some(violation) = failure {
             self.stage.end(Verdict::Safety, violation);
@@ -92,6 +97,17 @@ impl ProcessLog {
         self.observe();
         let objection = hang.objection();
         self.stage.end(objection.verdict, objection.violation);
+    }
+
+    fn are_peers_listening(&self) -> bool {
+        let world = self.stage.world();
+        self.stage.evidence(|evidence| {
+            let own = &evidence.processes[self.index];
+            let mut peers = evidence.processes.iter().filter(|it| it.role == own.role && it.name != own.name);
+            peers.all(|peer| {
+                peer.node.is_some_and(|node| world.has_listened(node) && world.is_listening(node))
+            })
+        })
     }
 
     /// Updates the current start with what the world knows.

@@ -92,6 +92,8 @@ pub(crate) struct Start {
     pub(crate) lasted: Duration,
     /// Whether it has listened on a TCP port that other nodes can reach.
     pub(crate) has_listened: bool,
+    /// Whether all other replicas were listening when it ended.
+    pub(crate) had_listening_peers: bool,
     /// Whether it has passed its readiness test.
     pub(crate) was_ready: bool,
     /// Whether that test was a connection or a command, which shows more than a line of its log.

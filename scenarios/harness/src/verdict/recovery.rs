@@ -201,8 +201,11 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
         };
         return is_suspicious.then_some(Gap::SeemsToHaveQuit { name });
     }
-    // In some systems only the leader listens, so one replica is enough.
-    let is_served = replicas(evidence, process).any(|it| it.starts.last().is_some_and(|it| it.has_listened));
+    // In some systems only the leader listens, so one replica is enough unless all used to listen.
+    let did_all_listen = process.starts.iter().any(|start| start.has_listened && start.had_listening_peers);
+    let is_served = last.has_listened
+        || !did_all_listen
+            && replicas(evidence, process).any(|it| it.starts.last().is_some_and(|it| it.has_listened));
     let is_excepted = last.end.is_some() || last.touch == Some(Touch::Damage) || last.was_probed;
     (has_listened && !is_served && !is_excepted).then_some(Gap::StoppedListening { name })
 }
