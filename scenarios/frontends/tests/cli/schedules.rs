@@ -198,7 +198,7 @@ fn overtaken() {
     for schedule in STRATEGIES {
         let line =
             format!("fuzz order/overtaken --from 0 --seeds 100 --schedule {schedule} --findings {schedule}");
-        call(folder.path(), &line).code(1).stdout("claim: the direct message is first");
+        call(folder.path(), &line).code(1).stdout("violated: the direct message is first");
     }
     let mut files: Vec<_> =
         fs::read_dir(folder.path().join("pos")).unwrap().map(|file| file.unwrap().path()).collect();

@@ -119,9 +119,8 @@ impl Replay {
         match (verification, file) {
             (Some(verification), Some((_, finding))) => {
                 if outcome.verdict.is_failure() {
-                    difference(&finding, &outcome, source.manifest.is_some())
-                        .into_iter()
-                        .for_each(print_note);
+                    let has_same_inputs = source.manifest.is_some() || finding.profile() == Profile::Linked;
+                    difference(&finding, &outcome, has_same_inputs).into_iter().for_each(print_note);
                 }
                 Ok(verification.verdict(&outcome).exit_code())
             }
