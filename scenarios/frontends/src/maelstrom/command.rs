@@ -6,13 +6,13 @@ use std::path::PathBuf;
 
 use clap::{Arg, Args, CommandFactory, Parser, Subcommand};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, FileKind, Harness, Limits, Page, Unit, describe, output_file,
-    parse_seed, print_line, print_note, printable, run_one, run_with_trace, set_prefix, write_page,
+    Catalog, CommandError, CommandResult, FileKind, Harness, Identity, Limits, Page, Unit, describe,
+    output_file, parse_seed, print_line, print_note, printable, run_one, run_with_trace, set_prefix,
+    write_page,
 };
 use stormglass_harness::{Story, Verdict};
 use stormglass_sim::Seed;
 
-use super::journal::{INITIALIZED, RUNNING};
 use super::settings::Settings;
 use super::store::Store;
 use super::story::story;
@@ -182,8 +182,9 @@ impl Test {
             let page = Page { outcome: Some(&outcome), ..Default::default() };
             write_page(path, std::slice::from_ref(story), &outcome.reference(), trace.as_deref(), page)?;
         }
-        let has_crashed =
-            outcome.fall.is_some_and(|violation| [INITIALIZED, RUNNING].contains(&&*violation.claim));
+        let has_crashed = outcome.identities().iter().any(|identity| {
+            matches!(identity, Identity::Exit { .. } | Identity::Signal { .. } | Identity::NotInitialized)
+        });
         Ok(match outcome.verdict {
             Verdict::Holds => 0,
             Verdict::Undecided | Verdict::Excused => UNKNOWN,

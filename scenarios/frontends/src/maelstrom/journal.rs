@@ -4,18 +4,31 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
-use stormglass_harness::Violation;
+use stormglass_harness::internal::Identity;
+use stormglass_harness::{Verdict, Violation};
 
 use super::history::History;
 use super::message::Message;
 
-pub(crate) const INITIALIZED: &str = "a node answers init";
-pub(crate) const RUNNING: &str = "a node keeps running";
 pub(super) const WELL_FORMED: &str = "a node prints only messages";
 pub(super) const ANSWERS: &str = "a reply has the form that its request asks for";
 
 /// The oracle of a result that is undecided. Reports print it instead of the claim.
 pub(super) const UNDECIDED: &str = "workload";
+
+/// What one of the checks has against a run.
+#[derive(Clone)]
+pub(super) struct Objection {
+    pub(super) verdict: Verdict,
+    pub(super) violation: Violation,
+    pub(super) identity: Option<Identity>,
+}
+
+impl Objection {
+    pub(super) fn new(verdict: Verdict, violation: Violation) -> Objection {
+        Objection { verdict, violation, identity: None }
+    }
+}
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct Counts {
@@ -34,7 +47,7 @@ pub(super) struct Journal {
     pub(super) messages: Option<String>,
     pub(super) stderr: BTreeMap<String, Vec<u8>>,
     /// The first breach of the protocol, or of `--message-limit`. It ends the run.
-    pub(super) breach: Option<Violation>,
+    pub(super) breach: Option<Objection>,
     /// Whether the run has reached its end. `shrink` cuts runs off.
     pub(super) is_complete: bool,
 }

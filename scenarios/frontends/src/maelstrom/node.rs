@@ -7,12 +7,12 @@ use std::path::Path;
 use std::rc::Rc;
 
 use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
-use stormglass_harness::{Stage, Violation};
+use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{self, Program, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::journal::{UNDECIDED, WELL_FORMED};
+use super::journal::{Objection, UNDECIDED, WELL_FORMED};
 use super::message::{Message, quoted};
 use super::network::Network;
 use super::settings::Settings;
@@ -123,7 +123,7 @@ impl Node {
                 let now = world.now().as_secs();
                 (second, count) = (now, if now == second { count + 1 } else { 1 });
                 if count > limit {
-                    return network.end(flood(&name, limit, &message));
+                    return network.end(Objection::new(Verdict::Undecided, flood(&name, limit, &message)));
                 }
                 network.send(message);
             }

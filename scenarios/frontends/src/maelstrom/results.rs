@@ -9,14 +9,14 @@ use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
 use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
-use stormglass_harness::internal::{Identity, print_note, printable};
+use stormglass_harness::internal::{print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
 
 use super::client::Client;
 use super::figures::{Figures, Outcomes};
 use super::history::is_answered;
-use super::journal::{ANSWERS, Journal, UNDECIDED};
+use super::journal::{ANSWERS, Journal, Objection, UNDECIDED};
 use super::message::quoted;
 use super::nemesis::Nemesis;
 use super::settings::Settings;
@@ -28,19 +28,6 @@ use crate::check::{
 };
 
 const STRICT: &str = " (--strict fails on this)";
-
-/// What one of the checks has against a run.
-struct Objection {
-    verdict: Verdict,
-    violation: Violation,
-    identity: Option<Identity>,
-}
-
-impl Objection {
-    fn new(verdict: Verdict, violation: Violation) -> Objection {
-        Objection { verdict, violation, identity: None }
-    }
-}
 
 type Found = Option<Objection>;
 
@@ -76,9 +63,8 @@ impl Ending {
     fn worst_objection(&self) -> Found {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
         let tolerated = &mut *self.tolerated.borrow_mut();
-        if let Some(breach) = &journal.breach {
-            let verdict = if breach.oracle == UNDECIDED { Verdict::Undecided } else { Verdict::Safety };
-            return Some(Objection::new(verdict, breach.clone()));
+        if journal.breach.is_some() {
+            return journal.breach.clone();
         }
         if settings.rate == 0.0 && !settings.has_final_reads() {
             // No operations were asked for: the test is that the nodes run and print only messages.

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
-use stormglass_harness::internal::Profile;
 use stormglass_harness::internal::verdict::Gap;
-use stormglass_harness::{Stage, Story};
+use stormglass_harness::internal::{Identity, Profile};
+use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::sync::Notify;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::client::{Client, Failure};
-use super::journal::{INITIALIZED, Journal};
+use super::journal::{Journal, Objection};
 use super::message::quoted;
 use super::network::{Network, client_link, server_link};
 use super::node::Node;
@@ -137,19 +137,19 @@ impl Test {
 
     pub(super) async fn initialize(&self, node: &Node) {
         let body = json!({"type": "init", "node_id": node.name, "node_ids": self.settings.nodes});
-        self.set_up(node, body, INITIALIZED).await;
+        self.set_up(node, body, Some(Identity::NotInitialized)).await;
     }
 
     pub(super) async fn offer_topology(&self, node: &Node) {
         if self.settings.workload == Workload::Broadcast {
             let body =
                 json!({"type": "topology", "topology": self.settings.topology.of(&self.settings.nodes)});
-            self.set_up(node, body, "a node answers topology").await;
+            self.set_up(node, body, None).await;
         }
     }
 
-    /// Sends a request that must succeed.
-    async fn set_up(&self, node: &Node, body: Value, claim: &str) {
+    /// Sends a request that must succeed. If it does not, the failure has this identity.
+    async fn set_up(&self, node: &Node, body: Value, identity: Option<Identity>) {
         let (operator, name) = (self.operator.clone(), node.name.clone());
         let kind = body["type"].as_str().unwrap_or_default().to_owned();
         let call = async move { operator.call(&name, body, None, SETUP).await };
@@ -165,7 +165,9 @@ impl Test {
             ),
         };
         let last_words = self.network.journal.borrow().last_words(&node.name);
-        self.network.breach(claim, format!("{} {what}\n{last_words}", node.name));
+        let witness = format!("{} {what}\n{last_words}", node.name);
+        let violation = Violation::new("claim", format!("a node answers {kind}"), witness);
+        self.network.end(Objection { verdict: Verdict::Safety, violation, identity });
         pending::<()>().await;
     }
 

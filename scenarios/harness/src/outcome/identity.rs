@@ -40,6 +40,8 @@ pub enum Identity {
         #[serde(flatten)]
         origin: Origin,
     },
+    /// A node did not complete the handshake with which it is started.
+    NotInitialized,
     /// A test runner reported a failed test.
     Test { role: String, name: String },
     /// An assertion of a program was false. Its message is a constant, so numbers in it count.
@@ -114,6 +116,7 @@ impl Identity {
             }
             Identity::Test { role, name } => format!("test: {role}: {name}"),
             Identity::Assertion { message } => format!("claim: {message}"),
+            Identity::NotInitialized => "not initialized".to_owned(),
             Identity::Anomaly { class } => format!("anomaly: {class}"),
             Identity::Check { verdict, violation } => match (verdict, violation.kind()) {
                 // These checks have the same claim whether they fail or run out of their budget.

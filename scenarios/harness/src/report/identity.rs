@@ -17,6 +17,7 @@ pub fn title(identity: &Identity, outcome: &Outcome) -> String {
         Identity::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
         Identity::Test { role, name } => format!("{role}: {name} failed"),
         Identity::Assertion { message } => format!("assertion failed: {message}"),
+        Identity::NotInitialized => "a node did not answer `init`".to_owned(),
         Identity::Anomaly { class } => format!("the history has the anomaly {class}"),
         Identity::Check { verdict, violation } => {
             event(outcome).map_or_else(|| of_check(*verdict, violation), str::to_owned)
