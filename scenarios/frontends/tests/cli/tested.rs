@@ -60,10 +60,10 @@ fn a_campaign_that_tested_nothing_is_undecided() {
         (format!("{WRITE}; sleep 4"), 3, "nothing was tested: no read was answered"),
         (format!("{WRITE}; sleep 4; {READ}"), 0, "holds"),
         (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(64)), 0, " did not: no read was answered"),
-        (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(200)), 3, " of 8 runs: no read was answered"),
+        (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(200)), 3, " of 32 runs: no read was answered"),
     ] {
         let Some(folder) = story(&format!("{NODE}{CLIENT}{FAULTS}"), &script) else { return };
-        call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(code).stdout(expected);
+        call(folder.path(), "fuzz s.toml --from 1 --seeds 32").code(code).stdout(expected);
     }
 }
 

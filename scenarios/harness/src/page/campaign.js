@@ -22,7 +22,7 @@ function verdictCell({ verdict, failures }) {
 
 function storyRow(story) {
   const name = element('span', { title: story.claim || '' }, story.name), rate = story.runs ? `${Number((100 * story.failed / story.runs).toPrecision(3))} %` : '';
-  return [name, verdictCell(story), story.runs, story.failed, rate, story.undecided, story.inconclusive, story.recovered || ''];
+  return [name, verdictCell(story), story.runs, story.tested, story.failed, rate, story.undecided, story.inconclusive, story.recovered || ''];
 }
 
 function eventRows(story) {
@@ -42,7 +42,7 @@ $('theme').onclick = otherTheme;
 for (const part of data.open_parts) $('title').after(element('p', { class: 'unsure' }, part));
 fill('failures', 'Failures', ...data.stories.flatMap(story => story.failures.map(failure => failureItem(story, failure))));
 fill('failures', 'Warnings', ...data.stories.flatMap(story => story.warnings.map(warning => element('p', {}, element('b', {}, story.name), ` ${warning}`))));
-fill('stories', 'Stories', table(['story', 'result', 'runs', 'failed', 'rate', 'undecided', 'inconclusive', 'recovered within'], data.stories.map(storyRow)));
+fill('stories', 'Stories', table(['story', 'result', 'runs', 'tested something', 'failed', 'rate', 'undecided', 'inconclusive', 'recovered within'], data.stories.map(storyRow)));
 const events = data.stories.flatMap(eventRows);
 if (events.length) fill('events', 'Events', table(['story', 'event', 'times', 'per run'], events));
 fill('events', 'Reached by no run', ...data.unreached.map(place => element('p', {}, place)));

@@ -64,10 +64,7 @@ pub(super) fn coverage_lines(tally: &StoryTally) -> String {
         Tested::MAX_STARTS => format!(", from at least {} distinct starts", Tested::MAX_STARTS),
         count => format!(", from {count} distinct starts"),
     };
-    let mut lines = format!(
-        "  {} of {runs} runs tested something{starts}\n",
-        runs.saturating_sub(tested.untested_runs() + tally.undecided + tally.broken + tally.inconclusive)
-    );
+    let mut lines = format!("  {} of {runs} runs tested something{starts}\n", tally.tested_runs());
     // If most runs tested nothing, the warnings of the campaign give the reasons.
     for (why, count) in tested.nothing.iter().filter(|_| !is_mostly_untested(runs, tested)) {
         lines.push_str(&format!("  {count} did not: {}\n", printable(why)));

@@ -165,6 +165,12 @@ impl StoryTally {
         self.count_failures(outcome)
     }
 
+    /// Returns the number of runs that tested something and reached a verdict.
+    pub(crate) fn tested_runs(&self) -> u64 {
+        self.runs
+            .saturating_sub(self.tested.untested_runs() + self.undecided + self.broken + self.inconclusive)
+    }
+
     /// Returns whether there are no runs.
     pub(crate) fn is_untried(&self) -> bool {
         self.runs == 0 && self.corpus_failures.is_empty()
