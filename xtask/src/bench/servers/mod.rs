@@ -121,7 +121,8 @@ impl Servers {
         let client = format!("{}_client.py", cluster.example);
         let [story, unshared] = ["story.toml", "unshared.toml"].map(|name| folder.path().join(name));
         program::write(&folder.path().join(&client), &read_example(&client)?)?;
-        program::write(&story, &cluster.story()?)?;
+        // A sample of a long campaign, in which 32 seeds share each start.
+        program::write(&story, &format!("seeds_per_start = 32\n{}", cluster.story()?))?;
         program::write(&unshared, &format!("seeds_per_start = 1\n{}", cluster.story()?))?;
         let native = native(&story)?;
         let booted = match &self.against {
