@@ -43,7 +43,7 @@ fn root() -> PathBuf {
 /// The text of every guide, with its name.
 fn guides() -> Vec<(String, String)> {
     let folder = root().join("docs");
-    let mut guides: Vec<_> = ["start", "guides", "reference", "systems", "internals"]
+    let mut guides: Vec<_> = ["start", "guides", "reference", "evaluation", "systems", "internals"]
         .into_iter()
         .flat_map(|part| fs::read_dir(folder.join(part)).expect("there are guides"))
         .map(|entry| entry.expect("readable").path())

@@ -24,7 +24,7 @@ pub(super) struct Checker {
     /// Prints the rows as JSON
     #[arg(long)]
     json: bool,
-    /// Writes the table into docs/reference/performance.md, after this description of the machine
+    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }
@@ -100,7 +100,7 @@ impl Checker {
         let Some(machine) = &self.write else { return Ok(()) };
         let lines: Vec<String> = rows.iter().map(|row| self.line(row)).collect();
         let table = format!("{machine}\n\n{}{}\n", self.head(), lines.join("\n"));
-        page::rewrite("reference/performance", "bench checker", &[&table])
+        page::rewrite("evaluation/performance", "bench checker", &[&table])
     }
 
     /// Returns the files of a case; `None` if there are none.

@@ -17,7 +17,7 @@ pub(super) struct Growth {
     /// Only these models
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Writes the table into docs/reference/performance.md, after this description of the machine
+    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }
@@ -55,7 +55,7 @@ impl Growth {
         match &self.write {
             None => Ok(()),
             Some(machine) => {
-                page::rewrite("reference/performance", "bench growth", &[&format!("{machine}\n\n{table}")])
+                page::rewrite("evaluation/performance", "bench growth", &[&format!("{machine}\n\n{table}")])
             }
         }
     }

@@ -14,7 +14,7 @@ pub(super) struct Instructions {
     /// Another program to compare with, on the same workloads
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Writes the table into docs/reference/performance.md, after this description of the machine
+    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -51,7 +51,7 @@ impl Instructions {
         match &self.write {
             None => Ok(()),
             Some(machine) => page::rewrite(
-                "reference/performance",
+                "evaluation/performance",
                 "bench instructions",
                 &[&format!("{machine}\n\n{table}")],
             ),

@@ -17,7 +17,7 @@ pub(super) struct Log {
     /// The same servers on another simulator. The program takes the virtual seconds and prints a RESULT line
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Writes the table into docs/reference/performance.md, after this description of the machine
+    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -53,7 +53,7 @@ impl Log {
         match &self.write {
             None => Ok(()),
             Some(machine) => {
-                page::rewrite("reference/performance", "bench log", &[&format!("{machine}\n\n{table}")])
+                page::rewrite("evaluation/performance", "bench log", &[&format!("{machine}\n\n{table}")])
             }
         }
     }

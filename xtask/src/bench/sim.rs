@@ -19,7 +19,7 @@ pub(super) struct Sim {
     /// Another program to run in turn with ours. It takes a workload's name and numbers and prints a RESULT line
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Writes the table into docs/reference/performance.md, after this description of the machine
+    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -74,7 +74,7 @@ impl Sim {
             }
         }
         let Some(machine) = &self.write else { return Ok(()) };
-        page::rewrite("reference/performance", "bench sim", &[&format!("{machine}\n\n{table}")])
+        page::rewrite("evaluation/performance", "bench sim", &[&format!("{machine}\n\n{table}")])
     }
 
     /// Returns one line of the table.

@@ -29,7 +29,7 @@ pub(super) struct Servers {
     /// Measure only this cluster
     #[arg(long, value_parser = CLUSTERS.map(|cluster| cluster.example), conflicts_with = "write")]
     only: Option<String>,
-    /// Writes the table into docs/reference/performance.md, after this description of the machine
+    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -113,7 +113,7 @@ impl Servers {
         }
         print!("{table}");
         let Some(machine) = &self.write else { return Ok(()) };
-        page::rewrite("reference/performance", "bench servers", &[&format!("{machine}\n\n{table}")])
+        page::rewrite("evaluation/performance", "bench servers", &[&format!("{machine}\n\n{table}")])
     }
 
     fn row(&self, stormglass: &Path, cluster: &Cluster) -> Result<String, String> {
