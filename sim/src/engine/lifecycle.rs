@@ -147,6 +147,7 @@ pub(crate) fn start(node: NodeId) {
             state.observed.was_terminated = false;
             state.observed.had_disk_fault = false;
             state.observed.has_listened = false;
+            state.observed.last_change = 0;
             state.observed.started_at = world.now;
             let (starts, factory, site) = (state.starts, state.factory.clone(), state.site);
             world.activity.add_start(node);

@@ -11,6 +11,7 @@ pub(crate) mod containers;
 mod context;
 pub(crate) mod coverage;
 pub(crate) mod crash_point;
+pub(crate) mod events;
 pub(crate) mod executables;
 pub(crate) mod executor;
 pub(crate) mod libc_hooks;

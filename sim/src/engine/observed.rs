@@ -56,7 +56,11 @@ pub(crate) struct Observed {
     pub(crate) was_damaged: bool,
     /// Whether any start has opened a TCP listener, even one on the loopback address.
     pub(crate) has_ever_listened: bool,
-    /// These four describe the current start.
+    /// The number of writes to other nodes, by the number of the start.
+    pub(crate) sends: std::collections::BTreeMap<u64, u64>,
+    /// The kind of the latest change to its disk, for the shapes of events.
+    pub(crate) last_change: u64,
+    /// The next four fields are reset at each start.
     pub(crate) started_at: u64,
     pub(crate) has_listened: bool,
     pub(crate) was_terminated: bool,

@@ -88,6 +88,7 @@ pub(crate) struct WorldState {
     pub(crate) watchers: Vec<Watcher>,
     /// The function that crashes nodes at crash points.
     pub(crate) crash_decision: Option<CrashDecision>,
+    pub(crate) event_waiters: super::events::Waiters,
     pub(crate) activity: Activity,
     pub(crate) caught: Caught,
     /// Creates the builder of the runtime for the async main function of a process.
@@ -152,6 +153,7 @@ impl WorldState {
             coverage: Coverage::new(),
             watchers: Vec::new(),
             crash_decision: None,
+            event_waiters: super::events::Waiters::NONE,
             activity: Activity::NONE,
             caught: Caught::NONE,
             main_runtime: None,
@@ -193,6 +195,7 @@ impl WorldState {
         self.now = 0;
         self.epoch = config.epoch;
         self.activity = Activity::NONE;
+        self.event_waiters = super::events::Waiters::NONE;
         self.caught = Caught::NONE;
         self.main_runtime = None;
         self.events = 0;

@@ -32,6 +32,16 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.had_disk_fault)
     }
 
+    /// Returns how often one start of a program has written to another node.
+    pub fn sends(self, node: NodeId, start: u64) -> u64 {
+        with_world(|world| world.nodes[node.index()].observed.sends.get(&start).copied().unwrap_or(0))
+    }
+
+    /// Returns whether the link from one node to another is held.
+    pub fn is_held(self, from: NodeId, to: NodeId) -> bool {
+        with_world(|world| world.net.link(from, to).held)
+    }
+
     /// Returns the exits of a node, oldest first.
     pub fn endings(self, node: NodeId) -> Vec<Ending> {
         with_world(|world| world.nodes[node.index()].observed.endings.clone())

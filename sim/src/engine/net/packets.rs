@@ -16,6 +16,7 @@ const QUOTED: usize = 520;
 
 impl WorldState {
     pub(crate) fn send_packet(&mut self, from: NodeId, to: NodeId, packet: Packet, bytes: &[u8]) {
+        self.announce_send(from, to, bytes.len());
         let (label, size) = (self.net.datagram_label(), bytes.len() as u64);
         self.transmit_with(from, to, label, Content::Packet(packet), size, |buffer| {
             buffer.extend_from_slice(bytes)

@@ -99,6 +99,7 @@ impl Streams {
         let stream = if output.stream == Stream::Stdout { Standard::Output } else { Standard::Errors };
         if stream == Standard::Errors || self.handle.program.is_stdout_logged {
             with_world(|world| world.log_line(self.node, stream, &line));
+            crate::engine::events::announce_line(self.node, &line);
         }
         guard::inside(|| self.handle.program.on_line.iter().for_each(|reader| reader(output.stream, &line)));
         let mut last_lines = output.last_lines.borrow_mut();

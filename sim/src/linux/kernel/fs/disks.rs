@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use super::with_disk;
 use crate::engine::containers::MountPoint;
+use crate::engine::events::{self, DiskOperation};
 use crate::engine::{CONTEXT, fenced_error, with_world};
 use crate::linux::kernel::failure::{Result, ensure};
 use crate::linux::kernel::running_node;
@@ -123,7 +124,14 @@ fn route(request: &mut Request) -> DiskId {
 
 /// Carries out a request that has paths of the running node.
 pub(super) async fn request(mut request: Request) -> Result<Done> {
-    match route(&mut request) {
+    let volume = route(&mut request);
+    if events::are_awaited()
+        && let Some(operation) = DiskOperation::of(&request)
+    {
+        let path = with(volume, |disk| request.path(disk))?;
+        Box::pin(events::announce_change(running_node(), operation, path)).await;
+    }
+    match volume {
         None => Ok(fs::request(request).await?),
         Some(volume) => Box::pin(request_on(volume, request)).await,
     }

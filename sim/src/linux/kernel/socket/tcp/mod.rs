@@ -215,6 +215,7 @@ impl Tcp {
                 ends = world.free_ends(ends, &claim).or(errno(libc::EADDRNOTAVAIL))?;
                 self.hold(world, origin, ends.port, claim);
             }
+            world.announce_connect(node, peer);
             self.is_within_node.set(peer == node);
             let key = world.send_syn(ends, Opener::Socket, Some(options.settings(peer == node)));
             self.state.set(State::Connecting(key));

@@ -146,6 +146,8 @@ impl Tcp {
             let is_corked = message.flags & libc::MSG_MORE != 0 || options.is_on(Name::Cork);
             sending.corked_until = is_corked.then(|| sending.corked_until.unwrap_or(now + CORK_TIME));
             sending.push(&message.bytes[..count]);
+            let ends = endpoint.ends;
+            world.announce_send(ends.node, ends.peer, count);
             world.settle(key.index);
             Ok(Some(count))
         }))

@@ -1,0 +1,201 @@
+//! Lets a harness wait until a program prints a line, changes its disk or contacts another node, so
+//! that it can inject a fault at that moment. Waiting has no effect on a run until an event matches.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::rc::{Rc, Weak};
+use std::task::{Poll, Waker};
+
+use futures::channel::oneshot;
+
+use super::{CONTEXT, WorldState, mark_shared_access, with_world};
+use crate::NodeId;
+use crate::model::disk::{Change, Request};
+use crate::model::random::{mix, name_hash};
+
+/// The number of words of a log line that decide its shape. Later ones tend to be data.
+const WORDS_OF_LINE: usize = 12;
+
+/// What a program does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// It has printed this line.
+    Printed(String),
+    /// It is about to change its disk.
+    Changes {
+        /// The kind of change.
+        operation: DiskOperation,
+        /// The file or directory.
+        path: Rc<str>,
+    },
+    /// It has begun a TCP connection to this node.
+    Connects(NodeId),
+    /// It has written to a TCP connection, or sent a datagram.
+    Sent {
+        /// The receiver.
+        to: NodeId,
+        /// The size of the data.
+        bytes: usize,
+    },
+}
+
+/// A kind of change to a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names say all")]
+pub enum DiskOperation {
+    Create,
+    Write,
+    Truncate,
+    Sync,
+    Rename,
+    Remove,
+}
+
+/// An action of a node.
+#[derive(Clone, Debug)]
+pub struct Event {
+    /// The node that acts.
+    pub node: NodeId,
+    /// What it does.
+    pub action: Action,
+    /// A hash that similar events share, on any node, under any seed and after a rebuild. It ignores
+    /// words with digits. For a disk it includes the node's previous change, which tells a routine
+    /// write to a log from one that follows a snapshot or a restart.
+    pub shape: u64,
+}
+
+/// An event that was awaited. If it precedes a change of the disk, the thread that makes the change
+/// is held until this is dropped.
+pub struct Occurrence {
+    /// The event.
+    pub event: Event,
+    _hold: oneshot::Sender<()>,
+}
+
+struct Waiter {
+    matches: Box<dyn Fn(&Event) -> bool>,
+    found: RefCell<Option<Occurrence>>,
+    waker: Cell<Option<Waker>>,
+}
+
+/// The waiters of a world.
+pub(crate) struct Waiters {
+    waiting: Vec<Weak<Waiter>>,
+    /// Whether anything has ever waited. Until then no event is built.
+    is_used: bool,
+}
+
+impl Waiters {
+    pub(crate) const NONE: Waiters = Waiters { waiting: Vec::new(), is_used: false };
+}
+
+/// Waits for the first matching event after this call. `matches` runs while the world is borrowed,
+/// so it must not use the world.
+pub fn next_event(matches: Box<dyn Fn(&Event) -> bool>) -> impl Future<Output = Occurrence> {
+    let waiter = Rc::new(Waiter { matches, found: RefCell::default(), waker: Cell::default() });
+    with_world(|world| {
+        world.event_waiters.is_used = true;
+        world.event_waiters.waiting.push(Rc::downgrade(&waiter));
+    });
+    poll_fn(move |context| {
+        waiter.waker.set(Some(context.waker().clone()));
+        waiter.found.take().map_or(Poll::Pending, Poll::Ready)
+    })
+}
+
+/// Hashes the first words of a text that have no digit.
+fn shape_of(text: &str, max_words: usize) -> u64 {
+    let words = text.split(|c: char| !c.is_alphanumeric());
+    let constant = words.filter(|word| !word.is_empty() && !word.contains(|c: char| c.is_ascii_digit()));
+    constant.take(max_words).fold(0, |hash, word| mix(hash ^ name_hash(word)))
+}
+
+impl WorldState {
+    /// Hands an event to its waiters. Returns, for each of them, a future that ends with its hold.
+    fn announce(&mut self, event: &Event) -> Vec<oneshot::Receiver<()>> {
+        let mut holds = Vec::new();
+        self.event_waiters.waiting.retain(|waiter| {
+            let Some(waiter) = waiter.upgrade() else { return false };
+            let is_match = (waiter.matches)(event);
+            if is_match {
+                let (hold, released) = oneshot::channel();
+                waiter.found.replace(Some(Occurrence { event: event.clone(), _hold: hold }));
+                self.wakers.extend(waiter.waker.take());
+                holds.push(released);
+                mark_shared_access();
+            }
+            !is_match
+        });
+        holds
+    }
+
+    /// Announces that a program has sent data.
+    pub(crate) fn announce_send(&mut self, node: NodeId, to: NodeId, bytes: usize) {
+        if node == to {
+            return;
+        }
+        let state = &mut self.nodes[node.index()];
+        *state.observed.sends.entry(state.starts).or_default() += 1;
+        if self.event_waiters.is_used {
+            // Sizes within a factor of about 1.4 are alike.
+            let shape = mix(bytes.saturating_mul(bytes).checked_ilog2().unwrap_or(0).into());
+            self.announce(&Event { node, action: Action::Sent { to, bytes }, shape });
+        }
+    }
+
+    /// Announces that a program has begun a connection.
+    pub(crate) fn announce_connect(&mut self, node: NodeId, to: NodeId) {
+        if self.event_waiters.is_used && node != to {
+            self.announce(&Event { node, action: Action::Connects(to), shape: name_hash("connect") });
+        }
+    }
+}
+
+/// Returns whether events are of interest in the running world.
+pub(crate) fn are_awaited() -> bool {
+    CONTEXT.with(|context| !context.fenced.get() && context.world.borrow().event_waiters.is_used)
+}
+
+fn announce_and_wake(event: &Event) -> Vec<oneshot::Receiver<()>> {
+    let earlier = with_world(|world| world.wakers.len());
+    let holds = with_world(|world| world.announce(event));
+    with_world(|world| world.wakers.split_off(earlier)).into_iter().for_each(Waker::wake);
+    holds
+}
+
+/// Announces a line that a program has printed.
+pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
+    if with_world(|world| !world.event_waiters.waiting.is_empty()) {
+        let line = String::from_utf8_lossy(line).into_owned();
+        let shape = shape_of(&line, WORDS_OF_LINE);
+        announce_and_wake(&Event { node, action: Action::Printed(line), shape });
+    }
+}
+
+impl DiskOperation {
+    /// Returns `None` for a request that only opens an existing file.
+    pub(crate) fn of(request: &Request) -> Option<DiskOperation> {
+        Some(match request {
+            _ if request.syncs() => DiskOperation::Sync,
+            Request::Change(Change::Open(..)) => return None,
+            Request::Change(Change::Write(..) | Change::WriteAll(..) | Change::Append(..)) => {
+                DiskOperation::Write
+            }
+            Request::Change(Change::SetLen(..)) => DiskOperation::Truncate,
+            Request::Change(Change::Rename(..)) | Request::Exchange { .. } => DiskOperation::Rename,
+            Request::Change(Change::RemoveFile(_) | Change::RemoveDir(_)) => DiskOperation::Remove,
+            _ => DiskOperation::Create,
+        })
+    }
+}
+
+/// Announces a change of a disk, and waits for as long as it is held.
+pub(crate) async fn announce_change(node: NodeId, operation: DiskOperation, path: Rc<str>) {
+    let own = mix(shape_of(&path, usize::MAX) ^ operation as u64);
+    let previous =
+        with_world(|world| std::mem::replace(&mut world.nodes[node.index()].observed.last_change, own));
+    let event = Event { node, action: Action::Changes { operation, path }, shape: mix(own ^ mix(previous)) };
+    for released in announce_and_wake(&event) {
+        _ = released.await;
+    }
+}
