@@ -2,7 +2,6 @@
 
 mod api;
 mod bench;
-mod bug_table;
 mod bugs;
 mod builds;
 mod ci;
@@ -37,7 +36,7 @@ use clap::Parser;
 enum Command {
     Api(api::Api),
     Bench(bench::Bench),
-    BugTable(bug_table::BugTable),
+    BugTable(bugs::BugTable),
     Bugs(bugs::Bugs),
     Builds(builds::Builds),
     Ci(ci::Ci),

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::{median, page, program};
+use super::{median_cost, run_campaign};
+use crate::{page, program};
 
 /// Write the planted bugs that are hard to catch into `docs/systems/NAME.md`, with story, check and number of seeds
 #[derive(clap::Args)]
@@ -26,9 +27,6 @@ pub(crate) struct Bugs {
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }
-
-/// Distance between the first seeds of two campaigns.
-const APART: u64 = 1_000_000;
 
 /// A bug that every campaign catches within this many seeds is only counted.
 const EASY: u64 = 3;
@@ -61,7 +59,7 @@ impl Bugs {
     fn campaigns(&self, program: &Path, system: &str) -> Result<Vec<Row>, String> {
         let mut rows: Vec<Row> = Vec::new();
         for campaign in 0..u64::from(self.campaigns) {
-            for result in self.campaign(program, system, campaign * APART)? {
+            for result in self.campaign(program, system, campaign)? {
                 let text = |name: &str| result[name].as_str().unwrap_or_default().to_owned();
                 let (bug, story) = (text("bug"), text("story"));
                 let position = rows.iter().position(|row| row.bug == bug && row.story == story);
@@ -81,16 +79,12 @@ impl Bugs {
         Ok(rows)
     }
 
-    fn campaign(&self, program: &Path, system: &str, from: u64) -> Result<Vec<Value>, String> {
-        let (from, seeds) = (from.to_string(), self.seeds.to_string());
-        let jobs = self.jobs.map(|jobs| jobs.to_string());
-        let mut arguments =
-            vec!["bugs", system, "--json", "--patience", "120s", "--from", &from, "--seeds", &seeds];
-        arguments.extend(jobs.as_deref().into_iter().flat_map(|jobs| ["--jobs", jobs]));
-        match program::json(program, &arguments)? {
-            Value::Array(results) => Ok(results),
-            other => Err(format!("{} bugs {system}: expected a list, got {other}", program.display())),
-        }
+    fn campaign(&self, program: &Path, system: &str, number: u64) -> Result<Vec<Value>, String> {
+        let seeds = self.seeds.to_string();
+        let jobs = self.jobs.map(|jobs| format!("--jobs={jobs}"));
+        let mut arguments = vec![system, "--seeds", &seeds];
+        arguments.extend(jobs.as_deref());
+        run_campaign(program, number, &arguments)
     }
 
     fn page(&self, system: &str, rows: &[Row]) -> String {
@@ -150,8 +144,8 @@ fn systems(program: &Path) -> Result<Vec<String>, String> {
 impl Row {
     /// Returns the median; `None` when at least half of the campaigns missed the bug.
     fn median(&self) -> Option<u64> {
-        let seeds = self.seeds.iter().map(|seeds| seeds.map_or(f64::INFINITY, |seeds| seeds as f64));
-        Some(median(seeds.collect())).filter(|median| median.is_finite()).map(|median| median as u64)
+        median_cost(self.seeds.iter().map(|seeds| seeds.map(|seeds| seeds as f64)))
+            .map(|median| median as u64)
     }
 
     /// Returns the largest number of seeds; `None` when a campaign missed the bug.

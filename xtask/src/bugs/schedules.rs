@@ -1,14 +1,12 @@
 //! `cargo xtask bug-table`: how many seeds each schedule needs for each planted bug.
 
-mod journal;
-mod measure;
-
 use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::{median, program, root};
-use journal::{Head, Journal, Measured, Task};
+use super::journal::{Bug, Head, Journal, Measured, Task};
+use super::{measure, median_cost};
+use crate::{program, root};
 
 /// Write a table of the seeds and CPU seconds until each planted bug is caught, by the portfolio and by each schedule
 /// alone. An interrupted measurement continues. Fails unless the portfolio catches every bug, and 95 % of them within 60
@@ -50,13 +48,6 @@ const PORTFOLIO: &str = "portfolio";
 /// CPU seconds within which the portfolio must catch [`SHARE`] percent of the bugs.
 const SOON: f64 = 60.0;
 const SHARE: usize = 95;
-
-/// A planted bug and the story that must catch it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Bug {
-    name: String,
-    story: String,
-}
 
 /// A bug with its finished campaigns.
 struct Row {
@@ -159,9 +150,7 @@ impl<'a> Cell<'a> {
 
     /// Returns the median of a figure, with misses as the largest; `None` when the median is a miss.
     fn median(&self, figure: impl Fn(&Measured) -> f64) -> Option<f64> {
-        let value = |one: &&Measured| if one.seeds.is_some() { figure(one) } else { f64::INFINITY };
-        let values: Vec<f64> = self.0.iter().map(value).collect();
-        Some(median(values)).filter(|median| median.is_finite() && !self.0.is_empty())
+        median_cost(self.0.iter().map(|one| one.seeds.map(|_| figure(one))))
     }
 
     fn shown(&self) -> String {

@@ -7,8 +7,14 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::Bug;
 use crate::program;
+
+/// A planted bug and the story that must catch it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Bug {
+    pub(super) name: String,
+    pub(super) story: String,
+}
 
 /// A campaign to be measured.
 #[derive(Clone, Debug)]

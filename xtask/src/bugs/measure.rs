@@ -4,12 +4,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
 
-use super::Bug;
-use super::journal::{Journal, Measured, Task};
-use crate::program;
-
-/// Distance between the first seeds of two campaigns.
-const APART: u64 = 1_000_000;
+use super::journal::{Bug, Journal, Measured, Task};
+use super::run_campaign;
 
 /// Measures all tasks, `jobs` at a time, and returns the errors of those that failed.
 pub(super) fn all(
@@ -56,14 +52,12 @@ pub(super) fn all(
 
 fn campaign(program: &Path, task: &Task) -> Result<Measured, String> {
     let Task { bug: Bug { name, story }, schedule, campaign, budget } = task;
-    let (cpu, from) = (format!("{budget}s"), (campaign * APART).to_string());
-    let options =
-        ["--schedule", schedule, "--from", &from, "--cpu", &cpu, "--seeds", "1000000", "--jobs", "1"];
-    let arguments = [&["bugs", story, "--bug", name, "--json", "--patience", "120s"][..], &options].concat();
-    let results = program::json(program, &arguments)?;
-    // The argument is a prefix, and may match other stories.
-    let mut results = results.as_array().into_iter().flatten();
-    let result = results
+    let cpu = format!("{budget}s");
+    let arguments =
+        [story, "--bug", name, "--schedule", schedule, "--cpu", &cpu, "--seeds=1000000", "--jobs=1"];
+    // The story is a prefix, and may match other stories.
+    let result = run_campaign(program, *campaign, &arguments)?
+        .into_iter()
         .find(|result| result["story"] == **story)
         .ok_or_else(|| format!("`bugs` has no result for {story} and {name}"))?;
     Ok(Measured {
