@@ -61,8 +61,9 @@ pub fn commits_follow_the_votes(past: &Ghost, seen: &Observation) -> Result<(), 
         return Err(format!("{tid} was committed, but group {group} is not prepared"));
     }
     let prepared = transaction.prepared.values().map(|(prepared, _)| *prepared).max();
-    ensure(prepared <= Some(timestamp), || {
-        format!("{tid} was committed at {timestamp}, but a participant had voted for {prepared:?} or later")
+    let Some(prepared) = prepared else { return Ok(()) };
+    ensure(prepared <= timestamp, || {
+        format!("{tid} was committed at {timestamp}, but a participant had voted for {prepared} or later")
     })
 }
 
@@ -100,8 +101,12 @@ pub fn groups_agree(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Some((group, tid, Step::Resolve(decision))) = past.step(seen) else { return Ok(()) };
     let decided = past.transaction(tid).decision;
     ensure(decided == Some(*decision), || {
-        let decision: &Decision = decision;
-        format!("group {group} ended {tid} with {decision:?}, but the decision was {decided:?}")
+        let describe = |decision| match decision {
+            Decision::Commit(at) => format!("a commit at {at}"),
+            Decision::Abort => "an abort".to_owned(),
+        };
+        let decided = decided.map_or_else(|| "still open".to_owned(), describe);
+        format!("group {group} ended {tid} with {}, but the decision was {decided}", describe(*decision))
     })
 }
 
@@ -117,7 +122,10 @@ pub fn decisions_are_remembered(past: &Ghost, seen: &Observation) -> Result<(), 
 /// S10: the leader of a group knows all transactions that are prepared there, and keeps others from what they have locked.
 pub fn promises_are_kept(_: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Keeps { group, lost } = seen else { return Ok(()) };
-    ensure(lost.is_empty(), || format!("the leader of group {group} has lost the locks of {lost:?}"))
+    ensure(lost.is_empty(), || {
+        let lost = Vec::from_iter(lost.iter().map(ToString::to_string)).join(", ");
+        format!("the leader of group {group} has lost the locks of {lost}")
+    })
 }
 
 /// S11: all servers of a group have the same state after the same command, also if they have read it from a snapshot.
@@ -134,9 +142,11 @@ pub fn replicas_agree(past: &Ghost, seen: &Observation) -> Result<(), String> {
 pub fn identities_are_new(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Began(tid) = seen else { return Ok(()) };
     let last = past.last_commit(tid.client);
-    ensure(!past.has_begun(*tid) && tid.begun > last, || {
+    ensure(!past.has_begun(*tid), || format!("two transactions have the identity {tid}"))?;
+    ensure(tid.begun > last, || {
         format!(
-            "{tid:?} began after a commit of its client at {last}, or after another one with its identity"
+            "transaction {tid} has the start time {}, but its client had already committed at {last}",
+            tid.begun
         )
     })
 }

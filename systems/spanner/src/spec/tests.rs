@@ -108,3 +108,9 @@ fn a_right_history_violates_nothing() {
     ];
     assert_eq!(violated(events), "");
 }
+
+#[test]
+fn a_violation_names_its_transaction_without_the_debug_format() {
+    let text = identities_are_new(&Ghost::default(), &Observation::Began(Tid { begun: 0, ..T })).unwrap_err();
+    assert!(text.starts_with("transaction T0.1 has the start time 0"), "{text}");
+}
