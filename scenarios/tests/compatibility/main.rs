@@ -50,10 +50,13 @@ const MENDED: &str = "raft.figure_7-1-conflict-hint-off-by-one.min.json";
 fn released_findings_repeat_their_failures() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     let folders = ["findings", "reworded"].map(|name| std::fs::read_dir(released.join(name)).unwrap());
+    // A replay that searches for a similar failure saves it below the current folder.
+    let scratch = tempfile::tempdir().unwrap();
     let mut replayed = 0;
     for file in folders.into_iter().flatten() {
         let path = file.unwrap().path();
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        command.current_dir(&scratch);
         let output = command.arg("replay").arg(&path).args(["--trace", "/dev/null"]).output().unwrap();
         let errors = String::from_utf8_lossy(&output.stderr);
         if errors.contains("which this version does not have") {
