@@ -34,7 +34,12 @@ fn missing_command(words: &[String]) -> Option<String> {
     let command = words.first()?.as_str();
     let system = match command {
         "serve" | "client" | "cluster" => words.get(1).map(String::as_str),
-        "demo" => Some("kv"),
+        "demo" if !HAS_SYSTEMS => {
+            return Some(format!(
+                "`demo` needs built-in systems: run `cargo demo` in a clone.\n{}",
+                how_to_get_all()
+            ));
+        }
         "mapreduce" => Some(command),
         "systems" => None,
         _ => return None,

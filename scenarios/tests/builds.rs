@@ -1,5 +1,5 @@
-//! The command in each of its builds: without systems, as the README installs it; with `kv`, as `cargo demo` builds it;
-//! and whole. `cargo xtask ci` runs these tests in all three.
+//! The command in each of its builds: without systems, as the README installs it, with only `kv`,
+//! with the core systems, and with all. `cargo xtask ci` runs these tests in all four.
 
 use std::process::Command;
 
@@ -21,6 +21,26 @@ fn expect(line: &str, code: i32, text: &str) {
 fn every_build_checks_histories_and_merges_results() {
     expect("check stale_read.jsonl --model kv", 1, "NOT LINEARIZABLE");
     expect("merge ../../scenarios/tests/released/campaign.json", 0, "600 runs");
+}
+
+#[test]
+fn the_help_describes_the_command_itself() {
+    expect("--version", 0, concat!("stormglass ", env!("CARGO_PKG_VERSION")));
+    expect("help maelstrom", 0, "Exit codes of `test`");
+    expect("help maelstrom test", 0, "--node-count");
+    for line in ["help exec", "help maelstrom test"] {
+        assert!(!stormglass(line).1.contains("2m for a story file"), "{line} shows two default timeouts");
+    }
+}
+
+#[test]
+fn options_are_spelled_alike_in_all_commands() {
+    expect("merge ../../scenarios/tests/released/campaign.json --json", 0, "\"stories\"");
+    for option in ["--findings f", "--out f", "--cpu-limit 1s", "--timeout 1s", "--patience 1s"] {
+        expect(&format!("exec {option} --help"), 0, "--findings <DIR>");
+    }
+    let check = |model| stormglass(&format!("check fine.jsonl --model {model}"));
+    assert_eq!(check("list"), check("append-list"));
 }
 
 #[cfg(not(feature = "stormglass-kit"))]
@@ -51,7 +71,19 @@ fn a_command_that_needs_one_system_names_its_feature() {
 #[cfg(feature = "kv")]
 #[test]
 fn the_demo_finds_its_bug() {
-    expect("demo --seeds 100", 0, "fails, found in");
+    let folder = tempfile::tempdir().unwrap();
+    let mut demo = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    let output = demo.args(["demo", "--seeds", "3"]).current_dir(&folder).output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && printed.contains("shrunk and replayed"), "{output:?}");
+    assert_eq!(printed.contains("fuzz mapreduce/"), cfg!(feature = "mapreduce"));
+    assert_eq!(printed.contains("fuzz shardkv/"), cfg!(feature = "shardkv"));
+    let report = std::fs::read_to_string(folder.path().join("findings/demo.html")).unwrap();
+    assert!(report.contains(if cfg!(feature = "raft") {
+        "reads-without-quorum"
+    } else {
+        "maybe-takes-lock"
+    }));
 }
 
 #[cfg(any(feature = "default", feature = "containers"))]

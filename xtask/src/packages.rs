@@ -103,7 +103,7 @@ fn install_from_package(folder: &Path) -> Result<(), String> {
     }
     let mut options = patches(&workspace, |package| unpacked(&package.name));
     options.push(format!("--path={}", unpacked("stormglass").display()));
-    run(install(folder, &options)?.arg("demo"))
+    run(install(folder, &options)?.args(["demo", "--findings"]).arg(folder.join("findings")))
 }
 
 /// Installs the command without systems from git, and checks a history with it.

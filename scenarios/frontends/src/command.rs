@@ -16,15 +16,15 @@ use crate::{bundle, cargo, check, containers, exec, inspect, maelstrom, story_fi
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run one program under many seeds, in virtual time, and print those at which it fails
+    /// Run one program under many seeds, in virtual time, and print the failing seeds
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
     Check(Box<check::Check>),
     /// Stop a run of executables at a moment, and run a command on a node or copy its files
     Inspect(Box<inspect::Inspect>),
-    /// Pack a finding with its programs and files into one file that replays elsewhere, or list such a file
+    /// Pack a finding with its programs and files so that it replays on another host, or list a bundle
     Bundle(bundle::Bundle),
-    /// Print how a Compose file is read, as JSON, or name what it has that is not supported
+    /// Print a Compose file as Stormglass reads it, in JSON, or list its unsupported features
     Compose {
         /// The Compose file. Its images are not needed
         file: PathBuf,

@@ -7,7 +7,7 @@ pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, out
 pub use crate::cli::progress::Progress;
 pub use crate::cli::run::{describe, run_one};
 pub use crate::cli::save_failure::{Saved, save_failure};
-pub use crate::cli::search::{Search, repeat, search};
+pub use crate::cli::search::{Search, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
 pub use crate::cli::{Harness, USAGE, exit_code, parse, parse_words, test_command};

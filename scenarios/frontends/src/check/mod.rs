@@ -73,7 +73,7 @@ pub(crate) struct Check {
     /// Check standard input while it grows, and stop at the first violation
     #[arg(long)]
     follow: bool,
-    /// Write a page for a browser that shows the history and the result (one history)
+    /// Write an HTML report of the history and the result; only for a single history
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Print the results as JSON

@@ -16,6 +16,8 @@ pub(crate) enum Against {
     CasRegister,
     Kv,
     VersionedKv,
+    /// Single appends to a list and reads of it, without transactions; also called `list`
+    #[value(alias = "list")]
     AppendList,
     Set,
     Counter,

@@ -38,7 +38,7 @@ const PROCESSORS: u32 = 4;
 
 #[derive(Args)]
 // A whole test suite takes longer than a story.
-#[command(mut_arg("timeout", |timeout| timeout.default_value("10m")))]
+#[command(mut_arg("timeout", |timeout| Limits::with_default_timeout(timeout, "10m")))]
 pub(crate) struct Exec {
     /// Number of seeds
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
@@ -49,13 +49,13 @@ pub(crate) struct Exec {
     /// Run this seed alone, and show the program's output
     #[arg(long, value_name = "N", value_parser = parse_seed, conflicts_with_all = ["seeds", "from", "json"])]
     seed: Option<u64>,
-    /// Set an environment variable. The program gets none of this shell's
+    /// Set an environment variable. The program does not inherit the shell's environment
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     env: Vec<Variable>,
     /// Let the program read a file or folder besides the current folder and those of the system
     #[arg(long, value_name = "PATH")]
     readable: Vec<String>,
-    /// Number of processors that the program sees. With 1 it runs faster, but its threads only switch at system calls
+    /// Number of CPUs that the program sees. With 1 it runs faster, but its threads only switch at system calls
     #[arg(long, value_name = "N", default_value_t = PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64))]
     processors: u32,
     /// Longest time for which a thread stalls or wakes up late; 0 for an idle machine [default: 500ms]
@@ -67,10 +67,10 @@ pub(crate) struct Exec {
     /// Keep what the program writes to a file or folder, in the first seed and in each that fails
     #[arg(long, value_name = "PATH")]
     keep: Vec<PathBuf>,
-    /// Folder for findings, pages and kept files. The program does not see it
-    #[arg(long, value_name = "DIR", default_value = OUT)]
+    /// Folder for findings, HTML reports and kept files. The program does not see it
+    #[arg(long = "findings", alias = "out", value_name = "DIR", default_value = OUT)]
     out: PathBuf,
-    /// Real time for reducing each of the first three different failures; 0 only saves them
+    /// Real time for shrinking each of the first three distinct failures; 0 only saves them
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration_or_zero)]
     shrink_time: Duration,
     /// Virtual time in which the program must end [default: 1h]
@@ -79,10 +79,10 @@ pub(crate) struct Exec {
     /// Wall clock at the start, such as 2026-01-31 [default: a time of 2020-01-01 that depends on the seed]
     #[arg(long, value_name = "DATE")]
     date: Option<String>,
-    /// Number of the user and of the group; 0 is root [default: 1000]
+    /// User ID and group ID of the program; 0 is root [default: 1000]
     #[arg(long, value_name = "N")]
     user: Option<u32>,
-    /// End the run at a feature of Linux that is not simulated, in place of the error of a kernel without it
+    /// End the run when the program uses an unsupported Linux feature, instead of returning an error
     #[arg(long)]
     strict: bool,
     /// Write every event of the run to FILE, as JSON lines
@@ -93,7 +93,7 @@ pub(crate) struct Exec {
     json: bool,
     #[command(flatten)]
     workers: Workers,
-    /// The program and its arguments. `go test` and `cargo test` first build on this machine
+    /// The program and its arguments. `go test` and `cargo test` first build on the host
     #[arg(value_name = "PROGRAM", required = true, trailing_var_arg = true)]
     command: Vec<String>,
 }
@@ -167,10 +167,10 @@ impl Exec {
             input::read(self.stdin.as_deref()).map_err(|error| format!("the standard input: {error}"))?;
         let (folder, out) = (std::env::current_dir()?, std::path::absolute(&self.out)?);
         if out.is_file() {
-            return Err(format!("--out {}: it is a file, not a folder", self.out.display()).into());
+            return Err(format!("--findings {}: it is a file, not a folder", self.out.display()).into());
         }
         if out.canonicalize().is_ok_and(|out| folder.starts_with(out)) {
-            return Err("--out needs a folder of its own, since the program does not see it".into());
+            return Err("--findings needs a folder of its own, since the program does not see it".into());
         }
         let mut commands = build_tools::expand(Command {
             program,
@@ -258,7 +258,7 @@ impl Exec {
         );
         let option = |name: &str, path: &PathBuf| format!("--{name}={}", shell_word(&path.to_string_lossy()));
         words.extend(self.keep.iter().map(|path| option("keep", path)));
-        words.extend((self.out.as_os_str() != OUT).then(|| option("out", &self.out)));
+        words.extend((self.out.as_os_str() != OUT).then(|| option("findings", &self.out)));
         if let Some(input) = command.input_bytes() {
             let path = self.out.join(command.name() + ".stdin");
             words.push(option("stdin", &write_private(&path, &input).map_or("-".into(), |()| path)));

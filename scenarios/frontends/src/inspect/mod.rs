@@ -42,7 +42,7 @@ struct Look {
     /// Virtual time in which a command must end
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "60s", conflicts_with = "copy")]
     deadline: Duration,
-    /// The program to run on the node, with its arguments [default: sh, between whose lines no time passes]
+    /// The program to run on the node, with its arguments [default: sh]
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
 }

@@ -69,7 +69,7 @@ struct Test {
     /// Number of worker processes [default: number of cores]
     #[arg(long, short, value_name = "J", requires = "seeds", value_parser = clap::value_parser!(u64).range(1..))]
     jobs: Option<u64>,
-    /// Write a page that explains the run to FILE
+    /// Write an HTML report of the run to FILE
     #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Folder below which each test gets one for its files
@@ -133,7 +133,7 @@ fn mistyped_flag(words: &[OsString]) -> Option<&str> {
 
 /// Raises the default of `--timeout`: 25 interpreters may need minutes. A node that hangs is noticed without it.
 fn with_long_timeout(argument: Arg) -> Arg {
-    if argument.get_id() == "timeout" { argument.default_value("1h") } else { argument }
+    if argument.get_id() == "timeout" { Limits::with_default_timeout(argument, "1h") } else { argument }
 }
 
 /// Returns the story of a test, and makes worker processes and printed commands refer to it.

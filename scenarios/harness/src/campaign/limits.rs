@@ -16,8 +16,9 @@ pub fn cores() -> usize {
 /// The limits on one run.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
-    /// Processor time after which a run is ended; the limit on real time is ten times this. By default that of the story: 30s, for a file 2m
-    #[arg(long, alias = "patience", value_name = "TIME", value_parser = duration)]
+    /// Maximum CPU time of one run; the limit on real time is ten times this [default: the story's own
+    /// limit, or else 30s, and 2m for a story file]
+    #[arg(long, visible_alias = "cpu-limit", alias = "patience", value_name = "TIME", value_parser = duration)]
     pub(crate) timeout: Option<Duration>,
     /// Memory limit of a worker process, and of each node that runs an executable
     #[arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes)]
@@ -35,7 +36,14 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Returns the processor time of a run whose story sets none.
+    /// Gives the option `--timeout` a fixed default, for a command whose runs have no story to set one.
+    pub fn with_default_timeout(option: clap::Arg, default: &'static str) -> clap::Arg {
+        option
+            .default_value(default)
+            .help("Maximum CPU time of one run; the limit on real time is ten times this")
+    }
+
+    /// Returns the CPU time of a run whose story sets none.
     pub fn timeout(self) -> Duration {
         self.timeout.unwrap_or(Duration::from_secs(30))
     }

@@ -39,7 +39,7 @@ pub(crate) struct Explain {
     /// Write the curve to FILE as JSON; - is stdout
     #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Explanation))]
     output: Option<PathBuf>,
-    /// Write a page to FILE that shows the run, the decision, and a passing run for comparison. For a page without the
+    /// Write an HTML report to FILE that shows the run, the decision, and a passing run for comparison. For a report without the
     /// search, give a trace in place of the run
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,

@@ -61,13 +61,13 @@ pub(crate) struct Fuzz {
     /// Scheduling strategy for all seeds; `portfolio` shares them among random, pos and pctcp3
     #[arg(long, value_name = "NAME", default_value = "portfolio")]
     schedule: Schedules,
-    /// Run part I of N of the campaign. Needs --from, which must be the same for all parts [default: read
+    /// Run shard I of N of the campaign. Needs --from, which must be the same for all shards [default: read
     /// from the environment: STORMGLASS_SHARD, or the variables of GitLab, Buildkite, CircleCI, Azure
     /// Pipelines, AWS Batch, Slurm and Kubernetes]
     #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard)]
     shard: Option<Shard>,
     /// Folder for the findings, and for the state of the campaign while it runs. Any number of campaigns and
-    /// parts can share it
+    /// shards can share it
     #[arg(long, value_name = "DIR", default_value = "findings")]
     findings: PathBuf,
     /// Continue the campaign that was interrupted in the folder of --findings, or the one with this state.
@@ -176,7 +176,7 @@ impl Fuzz {
         })
     }
 
-    /// Returns the part of the campaign to run: by --shard, or else by the environment.
+    /// Returns the shard of the campaign to run: by --shard, or else by the environment.
     fn shard(&self) -> Result<Option<Shard>, CommandError> {
         if self.shard.is_some() {
             return Ok(self.shard);

@@ -1,10 +1,13 @@
 //! The first page of `--help`: the commands in groups, and examples.
 
+use std::ffi::OsString;
+
 use clap::Command;
 
 /// The groups with their commands. Any other command is one of the built-in systems.
-const GROUPS: [(&str, &[&str]); 4] = [
-    ("Run stories", &["run", "fuzz", "list", "explore", "merge", "compose"]),
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Get started", &["demo", "init", "compose", "generate"]),
+    ("Run stories", &["run", "fuzz", "list", "explore", "merge"]),
     ("Test without a story", &["exec", "check", "maelstrom", "cargo"]),
     ("Understand a failure", &["replay", "shrink", "explain", "debug", "inspect", "bundle"]),
     ("Test the tests", &["determinism", "bugs", "mutants"]),
@@ -14,13 +17,23 @@ const STORY: &str = "A story is a test scenario: nodes, clients, faults and chec
                      a\nRust function. One story and one seed give one run.";
 
 /// Command lines, and what each does.
-const EXAMPLES: [[&str; 2]; 5] = [
-    ["fuzz redis.toml --seeds 100", "run a story under 100 seeds; failures go to findings/"],
+const EXAMPLES: [[&str; 2]; 6] = [
+    ["init", "write story.toml for the application in this folder"],
+    ["fuzz story.toml --seeds 100", "run a story under 100 seeds; failures go to findings/"],
     ["shrink findings/NAME.json", "keep only the faults that a failure needs"],
-    ["replay findings/NAME.json --html p.html", "repeat it, and write a page that explains it"],
+    ["replay findings/NAME.json --html p.html", "repeat it, and write an HTML report"],
     ["exec --seeds 500 -- ./flaky-test", "print the seeds at which a program fails"],
     ["check history.edn --model kv", "check a history from a real cluster"],
 ];
+
+/// Turns `help maelstrom …` into `maelstrom help …`. That command parses its own arguments, so only
+/// it can describe them.
+pub(super) fn forwarded(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    if arguments.starts_with(&["help".into(), "maelstrom".into()]) {
+        arguments.swap(0, 1);
+    }
+    arguments
+}
 
 /// Replaces clap's single list of the subcommands.
 pub(super) fn grouped(command: Command) -> Command {

@@ -1,4 +1,4 @@
-//! `stormglass merge`: merges the results of the parts of a campaign.
+//! `stormglass merge`: merges the results of the shards of a campaign.
 
 use std::path::{Path, PathBuf};
 
@@ -14,14 +14,14 @@ use crate::support::terminal::print_line;
 
 #[derive(Args)]
 pub(crate) struct Merge {
-    /// Results of `fuzz --json`, one file per part. For a part that is still running or was interrupted: its
-    /// state, a file `campaign-….state` in its folder of findings. Parts may be missing
+    /// Results of `fuzz --json`, one file per shard. For a shard that is still running or was interrupted: its
+    /// state, a file `campaign-….state` in its folder of findings. Shards may be missing
     #[arg(value_name = "FILE", required = true, value_parser = input_file())]
     files: Vec<PathBuf>,
-    /// Also merge parts of different builds of the program, in which a seed may mean different runs
+    /// Also merge shards of different builds of the program, in which a seed may mean different runs
     #[arg(long)]
     mixed_builds: bool,
-    /// File of known failures, as for `fuzz` [default: those that the parts have accepted]
+    /// File of known failures, as for `fuzz` [default: those that the shards have accepted]
     #[arg(long, value_name = "FILE")]
     known: Option<PathBuf>,
     #[command(flatten)]

@@ -55,7 +55,7 @@ const ABOUT: &str =
 
 /// A command line with one of the subcommands that work with any crate's stories.
 #[derive(Parser)]
-#[command(version, about = ABOUT, long_about = None, after_help = EXIT_CODES)]
+#[command(name = "stormglass", version, about = ABOUT, long_about = None, after_help = EXIT_CODES)]
 pub struct Harness {
     #[command(subcommand)]
     command: Command,
@@ -69,7 +69,7 @@ enum Command {
     Run(run::Run),
     /// Run many seeds on all cores; each failure is saved as a file that replays
     Fuzz(fuzz::Fuzz),
-    /// Merge the results of a campaign that ran in parts
+    /// Merge the results of a campaign that ran in shards
     Merge(merge::Merge),
     /// Repeat a run exactly, and write its trace
     Replay(replay::Replay),
@@ -83,7 +83,7 @@ enum Command {
     Explore(explore::Explore),
     /// Switch on each planted bug, and count the seeds until its story catches it
     Bugs(bugs::Bugs),
-    /// Make small mistakes in the code under test, one at a time, and show those that no story notices
+    /// Mutate the code under test, one change at a time, and list the mutants that no story notices
     Mutants(mutants::Mutants),
     /// Run each seed twice, in two processes, and show the first event that differs
     Determinism(determinism::Determinism),
@@ -125,15 +125,17 @@ pub fn test_command(stories: Vec<Story>, arguments: &[OsString]) -> CommandResul
 /// Parses these arguments, as [`parse`] does those of the process.
 pub fn parse_words(command: clap::Command, arguments: &[OsString]) -> Result<ArgMatches, u8> {
     help::grouped(command)
-        .name("stormglass")
         .no_binary_name(true)
-        .try_get_matches_from(arguments)
+        .try_get_matches_from(help::forwarded(arguments.to_vec()))
         .map_err(print_message)
 }
 
 /// Parses the command line. If clap has printed a message instead, returns the exit code.
 pub fn parse(command: clap::Command) -> Result<ArgMatches, u8> {
-    help::grouped(command).try_get_matches().map_err(print_message)
+    let mut words = std::env::args_os();
+    let program = words.next();
+    let words = program.into_iter().chain(help::forwarded(words.collect()));
+    help::grouped(command).try_get_matches_from(words).map_err(print_message)
 }
 
 /// Prints what clap has to say, and returns the exit code.

@@ -31,10 +31,10 @@ pub(crate) struct Mutants {
     /// Stories by name or prefix [default: all]
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
-    /// Package whose code gets the mistakes [default: the one with the stories]
+    /// Package to mutate [default: the one with the stories]
     #[arg(long, short, value_name = "NAME")]
     package: Vec<String>,
-    /// Only mistakes in this file or folder, as the result names it: `src/store`
+    /// Mutate only this file or folder, as the result names it: `src/store`
     #[arg(long, value_name = "PATH")]
     path: Vec<PathBuf>,
     /// Only lines that were changed since this commit
@@ -58,7 +58,7 @@ pub(crate) struct Mutants {
     /// Try only the mutant with this number
     #[arg(long, value_name = "NUMBER", conflicts_with = "sample")]
     only: Option<u32>,
-    /// Try part I of N of the mutants
+    /// Try shard I of N of the mutants
     #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard)]
     shard: Option<Shard>,
     /// Features with which the program is built
@@ -70,8 +70,9 @@ pub(crate) struct Mutants {
     /// Folder for the results so far, so that an interrupted command resumes
     #[arg(long, value_name = "DIR", default_value = "findings")]
     findings: PathBuf,
-    /// Write the result to FILE as JSON; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Mutants))]
+    /// Print the result as JSON, or write it to FILE
+    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-",
+        value_parser = output_file(FileKind::Mutants))]
     json: Option<PathBuf>,
     /// Write the result to FILE as Markdown; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown))]

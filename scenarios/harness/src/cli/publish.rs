@@ -23,8 +23,9 @@ const GITHUB_SUMMARY: u64 = 1 << 20;
 /// Where the result goes, and what the exit code says about it.
 #[derive(Args)]
 pub(crate) struct Publish {
-    /// Write the result to FILE as JSON; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Campaign))]
+    /// Print the result as JSON, or write it to FILE
+    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-",
+        value_parser = output_file(FileKind::Campaign))]
     json: Option<PathBuf>,
     /// Write the result to FILE as JUnit XML, with one test case per story; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Junit))]
@@ -33,8 +34,8 @@ pub(crate) struct Publish {
     /// summary
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown))]
     markdown: Option<PathBuf>,
-    /// Write pages into DIR: index.html with all results, and one for each of the first 20 distinct failures,
-    /// reduced with at most 500 runs each
+    /// Write HTML reports into DIR: index.html with all results, and one for each of the first 20 distinct failures,
+    /// shrunk with at most 500 runs each
     #[arg(long, value_name = "DIR", value_parser = html_folder())]
     html: Option<PathBuf>,
     /// Exit with 0 whatever the result is, for schedulers that repeat every job that fails. Errors still exit

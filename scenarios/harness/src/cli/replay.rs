@@ -32,13 +32,13 @@ pub(crate) struct Replay {
     /// Write the trace to FILE; - is stdout. By default it goes next to the replayed file, or into findings/
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
-    /// Write a page that explains the run to FILE
+    /// Write an HTML report of the run to FILE
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Write all TCP and UDP traffic to FILE, for Wireshark; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Pcap))]
     pcap: Option<PathBuf>,
-    /// Show on stderr all that nodes and programs print or log, with virtual times
+    /// Show the output and logs of all nodes on stderr, with virtual timestamps
     #[arg(long)]
     logs: bool,
     /// Print the outcome as JSON

@@ -37,10 +37,10 @@ pub(crate) struct Run {
     /// Write every event of the run to FILE, as JSON lines; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
-    /// Write a page that explains the run to FILE
+    /// Write an HTML report of the run to FILE
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
-    /// Show on stderr all that nodes and programs print or log, with virtual times
+    /// Show the output and logs of all nodes on stderr, with virtual timestamps
     #[arg(long)]
     logs: bool,
     /// Print the outcome as JSON

@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 
 use super::progress::Progress;
-use super::run::run_one;
 use crate::campaign::{Limits, Unit, cores};
 use crate::outcome::{Outcome, Verdict};
 use crate::support::error::CommandError;
@@ -41,9 +40,4 @@ pub fn search(story: &str, bug: Option<&str>, seeds: u64) -> Result<Search, Comm
     };
     Limits::default().pool(cores()).drive(&mut next, &mut done)?;
     Ok(Search { runs, events, failure: failure.into_inner() })
-}
-
-/// Runs one seed in another process.
-pub fn repeat(story: &str, bug: Option<&str>, seed: u64) -> Result<Outcome, CommandError> {
-    run_one(Unit::new(story, seed, bug), Limits::default())
 }

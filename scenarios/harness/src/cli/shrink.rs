@@ -25,7 +25,7 @@ use crate::{page, report};
 pub(crate) struct Shrink {
     #[command(flatten)]
     run: Named,
-    /// File for the smaller run; - is stdout [default: next to the given file, or in findings/]
+    /// File for the shrunk finding; - is stdout [default: next to the given file, or in findings/]
     #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Finding))]
     output: Option<PathBuf>,
     /// Maximum number of runs [default: 5000]

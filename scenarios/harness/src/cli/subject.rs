@@ -30,7 +30,7 @@ pub struct Named {
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     pub(super) schedule: Option<Schedules>,
-    /// Use the programs and files recorded with the finding, or this machine's [default: recorded; current if you have
+    /// Use the programs and files recorded with the finding, or those now on the host [default: recorded; current if you have
     /// changed the story or one of your own programs or files]
     #[arg(long, value_name = "WHICH")]
     pub inputs: Option<Inputs>,

@@ -12,12 +12,12 @@ use crate::{Program, System};
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show in half a minute how a planted bug is found and replayed
+    /// Test MapReduce, Raft and shardkv, then find, shrink and replay a planted bug
     #[command(display_order = 0)]
     Demo(demo::Demo),
-    /// List the built-in systems and the commands that run them for real
+    /// List the built-in systems and the commands that run them on real machines
     Systems(Systems),
-    /// Run all servers of a system on this machine, kill some under load, and check the clients' history
+    /// Run all servers of a system on the host, kill some under load, and check the clients' history
     Cluster(Cluster),
 }
 

@@ -1,77 +1,135 @@
-//! `stormglass demo`: shows how a planted bug is found and replayed.
+//! `stormglass demo`: tests the main systems, then finds, shrinks and replays a planted bug.
+
+use std::process::Command;
 
 use clap::Args;
 use owo_colors::OwoColorize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
-    CommandError, CommandResult, Search, Stopwatch, command_line, failure_text, print_line, repeat, search,
+    CommandError, CommandResult, Stopwatch, command_line, failure_headline, print_line, search, shell_word,
     span,
 };
 
-const STORY: &str = "kv/two_lock_holders";
-const BUG: &str = "maybe-takes-lock";
+/// The stories that run without a bug, if the build includes them.
+const CAMPAIGNS: [&str; 3] = ["mapreduce/swarm", "raft/swarm", "shardkv/swarm"];
 
-const SCENE: &str = "\
-Three clients share a lock, which is one key on a server: the client whose name is in the key holds the lock. The
-network between them loses, duplicates and delays messages, in a different way for every seed.";
+struct PlantedBug {
+    story: &'static str,
+    name: &'static str,
+    description: &'static str,
+}
 
-const PLANTED: &str = "\
-Next, a bug is planted in the clients: they take a put that ended as \"maybe\" for a successful one. (A put ends as
-maybe if the client had to send it twice and the second message was refused: the first may have been executed or not.)";
+/// The demo plants the first of these bugs whose story is in the build.
+const BUGS: [PlantedBug; 2] = [
+    PlantedBug {
+        story: "raft/old_leader_returns",
+        name: "reads-without-quorum",
+        description: "With this bug, a Raft leader answers reads without confirming that it is still the leader.",
+    },
+    PlantedBug {
+        story: "kv/two_lock_holders",
+        name: "maybe-takes-lock",
+        description: "With this bug, a client assumes that it holds a lock after a write whose outcome is unknown.",
+    },
+];
 
-const EXPLAINED: &str = "\
-The first message was lost, and another client took the lock before the second arrived, so the refusal meant no. That
-takes a lost message, a second client and the right moment. Most seeds do not have all three; this one always does.";
+/// The number of seeds after which the search for the planted bug gives up.
+const SEARCH_SEEDS: u64 = 2000;
 
 #[derive(Args)]
 pub(crate) struct Demo {
-    /// Number of seeds to run without the bug, and at most with it
-    #[arg(long, value_name = "N", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
+    /// Number of seeds to run for each system before the bug is planted
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
+    /// Folder for the finding, its trace and the HTML report
+    #[arg(long, value_name = "DIR", default_value = "findings")]
+    findings: String,
 }
 
 impl Demo {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
-        let story = stories.iter().find(|story| story.name() == STORY);
-        let story = story.ok_or_else(|| CommandError::Internal(format!("{STORY} is missing")))?;
-        print_line(&format!("{}\n{}.\n\n{SCENE}", story.name().bold(), story.claim()))?;
-        let clock = Stopwatch::start();
-        let Search { runs, events, failure } = search(STORY, None, self.seeds)?;
-        if let Some(failure) = failure {
-            print_line(&failure_text(&failure, &failure.reference()))?;
-            return Ok(failure.verdict.exit_code());
+        let named = |name: &str| stories.iter().find(|story| story.name() == name);
+        let bug = BUGS.iter().find(|bug| named(bug.story).is_some());
+        let bug =
+            bug.ok_or_else(|| CommandError::usage("the demo needs the built-in system `raft` or `kv`"))?;
+        let mut campaigns: Vec<&Story> = CAMPAIGNS.into_iter().filter_map(named).collect();
+        if campaigns.is_empty() {
+            campaigns.extend(named(bug.story));
         }
-        let (took, holds) = (span(clock.elapsed()), "holds".green());
-        print_line(&format!("\n{runs} seeds, {events} events, {took}: the claim {holds}.\n\n{PLANTED}"))?;
 
-        let clock = Stopwatch::start();
-        let Search { runs, failure, .. } = search(STORY, Some(BUG), self.seeds)?;
-        let took = span(clock.elapsed());
-        let Some(failure) = failure else {
-            let text = format!("no failure in {runs} seeds with the planted bug; try more with --seeds");
-            return Err(CommandError::usage(text));
-        };
-        print_line(&format!("\n{}", failure_text(&failure, &failure.reference())))?;
-        let again = repeat(STORY, Some(BUG), failure.seed)?;
-        if again != failure {
-            return Err(CommandError::Internal(format!(
-                "{} had another outcome when it was repeated",
-                failure.reference()
-            )));
+        heading(
+            "1. Test the systems",
+            "Each seed injects different faults, and the result of every run is checked.",
+        )?;
+        let seeds = self.seeds.to_string();
+        for story in campaigns {
+            print_line(&format!("\nClaim: {}.", story.claim()))?;
+            let code = show(&[
+                "fuzz",
+                story.name(),
+                "--from",
+                "0",
+                "--seeds",
+                &seeds,
+                "--findings",
+                &self.findings,
+            ])?;
+            if code != 0 {
+                return Ok(code);
+            }
         }
-        let digest = failure.digest.unwrap_or_default();
+        self.investigate(bug)
+    }
+
+    fn investigate(&self, bug: &PlantedBug) -> CommandResult {
+        heading("2. Plant a bug and find it", bug.description)?;
+        let clock = Stopwatch::start();
+        let failure = search(bug.story, Some(bug.name), SEARCH_SEEDS)?.failure.ok_or_else(|| {
+            CommandError::Internal(format!("{SEARCH_SEEDS} seeds did not find the bug {}", bug.name))
+        })?;
+        let took = span(clock.elapsed());
+        print_line(&format!("Seed {} fails, found in {took}: {}", failure.seed, failure_headline(&failure)))?;
+
+        let finding = format!("{}/demo.json", self.findings);
+        let report = format!("{}/demo.html", self.findings);
+        let reproduce = |arguments: &[&str]| match show(arguments)? {
+            code if code == failure.verdict.exit_code() => Ok(()),
+            code => Err(CommandError::Internal(format!("`{}` ended with exit code {code}", arguments[0]))),
+        };
+        heading(
+            "3. Shrink the failure",
+            "Shrinking removes every fault and operation that the failure does not need.",
+        )?;
+        std::fs::create_dir_all(&self.findings)?;
+        reproduce(&["shrink", &failure.reference(), "--output", &finding])?;
+        heading("4. Replay it", "The saved finding repeats exactly the same run in a new process.")?;
+        reproduce(&["replay", &finding, "--html", &report])?;
+
         print_line(&format!(
-            "\nSeed {} fails, found in {took}. Repeated in another process, the run ends after the same {} events with the same\n\
-             digest, {digest:#018x}. So does the command above.\n\n{EXPLAINED}\n",
-            failure.seed, failure.events
+            "\nThe planted bug was found, shrunk and replayed. Open {} in a browser to see how it happened.\n\
+             To list the other stories and their planted bugs, run: {}",
+            report.bold(),
+            command_line("list")
         ))?;
-        let next = [
-            ("the stories of this build, with their claims", "list"),
-            ("all bugs of this system", "bugs kv"),
-        ];
-        let next: Vec<String> =
-            next.map(|(what, arguments)| format!("  {what}:  {}", command_line(arguments))).into();
-        print_line(&format!("\n{}", next.join("\n")))?;
         Ok(0)
     }
+}
+
+fn heading(title: &str, explanation: &str) -> std::io::Result<()> {
+    print_line(&format!("\n{}\n{explanation}", title.bold()))
+}
+
+/// Prints a command line of this program, runs it as a user would, and returns its exit code.
+fn show(arguments: &[&str]) -> CommandResult {
+    let words = Vec::from_iter(arguments.iter().map(|word| shell_word(word)));
+    print_line(&format!("$ {}", command_line(&words.join(" "))).cyan().to_string())?;
+    let mut command = Command::new(std::env::current_exe()?);
+    // The child prints commands too, and spells them with the name by which it was started.
+    #[cfg(unix)]
+    if let Some(name) = std::env::args_os().next() {
+        std::os::unix::process::CommandExt::arg0(&mut command, name);
+    }
+    let status = command.args(arguments).status()?;
+    let code = status.code().and_then(|code| u8::try_from(code).ok());
+    code.ok_or_else(|| CommandError::Internal(format!("`{}` ended with {status}", arguments[0])))
 }

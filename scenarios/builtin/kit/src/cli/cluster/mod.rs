@@ -1,4 +1,4 @@
-//! `stormglass cluster`: runs all servers of a system on this machine, kills some of them under load, and
+//! `stormglass cluster`: runs all servers of a system on the host, kills some of them under load, and
 //! checks the history. Of a system that runs jobs it checks the output.
 
 mod processes;
