@@ -20,7 +20,7 @@ pub(crate) struct Workspace {
 #[derive(Deserialize)]
 pub(crate) struct Package {
     pub(crate) name: String,
-    manifest_path: PathBuf,
+    pub(crate) manifest_path: PathBuf,
     dependencies: Vec<Dependency>,
 }
 
@@ -39,6 +39,11 @@ impl Package {
     /// Returns whether it is a library that users get, and no tool.
     pub(crate) fn is_library(&self) -> bool {
         !matches!(&*self.name, "xtask" | "stormglass-mutants")
+    }
+
+    /// Returns whether it belongs to the built-in systems or their stories, and not to the framework.
+    pub(crate) fn is_built_in(&self) -> bool {
+        ["systems", "scenarios/builtin"].iter().any(|top| self.folder().starts_with(top))
     }
 
     fn depends_on(&self, name: &str) -> bool {

@@ -3,7 +3,9 @@
 //! All steps use the dev profile, so that dependencies are compiled only twice: checked, for clippy and the docs, and
 //! built, for the tests.
 
+mod code_size;
 mod scope;
+mod split;
 mod step;
 
 use std::env;
@@ -27,8 +29,9 @@ const BROWSERS: [&str; 4] = ["chromium-headless-shell", "chromium", "chromium-br
 /// Run every check of CI, cheapest first, up to the first failure
 #[derive(clap::Args)]
 pub(crate) struct Ci {
-    /// Only this part
-    part: Option<Part>,
+    /// Only these parts
+    #[arg(value_name = "PART")]
+    parts: Vec<Part>,
     /// Only what the changes since this commit can affect, uncommitted ones included
     #[arg(long, value_name = "REF")]
     since: Option<String>,
@@ -45,10 +48,17 @@ enum Part {
     Api,
     /// The packages, and the lock files of the separate workspaces
     Packages,
-    /// Every test, the smaller builds of the command, and the results for recorded histories
+    /// The tests of the framework, MapReduce, Raft and the key/value stores, as `cargo test-core` runs
+    /// them. With --since, all affected tests
+    Core,
+    /// The tests of the remaining systems, of servers on real sockets, and of the smaller builds
+    Systems,
+    /// Both `core` and `systems`
     Test,
     /// The tests of an axum service in `scenarios/external/crates/services/`
     Services,
+    /// The framework compiles to no more machine code than `xtask/code-size.json` allows
+    Size,
 }
 
 impl Ci {
@@ -60,7 +70,7 @@ impl Ci {
         let start = now();
         let mut skipped = Vec::new();
         for part in <Part as clap::ValueEnum>::value_variants() {
-            if self.part.is_none_or(|only| only == *part) {
+            if self.includes(*part) {
                 self.run_part(*part, &scope, &mut skipped)?;
             }
         }
@@ -71,6 +81,11 @@ impl Ci {
             println!("SKIPPED: {check}");
         }
         Ok(())
+    }
+
+    fn includes(&self, part: Part) -> bool {
+        let is_test = matches!(part, Part::Core | Part::Systems);
+        self.parts.is_empty() || self.parts.contains(&part) || (is_test && self.parts.contains(&Part::Test))
     }
 
     fn run_part(&self, part: Part, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
@@ -103,7 +118,14 @@ impl Ci {
                     },
                 )
             }
-            (Part::Test, Some(packages)) => self.test(&packages, scope, skipped),
+            (Part::Core, Some(packages)) => self.test_core(packages, scope, skipped),
+            (Part::Systems, Some(packages)) => self.test_systems(&packages, scope, skipped),
+            // The everyday builds that --since reuses have other settings, and so other sizes.
+            (Part::Size, _) if self.since.is_none() => timed("cargo xtask ci size", || {
+                let core = split::core(&Workspace::read()?);
+                let built = self.build(format!("test {core} --test builds --no-run --message-format json"));
+                code_size::check(&built.output()?, skipped)
+            }),
             (Part::Services, _) if scope.services => {
                 let quick = "--config profile.dev.package.\"*\".opt-level=0";
                 self.build(format!(
@@ -115,23 +137,15 @@ impl Ci {
         }
     }
 
-    fn test(&self, packages: &str, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
-        // A fixed seed for the property tests, so that only the change can fail them. Four threads, since tests with
-        // real servers mostly wait.
-        let tests = self.build(format!("test {packages}")).with(RUNNING, "1");
-        let mut tests = tests.with("PROPTEST_RNG_SEED", "1").with("RUST_TEST_THREADS", "4");
+    fn test_core(&self, packages: String, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
+        let selection = if scope.packages.is_some() { packages } else { split::core(&Workspace::read()?) };
+        let mut tests = self.tests(&selection);
         if let Some(systems) = &scope.systems {
             tests = tests.with(SYSTEMS, Vec::from_iter(systems.clone()).join(","));
         }
         tests.run_tests(skipped)?;
-        if scope.has("stormglass") {
-            // The command without systems, and that of `cargo demo`. With the same packages, nothing else is built again.
-            for features in ["--no-default-features", "--no-default-features --features stormglass/kv"] {
-                self.build(format!("test {packages} --test builds {features}")).run()?;
-            }
-            if !has_browser() {
-                skipped.push("the tests of the pages in a browser, since no Chromium is installed".into());
-            }
+        if scope.has("stormglass") && !has_browser() {
+            skipped.push("the tests of the HTML reports in a browser, since no Chromium is installed".into());
         }
         if scope.has("stormglass-checker") {
             timed("cargo xtask conformance", conformance::beside_the_repository)?;
@@ -140,6 +154,29 @@ impl Ci {
             }
         }
         Ok(())
+    }
+
+    fn test_systems(&self, packages: &str, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
+        if scope.packages.is_none() {
+            self.tests(&split::remaining_tests()).run_tests(skipped)?;
+            let systems = split::remaining_systems(&Workspace::read()?).join(",");
+            self.tests("--workspace --test stories").with(SYSTEMS, systems).run_tests(skipped)?;
+        }
+        if scope.has("stormglass") {
+            // The command without systems, and with the fewest. The packages stay the same, so that
+            // nothing else is built again.
+            for features in ["--no-default-features", "--no-default-features --features stormglass/kv"] {
+                self.build(format!("test {packages} --test builds {features}")).run()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The property tests get a fixed seed, so that only a change can fail them. There are four threads
+    /// because tests with real servers mostly wait.
+    fn tests(&self, selection: &str) -> Step {
+        let tests = self.build(format!("test {selection}")).with(RUNNING, "1");
+        tests.with("PROPTEST_RNG_SEED", "1").with("RUST_TEST_THREADS", "4")
     }
 
     fn build(&self, arguments: String) -> Step {
@@ -167,4 +204,24 @@ fn has_browser() -> bool {
 #[expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the steps take real time")]
 pub(crate) fn now() -> std::time::Instant {
     std::time::Instant::now()
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::ValueEnum;
+
+    use super::*;
+
+    #[test]
+    fn the_script_of_ci_runs_every_part() {
+        let script = std::fs::read_to_string(crate::root().join(".ci/run")).unwrap();
+        let script = script.replace("cargo test-core", "cargo xtask ci core");
+        let names = script
+            .lines()
+            .filter_map(|line| line.strip_prefix("cargo xtask ci "))
+            .flat_map(str::split_whitespace);
+        let parts = Vec::from_iter(names.map(|name| Part::from_str(name, false).unwrap()));
+        let all = Part::value_variants().iter().copied().filter(|part| *part != Part::Test);
+        assert_eq!(parts, Vec::from_iter(all));
+    }
 }

@@ -3,7 +3,7 @@
 use std::env;
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Write};
-use std::process::{Command, ExitStatus};
+use std::process::{Command, ExitStatus, Stdio};
 
 use super::now;
 use crate::root;
@@ -32,6 +32,13 @@ impl Step {
     /// Runs tests, and adds to `skipped` what they print after `SKIPPED: `.
     pub(super) fn run_tests(&self, skipped: &mut Vec<String>) -> Result<(), String> {
         timed(self, || succeeded(watch(self.command(), &mut io::stdout(), skipped)))
+    }
+
+    /// Runs the step without announcing it, and returns its standard output.
+    pub(super) fn output(&self) -> Result<String, String> {
+        let output = self.command().stderr(Stdio::inherit()).output();
+        let output = output.map_err(|error| format!("cargo does not start: {error}"))?;
+        succeeded(Ok(output.status)).map(|()| String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
     fn command(&self) -> Command {

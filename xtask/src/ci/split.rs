@@ -1,0 +1,108 @@
+//! Splits the tests into the core, which `cargo test-core` runs, and the remaining systems.
+//!
+//! Cargo unifies the features of dependencies over the selected packages. Both halves select their
+//! packages so that these features are the same, and the second half reuses what the first has built.
+//! Only the two facade crates, whose features list the systems, and their tests are built for each.
+
+use crate::workspace::{Package, STORIES, Workspace};
+
+const CORE_SYSTEMS: [&str; 6] = ["counter", "kv", "kvraft", "mapreduce", "raft", "shardkv"];
+
+const CORE_FEATURES: &str = "stormglass/containers,stormglass/kvraft,stormglass/mapreduce,stormglass/shardkv";
+
+/// The test programs that contain more tests when all systems are built, apart from `stories`.
+const NEED_ALL_SYSTEMS: [&str; 3] = ["compatibility", "real", "systems"];
+
+/// Returns the arguments with which `cargo test` selects the framework and the core systems.
+pub(super) fn core(workspace: &Workspace) -> String {
+    let excluded = remaining(workspace).into_iter().flat_map(|package| [" --exclude ", &package.name]);
+    format!("--workspace{} --no-default-features --features {CORE_FEATURES}", String::from_iter(excluded))
+}
+
+/// Returns the arguments that select the remaining tests, apart from `stories`.
+///
+/// They repeat the core's unit tests, which takes seconds. Leaving those packages out would change
+/// the features of the dependencies, and rebuild everything.
+pub(super) fn remaining_tests() -> String {
+    format!("--workspace --lib --test builds --test {}", NEED_ALL_SYSTEMS.join(" --test "))
+}
+
+/// Returns the names of the systems whose stories the core does not run.
+pub(super) fn remaining_systems(workspace: &Workspace) -> Vec<&str> {
+    remaining(workspace).into_iter().filter_map(|package| package.name.strip_prefix(STORIES)).collect()
+}
+
+fn remaining(workspace: &Workspace) -> Vec<&Package> {
+    let mut needed = workspace.with_dependencies(CORE_SYSTEMS.map(|name| format!("{STORIES}{name}")).into());
+    needed.insert("stormglass-systems".to_owned());
+    let is_remaining = |package: &&Package| package.is_built_in() && !needed.contains(&package.name);
+    workspace.packages.iter().filter(is_remaining).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::fs;
+    use std::path::Path;
+
+    use super::*;
+    use crate::ci::Step;
+    use crate::root;
+
+    #[test]
+    fn both_halves_build_their_dependencies_with_the_same_features() {
+        let built = |selection: &str| {
+            let tree =
+                Step::new(format!("tree {selection} --prefix none --format {{p}}:{{f}}")).output().unwrap();
+            BTreeSet::from_iter(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
+        };
+        let core = built(&core(&Workspace::read().unwrap()));
+        let all = built("--workspace");
+        let different = Vec::from_iter(core.difference(&all).filter_map(|line| line.split(' ').next()));
+        assert_eq!(different, ["stormglass", "stormglass-systems"], "add the features to xtask/Cargo.toml");
+    }
+
+    #[test]
+    fn every_system_is_in_one_half() {
+        let workspace = Workspace::read().unwrap();
+        let all = workspace.packages.iter().filter(|package| package.name.starts_with(STORIES));
+        assert_eq!(all.count(), CORE_SYSTEMS.len() + remaining_systems(&workspace).len());
+    }
+
+    #[test]
+    fn the_remaining_packages_have_only_unit_tests() {
+        for package in remaining(&Workspace::read().unwrap()) {
+            let folder = root().join(package.folder());
+            let has_doctests =
+                !fs::read_to_string(folder.join("Cargo.toml")).unwrap().contains("doctest = false");
+            assert!(
+                !has_doctests && !folder.join("tests").exists(),
+                "CI would skip tests of {}",
+                package.name
+            );
+        }
+    }
+
+    fn mentions(path: &Path, text: &str) -> bool {
+        match fs::read_dir(path) {
+            Ok(mut entries) => entries.any(|entry| mentions(&entry.unwrap().path(), text)),
+            Err(_) => {
+                path.extension() == Some("rs".as_ref()) && fs::read_to_string(path).unwrap().contains(text)
+            }
+        }
+    }
+
+    #[test]
+    fn tests_that_need_a_remaining_system_run_in_the_second_half() {
+        let workspace = Workspace::read().unwrap();
+        let systems = remaining_systems(&workspace).into_iter().chain(["systems", "default"]);
+        let features = Vec::from_iter(systems.flat_map(|name| [name.to_owned(), format!("{STORIES}{name}")]));
+        for entry in fs::read_dir(root().join("scenarios/tests")).unwrap() {
+            let path = entry.unwrap().path();
+            let name = path.file_stem().unwrap().to_str().unwrap();
+            if features.iter().any(|feature| mentions(&path, &format!("feature = \"{feature}\""))) {
+                assert!(matches!(name, "builds" | "stories") || NEED_ALL_SYSTEMS.contains(&name), "{name}");
+            }
+        }
+    }
+}
