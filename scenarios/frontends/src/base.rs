@@ -1,13 +1,14 @@
 //! What an image or a service of a Compose file gives to a node. The keys of its table override it.
 #![cfg_attr(not(feature = "containers"), allow(dead_code, reason = "only `containers` creates these"))]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
+use stormglass_sim::inputs;
 use stormglass_sim::process::container::{Account, Container, Content, Mount, Source, Storage, Tree, below};
 
 #[derive(Clone)]
@@ -47,6 +48,51 @@ pub(crate) struct Named {
 
 /// The replicas of each service.
 pub(crate) type Services = BTreeMap<String, Vec<Base>>;
+
+/// The parts of a Compose file that a story uses.
+#[derive(Default)]
+pub(crate) struct Selection {
+    /// The services that are active whatever their profiles.
+    pub(crate) wanted: Vec<String>,
+    /// The services that are left out.
+    pub(crate) exclude: Vec<String>,
+    /// The paths of the settings that are left out.
+    pub(crate) ignore: Vec<String>,
+}
+
+/// The services of a Compose file, and what a story must leave out in order to run it.
+#[derive(Default)]
+pub(crate) struct Survey {
+    pub(crate) services: Vec<Outline>,
+    pub(crate) excluded: Vec<String>,
+    pub(crate) ignored: Vec<Ignored>,
+}
+
+/// What is known about a service without its image.
+pub(crate) struct Outline {
+    pub(crate) name: String,
+    pub(crate) image: String,
+    pub(crate) is_built: bool,
+    pub(crate) has_healthcheck: bool,
+    pub(crate) ports: Vec<u16>,
+}
+
+/// A setting that is left out, and how the service then differs.
+pub(crate) struct Ignored {
+    pub(crate) path: String,
+    pub(crate) effect: &'static str,
+}
+
+/// Writes strings as a TOML array.
+pub(crate) fn toml_list(items: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    toml::Value::Array(items.into_iter().map(|item| item.as_ref().into()).collect()).to_string()
+}
+
+/// The place that has the first content of a path in a container.
+enum Backing<'a> {
+    Host(PathBuf),
+    Image(&'a Tree),
+}
 
 /// A condition of `depends_on`.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -99,14 +145,48 @@ impl Base {
 
     /// Returns the files of this machine that may have the content of what a word names.
     pub(crate) fn stored(&self, word: &str) -> impl Iterator<Item = PathBuf> {
-        self.candidates(word).filter_map(|path| {
-            let mount = self.container.mount_of(&path)?;
-            let part = if let Storage::Shared { subpath, .. } = &mount.storage { subpath } else { "" };
-            match (&mount.source, self.root.get(&path).map(|it| &it.content)) {
-                (Source::Machine(top), _) => Some([top, part, below(&path, &mount.target)?].concat().into()),
-                (Source::Image(_), Some(Content::File { stored, .. })) => Some(stored.into()),
-                _ => None,
-            }
+        self.candidates(word).filter_map(|path| match self.backing(&path)? {
+            Backing::Host(path) => Some(path),
+            Backing::Image(Tree { content: Content::File { stored, .. }, .. }) => Some(stored.into()),
+            Backing::Image(_) => None,
         })
+    }
+
+    /// Looks up a path without links.
+    fn backing(&self, path: &str) -> Option<Backing<'_>> {
+        let mount = self.container.mount_of(path)?;
+        let part = if let Storage::Shared { subpath, .. } = &mount.storage { subpath } else { "" };
+        let rest = [part, below(path, &mount.target)?].concat();
+        match &mount.source {
+            Source::Machine(top) => Some(Backing::Host(format!("{top}{rest}").into())),
+            Source::Image(tree) => tree.get(&rest).map(Backing::Image),
+            Source::Empty => None,
+        }
+    }
+
+    /// Returns the names in a directory when the container first starts, or none if it is no directory.
+    pub(crate) fn list(&self, directory: &str) -> BTreeSet<String> {
+        let Some(path) = self.root.resolve(directory) else { return BTreeSet::new() };
+        let mut names = match self.backing(&path) {
+            Some(Backing::Host(path)) => {
+                inputs::names(path).into_iter().flatten().filter_map(|name| name.into_string().ok()).collect()
+            }
+            Some(Backing::Image(Tree { content: Content::Directory(entries), .. })) => {
+                entries.keys().cloned().collect()
+            }
+            _ => BTreeSet::new(),
+        };
+        let mounted =
+            self.container.mounts.iter().filter_map(|it| below(&it.target, &path)?.split('/').nth(1));
+        names.extend(mounted.map(str::to_owned));
+        names
+    }
+
+    /// Returns the permissions of a file when the container first starts.
+    pub(crate) fn mode(&self, path: &str) -> Option<u32> {
+        match self.backing(&self.root.resolve(path)?)? {
+            Backing::Host(path) => inputs::metadata(path).ok().map(|found| found.mode),
+            Backing::Image(entry) => Some(entry.mode),
+        }
     }
 }

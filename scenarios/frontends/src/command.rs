@@ -12,10 +12,12 @@ use stormglass_harness::internal::{
     parse, parse_words, print_json, printable, recording,
 };
 
-use crate::{bundle, cargo, check, containers, exec, inspect, maelstrom, story_file};
+use crate::{bundle, cargo, check, exec, init, inspect, maelstrom, story_file};
 
 #[derive(Subcommand)]
 enum Command {
+    /// Write a story with a starter workload and audit, for the application in a folder
+    Init(init::Init),
     /// Run one program under many seeds, in virtual time, and print the failing seeds
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
@@ -24,9 +26,9 @@ enum Command {
     Inspect(Box<inspect::Inspect>),
     /// Pack a finding with its programs and files so that it replays on another host, or list a bundle
     Bundle(bundle::Bundle),
-    /// Print a Compose file as Stormglass reads it, in JSON, or list its unsupported features
+    /// Print a Compose file as Stormglass reads it, in JSON, or list its obstacles with their remedies
     Compose {
-        /// The Compose file. Its images are not needed
+        /// The Compose file, or a story file that names one. Its images are not needed
         file: PathBuf,
     },
     /// Test nodes that are written for Maelstrom, in virtual time
@@ -94,12 +96,15 @@ fn dispatch(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
         return Harness::execute(matches, stories);
     }
     match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
+        Command::Init(init) => init.execute(),
         Command::Exec(exec) => exec.execute(stories),
         Command::Inspect(inspect) => inspect.execute(stories),
         Command::Bundle(bundle) => bundle.execute(stories),
         Command::Check(check) => check.execute(),
         Command::Compose { file } => {
-            print_json(&containers::describe(&file).map_err(|why| CommandError::usage(printable(&why)))?)?;
+            print_json(
+                &story_file::describe_compose(&file).map_err(|why| CommandError::usage(printable(&why)))?,
+            )?;
             Ok(0)
         }
         Command::Maelstrom(maelstrom) => maelstrom.execute(),

@@ -11,6 +11,7 @@ mod command;
 mod containers;
 mod exec;
 mod generator;
+mod init;
 mod inspect;
 mod maelstrom;
 mod output;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::base::{Base, Services};
+use crate::base::{Base, Selection, Services, Survey};
 
 const MISSING: &str =
     "this build reads no images and no Compose files: build stormglass with `--features containers`";
@@ -19,11 +19,15 @@ impl Images {
         Err(MISSING.to_owned())
     }
 
-    pub(crate) fn services(&mut self, _: &Path, _: &[&str]) -> Result<Services, String> {
+    pub(crate) fn services(&mut self, _: &Path, _: &Selection) -> Result<Services, String> {
         Err(MISSING.to_owned())
     }
 }
 
-pub(crate) fn describe(_: &Path) -> Result<serde_json::Value, String> {
+pub(crate) fn survey(_: &Path) -> Result<Survey, String> {
+    Err(MISSING.to_owned())
+}
+
+pub(crate) fn describe(_: &Path, _: &Selection) -> Result<serde_json::Value, String> {
     Err(MISSING.to_owned())
 }

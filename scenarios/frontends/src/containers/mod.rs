@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use crate::base::{Base, Named, Services};
+use crate::base::{Base, Named, Selection, Services};
+pub(crate) use compose::survey;
 use compose::{Project, Service, VolumeKind};
 use image::{Image, Origin};
 use mounts::Sharing;
@@ -65,9 +66,9 @@ impl Images {
         process::base(&service, &*self.of(&service)?, &Sharing::new(&self.folder))
     }
 
-    /// Reads a Compose file and its images. The services in `wanted` are active whatever their profiles.
-    pub(crate) fn services(&mut self, path: &Path, wanted: &[&str]) -> Result<Services, String> {
-        let project = Project::read(path, wanted)?;
+    /// Reads a Compose file and its images.
+    pub(crate) fn services(&mut self, path: &Path, selection: &Selection) -> Result<Services, String> {
+        let project = Project::read(path, selection)?;
         self.built.extend(
             project
                 .services
@@ -80,12 +81,23 @@ impl Images {
             format!("{}:{}: service `{name}`: {why}", path.display(), project.services[name].line)
         };
         let (mut sharing, mut services) = (Sharing::new(&self.folder), Services::new());
+        let mut errors = Vec::new();
+        let mut unreadable = BTreeSet::new();
         for (name, service) in active() {
-            sharing.add(service, &*self.of(service).map_err(|why| at(name, why))?);
+            if unreadable.contains(&service.image) {
+                continue;
+            }
+            match self.of(service) {
+                Ok(image) => sharing.add(service, &image),
+                Err(why) => {
+                    errors.push(at(name, why));
+                    unreadable.insert(&service.image);
+                }
+            }
         }
-        for (name, service) in active() {
-            let mut base =
-                process::base(service, &*self.of(service)?, &sharing).map_err(|why| at(name, why))?;
+        for (name, service) in active().filter(|(_, service)| !unreadable.contains(&service.image)) {
+            let base = process::base(service, &*self.of(service)?, &sharing);
+            let Ok(mut base) = base.map_err(|why| errors.push(at(name, why))) else { continue };
             let default = service.networks.is_empty().then_some("default");
             let mut networks = service.networks.keys().map(String::as_str).chain(default);
             base.subnet = networks.find_map(|network| project.subnets.get(network).copied());
@@ -97,7 +109,7 @@ impl Images {
             };
             services.insert(name.clone(), (1..=service.scale.unwrap_or(1)).map(replica).collect());
         }
-        Ok(services)
+        if errors.is_empty() { Ok(services) } else { Err(errors.join("\n")) }
     }
 }
 
@@ -116,6 +128,6 @@ fn aliases(project: &Project, name: &str, index: u32) -> Vec<String> {
 }
 
 /// Returns how a Compose file is read. Needs none of its images.
-pub(crate) fn describe(path: &Path) -> Result<serde_json::Value, String> {
-    serde_json::to_value(Project::read(path, &[])?).map_err(|error| error.to_string())
+pub(crate) fn describe(path: &Path, selection: &Selection) -> Result<serde_json::Value, String> {
+    serde_json::to_value(Project::read(path, selection)?).map_err(|error| error.to_string())
 }

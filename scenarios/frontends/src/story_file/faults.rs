@@ -45,13 +45,15 @@ impl Storm {
     pub(super) fn new(file: &File, nodes: &[Member], clients: &[Member]) -> Result<Option<Storm>, Mistake> {
         let Some(faults) = &file.faults else { return Ok(None) };
         let mut positions = Vec::from_iter(0..nodes.len());
-        if let Some(given) = &faults.nodes {
+        for (given, are_targets) in [(&faults.nodes, true), (&faults.exempt, false)] {
+            let Some(given) = given else { continue };
             if let Some(name) =
                 given.get_ref().iter().find(|name| !nodes.iter().any(|node| is_called(node, name)))
             {
                 return Err(Mistake::at(given, format!("no node is called `{name}`")));
             }
-            positions.retain(|at| given.get_ref().iter().any(|name| is_called(&nodes[*at], name)));
+            positions
+                .retain(|at| given.get_ref().iter().any(|name| is_called(&nodes[*at], name)) == are_targets);
         }
         let cast = Cast {
             servers: positions.iter().map(|at| &nodes[*at]).collect(),

@@ -4,6 +4,7 @@
 //! `schema` parses the file, `services` adds its Compose file and images, `setup` validates it, `member` finds its programs
 //! and files, `run` has the phases, and `operations` records what the clients print.
 
+mod endpoint;
 mod faults;
 mod hashes;
 mod member;
@@ -14,6 +15,7 @@ mod schema;
 mod services;
 mod setup;
 mod spelling;
+mod templates;
 
 use std::collections::BTreeMap;
 use std::sync::{OnceLock, PoisonError};
@@ -22,6 +24,7 @@ use stormglass_harness::Story;
 use stormglass_harness::internal::{Hashes, Unit, printable, recording};
 use stormglass_sim::{inputs, process};
 
+pub(crate) use services::describe_compose;
 use setup::Setup;
 
 /// A story file that was read. It lives as long as the process, like the stories that are compiled in.

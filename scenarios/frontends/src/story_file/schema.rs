@@ -1,4 +1,4 @@
-//! The keys of a story file.
+//! The keys of a story file. Their comments are the descriptions in its JSON Schema.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -19,12 +19,13 @@ const FORMAT: u32 = 1;
 pub(super) type Words = Spanned<Vec<String>>;
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct File {
     format: Option<u32>,
     /// The virtual time for each phase in which the story waits.
     pub(super) deadline: Option<Time>,
-    /// The processor time of a run.
+    /// The CPU time after which a run is ended.
+    #[serde(rename = "cpu-limit", alias = "timeout")]
     pub(super) timeout: Option<Time>,
     /// The number of consecutive seeds that have the same run until the cluster is ready.
     pub(super) seeds_per_start: Option<std::num::NonZeroU16>,
@@ -35,6 +36,12 @@ pub(super) struct File {
     /// The memory of each node that gives none.
     pub(super) memory: Option<Spanned<String>>,
     pub(super) compose: Option<Spanned<String>>,
+    /// The services of the Compose file that are left out.
+    pub(super) exclude: Option<Spanned<Vec<String>>>,
+    /// The settings of the Compose file that are left out, such as "services.api.privileged".
+    pub(super) ignore: Option<Spanned<Vec<String>>>,
+    /// The Antithesis test templates to run. By default all, unless the story has its own clients.
+    pub(super) templates: Option<Spanned<Vec<String>>>,
     /// Where images are, by their names.
     #[serde(default)]
     pub(super) images: BTreeMap<String, Spanned<String>>,
@@ -49,7 +56,7 @@ pub(super) struct File {
 
 /// Nodes or clients that run the same program.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "a table with `name` and `run`")]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table with `name` and `run`")]
 pub(super) struct Group {
     pub(super) name: Spanned<String>,
     pub(super) count: Option<Spanned<u32>>,
@@ -84,7 +91,11 @@ pub(super) struct Group {
     pub(super) on: Option<Spanned<String>>,
     pub(super) adapter: Option<Words>,
     pub(super) rate: Option<Spanned<f64>>,
+    /// The virtual time that an adapter has for each operation.
+    #[serde(rename = "op-timeout", alias = "timeout")]
     pub(super) timeout: Option<Spanned<Time>>,
+    /// Whether this client is stopped when the storm ends.
+    pub(super) workload: Option<Spanned<bool>>,
 
     // From images and the Compose file.
     /// One for all copies, or one for each.
@@ -111,7 +122,7 @@ pub(super) struct First {
 #[derive(Clone, Deserialize)]
 #[serde(
     untagged,
-    expecting = "expected a port, a text of the log, or a command such as [\"program\", \"argument\"]"
+    expecting = "expected a port, a URL, a text of the log, or a command such as [\"program\", \"argument\"]"
 )]
 pub(super) enum Condition<C = Vec<String>> {
     /// It accepts connections there.
@@ -140,12 +151,14 @@ pub(super) struct Faults {
     pub(super) recovery: Option<Time>,
     pub(super) max_down: Option<Spanned<usize>>,
     pub(super) nodes: Option<Spanned<Vec<String>>>,
+    /// The nodes that get no faults, such as mocks.
+    pub(super) exempt: Option<Spanned<Vec<String>>>,
     pub(super) sequence: Option<Spanned<Vec<Step>>>,
 }
 
 /// One fault of a fixed sequence.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "a table with `at`, `kind` and `nodes`")]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table with `at`, `kind` and `nodes`")]
 pub(super) struct Step {
     pub(super) at: Time,
     pub(super) kind: Spanned<Kind>,
@@ -204,7 +217,9 @@ impl<'de> Deserialize<'de> for Time {
         if ["0", "0s", "0ms"].contains(&text.replace(' ', "").as_str()) {
             return Ok(Time(Duration::ZERO));
         }
-        match duration(&text).map_err(D::Error::custom)? {
+        // This reads "1m30s" and "10 seconds". In lower case, "1M" is a minute and not a month.
+        let spelled_out = |error| humantime::parse_duration(text.to_lowercase().trim()).or(Err(error));
+        match duration(&text).or_else(spelled_out).map_err(D::Error::custom)? {
             time if time > Time::MAX => Err(D::Error::custom(format!("'{text}' is more than a year"))),
             time => Ok(Time(time)),
         }
@@ -259,6 +274,8 @@ pub(super) fn unknown_name(what: &str, unknown: &str, known: &[&str]) -> String 
         "replicas" => "count",
         "duration" => "storm",
         "limit" => "deadline",
+        "healthcheck" | "port" => "ready",
+        "service" | "services" => "node",
         other => &other.to_lowercase(),
     };
     let similarity = |name: &str| strsim::jaro_winkler(name, meant);

@@ -9,8 +9,9 @@ use toml::Spanned;
 use super::member::value;
 use super::schema::{self, File, Group, Mistake, Phase, forbid};
 use super::setup::{MAX_COUNT, text_of};
-use crate::base::{Milestone, Services};
-use crate::containers::Images;
+use super::templates;
+use crate::base::{Milestone, Selection, Services};
+use crate::containers::{self, Images};
 
 /// The story of a Compose file alone. Services without a healthcheck get some time to start.
 const DEFAULT_STORY: &str = "[faults]\nafter = '5s'";
@@ -26,14 +27,45 @@ pub(super) fn parse(name: &str, text: &[u8], folder: &Path) -> Result<File, Stri
     let places = file.images.iter().map(|(name, place)| (name.clone(), place.get_ref().clone()));
     let mut images = Images::new(folder, places.collect());
     let path = file.compose.as_ref().map(|given| Path::new(name).with_file_name(given.get_ref()));
-    let tables = Vec::from_iter(file.node.iter().chain(&file.client).map(|it| it.name.get_ref().as_str()));
-    let services =
-        path.or(is_compose.then(|| name.into())).map(|path| images.services(&path, &tables)).transpose()?;
+    let selection = selection(&file).map_err(|mistake| mistake.message(name, text))?;
+    let services = path
+        .or(is_compose.then(|| name.into()))
+        .map(|path| images.services(&path, &selection))
+        .transpose()?;
+    let mut bases = services.iter().flat_map(Services::values).flatten();
+    if is_compose && bases.any(|base| templates::names_in(base).next().is_some()) {
+        // Such a set-up reports when it has started.
+        file.faults.iter_mut().for_each(|faults| faults.after = None);
+    }
     match complete(&mut file, services, &mut images) {
         Ok(()) => Ok(file),
         Err(mistake) if is_compose => Err(format!("{name}: {}", mistake.text)),
         Err(mistake) => Err(mistake.message(name, text)),
     }
+}
+
+/// Returns how a Compose file is read, either alone or through the story file that names it.
+pub(crate) fn describe_compose(path: &Path) -> Result<serde_json::Value, String> {
+    if !path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) {
+        return containers::describe(path, &Selection::default());
+    }
+    let name = path.display().to_string();
+    let text = std::fs::read(path).map_err(|error| format!("{name}: {error}"))?;
+    let file = schema::parse(&name, &text)?;
+    let compose = file.compose.as_ref().ok_or_else(|| format!("{name}: missing key `compose`"))?;
+    let selection = selection(&file).map_err(|mistake| mistake.message(&name, &text))?;
+    containers::describe(&path.with_file_name(compose.get_ref()), &selection)
+}
+
+fn selection(file: &File) -> Result<Selection, Mistake> {
+    if file.compose.is_none() {
+        forbid(file.exclude.as_ref().or(file.ignore.as_ref()), "`exclude` and `ignore` need `compose`")?;
+    }
+    Ok(Selection {
+        wanted: file.node.iter().chain(&file.client).map(|group| group.name.get_ref().clone()).collect(),
+        exclude: file.exclude.clone().map(Spanned::into_inner).unwrap_or_default(),
+        ignore: file.ignore.clone().map(Spanned::into_inner).unwrap_or_default(),
+    })
 }
 
 fn complete(file: &mut File, services: Option<Services>, images: &mut Images) -> Result<(), Mistake> {

@@ -14,6 +14,7 @@ use super::member::{Member, value};
 use super::operations::Generator;
 use super::placeholders::Host;
 use super::schema::{self, File, Group, Mistake, forbid};
+use super::templates::Templates;
 use crate::check::{CheckSpec, CheckTable, Spelling};
 
 /// The most nodes of one table.
@@ -31,6 +32,7 @@ pub(super) struct Setup {
     pub(super) text: Vec<u8>,
     pub(super) nodes: Vec<Member>,
     pub(super) clients: Vec<Member>,
+    pub(super) templates: Templates,
     pub(super) storm: Option<Storm>,
     pub(super) deadline: Duration,
     pub(super) timeout: Duration,
@@ -82,7 +84,7 @@ impl Setup {
             };
             groups.iter().flat_map(|group| hosts(group).map(move |host| member(group, host))).collect()
         };
-        let (nodes, clients) = (members("node", &file.node)?, members("client", &file.client)?);
+        let (mut nodes, clients) = (members("node", &file.node)?, members("client", &file.client)?);
         let storm = Storm::new(file, &nodes, &clients)?;
         let progress = file.check.as_ref().and_then(|table| table.get_ref().get(PROGRESS));
         if nodes.is_empty() || storm.as_ref().is_some_and(|storm| storm.kinds.contains(&Kind::Links)) {
@@ -104,6 +106,7 @@ impl Setup {
             timeout: file.timeout.map_or(TIMEOUT, |time| time.0),
             seeds_per_start: file.seeds_per_start.map(|seeds| seeds.get().into()),
             is_strict: file.strict,
+            templates: Templates::new(file, &mut nodes, &clients)?,
             nodes,
             clients,
             storm,
@@ -216,6 +219,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     forbid(node.phase.as_ref(), "`phase` is a key of [[client]]")?;
     forbid(node.on.as_ref(), "`on` is a key of [[client]]")?;
     forbid(node.adapter.as_ref(), "`adapter` is a key of [[client]]")?;
+    forbid(node.workload.as_ref(), "`workload` is a key of [[client]]")?;
     validate_pace(node)
 }
 
@@ -245,6 +249,12 @@ fn validate_client(client: &Group) -> Result<(), Mistake> {
             "an `adapter` runs in the storm and makes the final reads, so it has no `phase`",
         )?;
     }
+    if client.adapter.is_some() || value(&client.phase).is_some_and(|phase| phase != schema::Phase::Storm) {
+        forbid(
+            client.workload.as_ref(),
+            "a `workload` runs in the storm, so it has no `phase` or `adapter`",
+        )?;
+    }
     validate_pace(client)
 }
 
@@ -253,7 +263,7 @@ fn validate_pace(group: &Group) -> Result<(), Mistake> {
         forbid(group.rate.as_ref(), "`rate` needs `adapter`")?;
         forbid(
             group.timeout.as_ref(),
-            "here `timeout` needs `adapter`; that of a run stands above the first table",
+            "`op-timeout` needs `adapter`; `cpu-limit` and `deadline` belong above the first table",
         )?;
     }
     forbid(

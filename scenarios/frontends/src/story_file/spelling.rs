@@ -1,6 +1,8 @@
 //! Rewrites the other spellings that a story file may use into those of the schema. Every value
 //! keeps its position, so errors still name the right line.
 
+use serde::Deserialize;
+use stormglass_harness::weather::Kind;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
@@ -9,14 +11,63 @@ use super::schema::Mistake;
 /// The characters with which a shell would read a line differently than a split at spaces.
 const SHELL_CHARACTERS: &str = "\"'\\$`|&;<>()*?~#\n";
 
-/// Normalizes the document that was parsed from `text`.
-pub(super) fn normalize<'a>(document: &mut DeTable<'a>, text: &'a str) -> Result<(), Mistake> {
-    join_keys_with("_", document)?;
-    for (key, value) in document.iter_mut() {
+/// Programs that are commonly used as health checks.
+const PROBES: [&str; 12] = [
+    "curl",
+    "wget",
+    "nc",
+    "sh",
+    "bash",
+    "test",
+    "pg_isready",
+    "redis-cli",
+    "mysqladmin",
+    "mongosh",
+    "etcdctl",
+    "rabbitmq-diagnostics",
+];
+
+type Value<'a> = Spanned<DeValue<'a>>;
+
+/// Normalizes the document that was parsed from `text`, or one of its tables.
+pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<(), Mistake> {
+    hyphenate_keys(table)?;
+    for (key, value) in table.iter_mut() {
         match (key.get_ref().as_ref(), value.get_mut()) {
-            ("faults" | "check", DeValue::Table(table)) => join_keys_with("-", table)?,
-            ("node" | "client", DeValue::Array(groups)) => {
-                groups.iter_mut().try_for_each(|group| normalize_group(group, text))?;
+            ("check", DeValue::Table(options)) => hyphenate_keys(options)?,
+            ("faults" | "first", DeValue::Table(inner)) => normalize(inner, text)?,
+            ("node" | "client" | "sequence", DeValue::Array(items)) => {
+                for item in items.iter_mut() {
+                    if let DeValue::Table(inner) = item.get_mut() {
+                        normalize(inner, text)?;
+                    }
+                }
+            }
+            ("run" | "setup" | "started" | "upgrade" | "adapter", _) => normalize_command(value, text)?,
+            ("commands", DeValue::Table(commands)) => {
+                commands.iter_mut().try_for_each(|(_, command)| normalize_command(command, text))?;
+            }
+            ("env", DeValue::Table(variables)) => {
+                variables.iter_mut().for_each(|(_, value)| quote(value, text))
+            }
+            ("env", DeValue::Array(_)) => list_to_table(value, |item| item.split_once('='))?,
+            ("files", DeValue::Array(_)) => list_to_table(value, |path| Some((path, path)))?,
+            ("ready" | "leader", DeValue::Array(_)) => normalize_command(value, text)?,
+            ("ready", DeValue::String(port)) if port.parse::<u16>().is_ok() => unquote(value, text),
+            ("ready" | "leader", DeValue::String(line)) if looks_like_probe(line) => {
+                let why = "a string here is a URL or a text of the log; write a command as a list: [\"program\", \"argument\"]";
+                return Err(Mistake::at(value, why));
+            }
+            ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
+            ("strict" | "job" | "workload", _) => unquote(value, text),
+            ("kind", _) => hyphenate_kind(value),
+            ("kinds", DeValue::Array(kinds)) => kinds.iter_mut().for_each(hyphenate_kind),
+            ("kinds", _) => {
+                hyphenate_kind(value);
+                string_to_list(value);
+            }
+            ("nodes" | "from" | "exempt" | "exclude" | "ignore" | "templates" | "readable", _) => {
+                string_to_list(value)
             }
             _ => {}
         }
@@ -24,9 +75,9 @@ pub(super) fn normalize<'a>(document: &mut DeTable<'a>, text: &'a str) -> Result
     Ok(())
 }
 
-fn join_keys_with(separator: &str, table: &mut DeTable<'_>) -> Result<(), Mistake> {
+fn hyphenate_keys(table: &mut DeTable<'_>) -> Result<(), Mistake> {
     for (key, value) in std::mem::take(table) {
-        let name = key.get_ref().replace(['-', '_'], separator);
+        let name = key.get_ref().replace('_', "-");
         if table.insert(Spanned::new(key.span(), name.clone().into()), value).is_some() {
             return Err(Mistake::at(&key, format!("`{name}` is given twice, in two spellings")));
         }
@@ -34,32 +85,62 @@ fn join_keys_with(separator: &str, table: &mut DeTable<'_>) -> Result<(), Mistak
     Ok(())
 }
 
-fn normalize_group<'a>(group: &mut Spanned<DeValue<'a>>, text: &'a str) -> Result<(), Mistake> {
-    let DeValue::Table(table) = group.get_mut() else { return Ok(()) };
-    for (key, value) in table.iter_mut() {
-        match (key.get_ref().as_ref(), value.get_mut()) {
-            ("run" | "setup" | "started" | "upgrade" | "adapter", _) => normalize_command(value, text)?,
-            ("first", _) => normalize_group(value, text)?,
-            ("commands", DeValue::Table(commands)) => {
-                commands.iter_mut().try_for_each(|(_, command)| normalize_command(command, text))?;
-            }
-            ("env", DeValue::Table(variables)) => {
-                variables.iter_mut().for_each(|(_, value)| quote(value, text))
-            }
-            ("ready" | "leader", DeValue::Array(_)) => normalize_command(value, text)?,
-            ("ready", DeValue::String(port)) if port.parse::<u16>().is_ok() => {
-                if let Ok(number) = DeValue::parse(text[value.span()].trim_matches(['"', '\''])) {
-                    *value.get_mut() = number.into_inner();
-                }
-            }
-            _ => {}
+/// Accepts `power_losses`. An unknown kind stays as it was typed, for the error message.
+fn hyphenate_kind(value: &mut Value<'_>) {
+    if let DeValue::String(name) = value.get_mut() {
+        let hyphenated = name.replace(['_', ' '], "-");
+        if Kind::deserialize(toml::Value::String(hyphenated.clone())).is_ok() {
+            *name = hyphenated.into();
         }
     }
+}
+
+/// Returns whether a text is almost certainly a command line, which no server would print.
+fn looks_like_probe(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    let is_argument = |word: &str| word.starts_with('-') || word.contains("://") || word == "ping";
+    line == "pg_isready"
+        || words.next().is_some_and(|program| PROBES.contains(&program))
+            && words.next().is_some_and(is_argument)
+}
+
+fn string_to_list(value: &mut Value<'_>) {
+    if value.get_ref().is_str() {
+        let mut list = DeArray::new();
+        list.push(value.clone());
+        *value.get_mut() = DeValue::Array(list);
+    }
+}
+
+/// Makes a list of strings a table. `split` returns the key and the value of an item.
+fn list_to_table(value: &mut Value<'_>, split: fn(&str) -> Option<(&str, &str)>) -> Result<(), Mistake> {
+    let DeValue::Array(items) = value.get_ref() else { return Ok(()) };
+    let mut table = DeTable::new();
+    for item in items.iter() {
+        let Some((name, content)) = item.get_ref().as_str().and_then(split) else {
+            return Err(Mistake::at(item, "expected a table, such as { NAME = \"value\" }"));
+        };
+        let content = Spanned::new(item.span(), DeValue::String(content.to_owned().into()));
+        if table.insert(Spanned::new(item.span(), name.to_owned().into()), content).is_some() {
+            return Err(Mistake::at(item, format!("`{name}` is given twice")));
+        }
+    }
+    *value.get_mut() = DeValue::Table(table);
     Ok(())
 }
 
+/// Removes the quotes around a number or a boolean.
+fn unquote<'a>(value: &mut Value<'a>, text: &'a str) {
+    if value.get_ref().is_str()
+        && let Ok(bare) = DeValue::parse(text[value.span()].trim_matches(['"', '\'']))
+        && matches!(bare.get_ref(), DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_))
+    {
+        *value.get_mut() = bare.into_inner();
+    }
+}
+
 /// Makes a command a list of strings.
-fn normalize_command<'a>(command: &mut Spanned<DeValue<'a>>, text: &'a str) -> Result<(), Mistake> {
+fn normalize_command<'a>(command: &mut Value<'a>, text: &'a str) -> Result<(), Mistake> {
     let span = command.span();
     match command.get_mut() {
         DeValue::Array(words) => words.iter_mut().for_each(|word| quote(word, text)),
@@ -85,7 +166,7 @@ fn normalize_command<'a>(command: &mut Spanned<DeValue<'a>>, text: &'a str) -> R
 }
 
 /// Makes a number or a boolean a string, exactly as it was typed.
-fn quote<'a>(value: &mut Spanned<DeValue<'a>>, text: &'a str) {
+fn quote<'a>(value: &mut Value<'a>, text: &'a str) {
     if matches!(value.get_ref(), DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_)) {
         *value.get_mut() = DeValue::String(text[value.span()].into());
     }

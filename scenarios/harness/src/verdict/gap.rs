@@ -48,6 +48,10 @@ pub enum Gap {
     LastWritesFailed,
     /// Faults stopped all clients before they could finish their checks.
     ClientsStopped,
+    /// A client has reported that it skips its tests, as the starter of `stormglass init` does.
+    ClientSkipped { name: String, reason: String },
+    /// A test command was killed, which rules out the only final check of its template.
+    FinallySkipped,
     /// A check that the story has requested did not run.
     CheckSkipped { check: String },
     /// Too many nodes of a role stopped working after faults had destroyed their data.
@@ -108,6 +112,8 @@ impl Gap {
             | Gap::NoReadAfterFaults
             | Gap::LastWritesFailed
             | Gap::ClientsStopped
+            | Gap::ClientSkipped { .. }
+            | Gap::FinallySkipped
             | Gap::CheckSkipped { .. }
             | Gap::LostToDamage { .. }
             | Gap::StoryUnfinished => Weight::Untested,
@@ -224,6 +230,14 @@ impl Gap {
                 "a client finishes",
                 "all clients went down with their nodes",
                 "add one with phase = \"final\"",
+            ),
+            Gap::ClientSkipped { name, reason } => {
+                text("every client runs its tests", &format!("the client {name} skipped its tests"), reason)
+            }
+            Gap::FinallySkipped => text(
+                "every check runs",
+                "no `finally_` command could run, because another test command was killed",
+                "add an `eventually_` command, or list the node of the commands under `exempt` in [faults]",
             ),
             Gap::CheckSkipped { check } => text(
                 "every check runs",

@@ -1,7 +1,9 @@
 //! Reads a Compose file (compose-spec.io). Each key has its meaning, is known to have no effect in a world, or is refused.
 
 mod dotenv;
+mod obstacles;
 mod service;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -15,12 +17,21 @@ use std::path::{Component, Path, PathBuf};
 use serde::Serialize;
 use stormglass_sim::inputs;
 
+use crate::base::Selection;
 use dotenv::DotEnv;
+use obstacles::{Mistake, Remedy};
 pub(super) use service::Service;
+pub(crate) use survey::survey;
 pub(super) use volumes::{Volume, VolumeKind};
-use yaml::{Mistake, Node, Result};
+use yaml::{Node, Result};
 
 const MAX_SERVICES: usize = 200;
+
+/// The largest number of obstacles that are found in one setting, such as a list of volumes.
+const MAX_PASSES: usize = 50;
+
+/// A project, or all that is wrong with it in the order of the lines.
+type Parsed = std::result::Result<Project, Vec<Mistake>>;
 
 #[derive(Serialize)]
 pub(super) struct Project {
@@ -61,8 +72,12 @@ fn read_variables(
 }
 
 impl Project {
-    /// Reads a file, with the variables of the shell and of `.env`. Services in `wanted` are active whatever their profiles.
-    pub(super) fn read(path: &Path, wanted: &[&str]) -> std::result::Result<Project, String> {
+    /// Reads a file, with the variables of the shell and of `.env`.
+    pub(super) fn read(path: &Path, selection: &Selection) -> std::result::Result<Project, String> {
+        Project::try_read(path, selection)?.map_err(|mistakes| obstacles::report(path, &mistakes))
+    }
+
+    fn try_read(path: &Path, selection: &Selection) -> std::result::Result<Parsed, String> {
         let text = read_text(path)?;
         let folder = inputs::canonicalize(path.with_file_name("."))
             .map_err(|error| format!("{}: {error}", path.display()))?;
@@ -70,21 +85,49 @@ impl Project {
         let mut files = vec![folder.join(path.file_name().unwrap_or_default())];
         files.extend(dotenv.as_ref().map(|dotenv| dotenv.path.clone()));
         let lookup = |name: &str| variable(name).or_else(|| dotenv.as_ref()?.get(name));
-        let located = |mistake: &Mistake| format!("{}:{}: {}", path.display(), mistake.line, mistake.text);
-        Project::parse(&text, &folder, &lookup, wanted)
-            .map(|project| Project { files, ..project })
-            .map_err(|mistakes| Vec::from_iter(mistakes.iter().map(located)).join("\n"))
+        Ok(Project::parse(&text, &folder, &lookup, selection).map(|project| Project { files, ..project }))
     }
 
-    /// Returns the project, or all that is wrong with it in the order of the lines.
-    fn parse(
-        text: &str,
+    /// Reads the text repeatedly, each time without the obstacles found so far, because one of them
+    /// may hide another.
+    fn parse(text: &str, folder: &Path, outer: text::Lookup<'_>, selection: &Selection) -> Parsed {
+        let mut document = yaml::parse(text)?;
+        document.retain(|node| !node.key.starts_with("x-"));
+        document.assign_paths();
+        let mut all = Vec::new();
+        let excluded = selection.exclude.iter().map(|name| format!("services.{name}"));
+        // Inner paths come first, so that a setting of an excluded service is still found.
+        for path in BTreeSet::from_iter(excluded.chain(selection.ignore.clone())).iter().rev() {
+            if !document.remove(path) {
+                let text = format!("the story leaves out `{path}`, which this file does not have");
+                all.push(document.mistake(text).with(Remedy::UpdateStory));
+            }
+        }
+        let mut reported = BTreeSet::new();
+        for _ in 0..MAX_PASSES {
+            let mut found = match Project::interpret(document.clone(), folder, outer, selection) {
+                Ok(project) if all.is_empty() => return Ok(project),
+                result => result.err().unwrap_or_default(),
+            };
+            found.retain(|mistake| reported.insert(mistake.path.clone()));
+            let removable = found.iter().filter(|it| it.remedy.can_ignore() || it.path.ends_with(']'));
+            let removed = removable.filter(|mistake| document.remove(&mistake.path)).count();
+            all.extend(found);
+            if removed == 0 {
+                break;
+            }
+        }
+        all.sort_by_key(|mistake| mistake.line);
+        Err(all)
+    }
+
+    fn interpret(
+        mut document: Node,
         folder: &Path,
         outer: text::Lookup<'_>,
-        wanted: &[&str],
-    ) -> std::result::Result<Project, Vec<Mistake>> {
+        selection: &Selection,
+    ) -> Parsed {
         const NAME: &str = "COMPOSE_PROJECT_NAME";
-        let mut document = yaml::parse(text)?;
         let mut mistakes = document.unsupported_keys(&[
             "version", "name", "services", "networks", "volumes", "configs", "secrets",
         ])?;
@@ -97,35 +140,36 @@ impl Project {
         let name = name.trim_start_matches(['-', '_']);
         let lookup = |variable: &str| if variable == NAME { Some(name.to_owned()) } else { outer(variable) };
         let interpolate = |text: &str| text::interpolate(text, &lookup);
-        document.retain(|node| !node.key.starts_with("x-"));
         if let Some(services) = document.get_mut("services") {
-            drop_unused(services, &lookup, wanted, &mut mistakes)?;
+            drop_unused(services, &lookup, &selection.wanted, &mut mistakes)?;
         }
         document.replace_texts(&interpolate, &mut mistakes);
 
         let context = Context { document: &document, folder, lookup: &lookup };
         let listed = match document.required("services") {
             Ok(listed) => listed,
+            Err(_) if document.get("include").is_some() => return Err(mistakes),
             Err(missing) => return Err(mistakes.into_iter().chain([missing]).collect()),
         };
         let mut services = BTreeMap::new();
         for node in listed.entries()? {
             let mut own = Vec::new();
             let mut service = Service::read(node, &context, &mut own);
-            mistakes.extend(own.into_iter().map(|Mistake { line, text }| Mistake {
-                line,
-                text: format!("service `{}`: {text}", node.key),
-            }));
+            mistakes.extend(
+                own.into_iter().map(|mistake| Mistake { service: Some(node.key.clone()), ..mistake }),
+            );
+            service.depends_on.retain(|other, _| !selection.exclude.contains(other));
             service.image.get_or_insert_with(|| format!("{name}-{}", node.key));
             services.insert(node.key.clone(), service);
         }
         if !(1..=MAX_SERVICES).contains(&services.values().map(|it| it.scale.unwrap_or(1) as usize).sum()) {
             mistakes.push(listed.mistake(format!("from 1 to {MAX_SERVICES} containers must be active")));
         }
-        mistakes.extend(check_dependencies(&mut services).err().map(|why| listed.mistake(why)));
+        if document.get("include").is_none() {
+            mistakes.extend(check_dependencies(&mut services).err().map(|why| listed.mistake(why)));
+        }
         let subnets = context.subnets(&mut mistakes);
         if !mistakes.is_empty() {
-            mistakes.sort_by_key(|mistake| mistake.line);
             return Err(mistakes);
         }
         Ok(Project { name: name.to_owned(), services, subnets, files: Vec::new() })
@@ -139,11 +183,15 @@ fn variable(name: &str) -> Option<String> {
 /// Drops optional dependencies that are missing, and fails for other missing ones and for cycles.
 fn check_dependencies(services: &mut BTreeMap<String, Service>) -> std::result::Result<(), String> {
     let mut waiting = BTreeSet::from_iter(services.keys().cloned());
+    let mut missing = Vec::new();
     for (name, service) in services.iter_mut() {
         service.depends_on.retain(|other, it| it.required || waiting.contains(other));
-        if let Some(other) = service.depends_on.keys().find(|other| !waiting.contains(*other)) {
-            return Err(format!("`{name}` depends on `{other}`, which is no active service"));
+        for other in service.depends_on.keys().filter(|other| !waiting.contains(*other)) {
+            missing.push(format!("`{name}` depends on `{other}`, which is no active service"));
         }
+    }
+    if !missing.is_empty() {
+        return Err(missing.join("; "));
     }
     while !waiting.is_empty() {
         let free =
@@ -163,7 +211,7 @@ fn check_dependencies(services: &mut BTreeMap<String, Service>) -> std::result::
 fn drop_unused(
     services: &mut Node,
     lookup: text::Lookup<'_>,
-    wanted: &[&str],
+    wanted: &[String],
     mistakes: &mut Vec<Mistake>,
 ) -> Result<()> {
     let enabled = lookup("COMPOSE_PROFILES").unwrap_or_default();
@@ -173,7 +221,7 @@ fn drop_unused(
         let Some(mut profiles) = service.get("profiles").cloned() else { continue };
         profiles.replace_texts(&|text| text::interpolate(text, lookup), mistakes);
         let own = profiles.texts()?;
-        if !(own.is_empty() || own.iter().any(is_enabled) || wanted.contains(&service.key.as_str())) {
+        if !(own.is_empty() || own.iter().any(is_enabled) || wanted.contains(&service.key)) {
             inactive.insert(service.key.clone());
         }
     }
@@ -233,8 +281,9 @@ impl Context<'_> {
                     .get("ip_range")
                     .map_or_else(|| pool.required("subnet"), Ok)?;
                 let first = range.text()?.split('/').next().and_then(|it| it.parse().ok());
-                let first =
-                    first.ok_or_else(|| range.mistake("expected a subnet of IPv4, such as 172.20.0.0/16"))?;
+                let first = first.ok_or_else(|| {
+                    pool.mistake("expected an IPv4 subnet, such as 172.20.0.0/16").with(Remedy::IGNORE)
+                })?;
                 subnets.entry(network.key.clone()).or_insert(first);
             }
             Ok(())

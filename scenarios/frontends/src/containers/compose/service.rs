@@ -10,25 +10,35 @@ use stormglass_harness::internal::recording;
 use stormglass_sim::inputs;
 use stormglass_sim::process::container::Limit;
 
+use super::obstacles::{Mistake, Remedy};
 use super::text::split_words;
-use super::yaml::{Mistake, Node, Result};
+use super::yaml::{Node, Result};
 use super::{Context, Volume, read_variables};
 use crate::base::{Milestone, Policy};
 
 /// The keys that change nothing in a world. The manual lists them.
-pub(super) const NO_EFFECT: [&str; 17] = [
+pub(super) const NO_EFFECT: [&str; 26] = [
     "annotations",
     "attach",
     "build",
     "cap_add",
+    "cpu_count",
+    "cpu_period",
+    "cpu_quota",
     "cpu_shares",
     "cpus",
+    "cpuset",
     "develop",
+    "dns",
+    "dns_opt",
+    "dns_search",
     "expose",
     "labels",
     "logging",
     "mem_reservation",
+    "mem_swappiness",
     "memswap_limit",
+    "oom_score_adj",
     "ports",
     "pull_policy",
     "security_opt",
@@ -131,16 +141,19 @@ impl Service {
             Err(mistake) => mistakes.push(mistake),
         }
         let addresses = service.networks.values().filter(|it| it.ipv4_address.is_some()).count();
-        let text = if service.image.is_none() && !service.is_built {
+        let networks = node.get("networks").and_then(|all| all.entries().ok()).unwrap_or_default();
+        for address in networks.iter().filter_map(|network| network.get("ipv4_address")).skip(1) {
+            let remedy = Remedy::Ignore("the node has only its first address");
+            mistakes.push(address.mistake("a second address is not supported").with(remedy));
+        }
+        let text = if service.image.is_none() && !service.is_built && node.get("extends").is_none() {
             "missing key `image`"
-        } else if addresses > 1 {
-            "a second `ipv4_address` is not supported: a node has one address"
         } else if service.scale > Some(1) && (addresses > 0 || service.container_name.is_some()) {
             "replicas cannot have a `container_name` or an `ipv4_address`"
         } else {
             return service;
         };
-        mistakes.push(Mistake { line: node.line, text: text.to_owned() });
+        mistakes.push(Mistake { text: text.to_owned(), ..node.mistake("") });
         service
     }
 
@@ -151,6 +164,9 @@ impl Service {
             "image" => self.image = text()?,
             "entrypoint" => self.entrypoint = Some(words(node)?),
             "command" => self.command = Some(words(node)?),
+            "build" => self.is_built = true,
+            // This is usually an environment variable that is not set.
+            _ if node.text().is_ok_and(str::is_empty) => {}
             "env_file" => self.read_files(node, context)?,
             "environment" => node.pairs()?.iter().try_for_each(|it| self.set_variable(it, context))?,
             "user" => self.user = text()?,
@@ -174,9 +190,12 @@ impl Service {
             "post_start" => match node.items() {
                 [] => {}
                 [only] => self.post_start = Some(hook(only)?),
-                _ => return Err(node.mistake("a second command is not supported")),
+                [_, second, ..] => {
+                    let remedy = Remedy::Ignore("only the first command runs");
+                    return Err(second.mistake("a second command is not supported").with(remedy));
+                }
             },
-            "restart" => self.restart = policy(node)?,
+            "restart" => self.restart = self.restart.or(policy(node)?),
             "stop_signal" => self.stop_signal = text()?,
             "init" => self.init = node.flag()?,
             "read_only" => self.read_only = node.flag()?,
@@ -185,8 +204,7 @@ impl Service {
             "mem_limit" => self.mem_limit = size(node)?,
             "deploy" => self.deploy(node)?,
             "ulimits" => node.settings()?.into_iter().try_for_each(|it| self.limit(it))?,
-            "build" => self.is_built = true,
-            "platform" if text()?.is_none() => {}
+            "network_mode" if matches!(node.text()?, "bridge" | "default") => {}
             "platform" => _ = node.one_of(&["linux/amd64", "linux/x86_64", "linux"])?,
             "privileged" if !node.flag()? => {}
             key if NO_EFFECT.contains(&key) => {}
@@ -201,7 +219,10 @@ impl Service {
             let path = context
                 .path(item.text().or_else(|_| item.only(&["path", "required"])?.required("path")?.text())?);
             if item.get("required").map_or(Ok(true), Node::flag)? || inputs::metadata(&path).is_ok() {
-                read_variables(&path, context.lookup, &mut all).map_err(|why| item.mistake(why))?;
+                let remedy =
+                    if inputs::metadata(&path).is_ok() { Remedy::Correct } else { Remedy::CreateFile };
+                read_variables(&path, context.lookup, &mut all)
+                    .map_err(|why| item.mistake(why).with(remedy))?;
                 self.env_files.push(path);
             }
         }
@@ -245,7 +266,10 @@ impl Service {
     fn add_host(&mut self, node: &Node) -> Result<()> {
         let (name, address) =
             node.key.split_once(':').unwrap_or((&node.key, node.text().unwrap_or_default()));
-        let wrong = |_| node.mistake("`extra_hosts` needs an address, and a node cannot reach this machine");
+        let wrong = |_| {
+            node.mistake("`extra_hosts` needs an address, and a node cannot reach the host")
+                .with(Remedy::Ignore("the name does not resolve"))
+        };
         self.extra_hosts
             .insert(host_name(name, node)?, address.trim_matches(['[', ']']).parse().map_err(wrong)?);
         Ok(())
@@ -265,7 +289,17 @@ impl Service {
     }
 
     fn deploy(&mut self, node: &Node) -> Result<()> {
-        node.only(&["mode", "replicas", "resources", "labels"])?;
+        node.only(&[
+            "mode",
+            "replicas",
+            "resources",
+            "labels",
+            "restart_policy",
+            "placement",
+            "update_config",
+            "rollback_config",
+        ])?;
+        self.restart = node.get("restart_policy").map_or(Ok(None), deploy_policy)?;
         node.get("mode").map(|it| it.one_of(&["replicated"])).transpose()?;
         self.scale = node.get("replicas").map(|it| it.parsed("a number")).transpose()?;
         let Some(resources) = node.get("resources") else { return Ok(()) };
@@ -327,6 +361,17 @@ fn policy(node: &Node) -> Result<Option<Policy>> {
     Ok(match node.one_of(&["no", "always", "unless-stopped", "on-failure"])? {
         "no" => None,
         "on-failure" => Some(Policy::OnFailure(None)),
+        _ => Some(Policy::Always),
+    })
+}
+
+fn deploy_policy(node: &Node) -> Result<Option<Policy>> {
+    node.only(&["condition", "max_attempts", "delay", "window"])?;
+    let attempts = node.get("max_attempts").map(|it| it.parsed("a number")).transpose()?;
+    let known = ["none", "on-failure", "any", "always", "unless-stopped"];
+    Ok(match node.get("condition").map(|it| it.one_of(&known)).transpose()? {
+        Some("none") => None,
+        Some("on-failure") => Some(Policy::OnFailure(attempts.filter(|attempts| *attempts > 0))),
         _ => Some(Policy::Always),
     })
 }

@@ -14,8 +14,8 @@ fn service(keys: &str) -> std::result::Result<Value, String> {
     let text = format!(
         "x-all: [&one {{user: a, init: true}}, &two {{user: b, hostname: h}}]\nservices:\n s:\n  image: i\n  {keys}"
     );
-    let project = Project::parse(&text, Path::new("/p"), &lookup, &[])
-        .map_err(|all| Vec::from_iter(all.iter().map(|it| format!("{}: {}", it.line, it.text))).join("\n"))?;
+    let project = Project::parse(&text, Path::new("/p"), &lookup, &Selection::default())
+        .map_err(|all| obstacles::report(Path::new("f"), &all))?;
     Ok(json!(project.services["s"]))
 }
 
@@ -53,7 +53,7 @@ fn what_is_not_supported_is_named() {
         .fold("x-0: &a0 x".to_owned(), |text, n| format!("{text}\n  x-{0}: &a{0} [*a{n}, *a{n}]", n + 1));
     for (keys, expected) in [
         ("network_mode: host", "5: service `s`: the key `network_mode` is not supported"),
-        ("deploy: {placement: {}}", "the key `placement` is not supported"),
+        ("deploy: {endpoint_mode: vip}", "the key `endpoint_mode` is not supported"),
         ("volumes: ['./engine.sock:/s']", "/p/engine.sock is not supported"),
         ("volumes: ['v:/v']", "`v` is not among the `volumes`"),
         ("platform: linux/arm64", "`linux/arm64` is not supported"),

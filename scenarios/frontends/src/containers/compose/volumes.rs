@@ -5,6 +5,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::Context;
+use super::obstacles::Remedy;
 use super::yaml::{Node, Result};
 
 /// The options of a mount that change nothing in a world.
@@ -25,6 +26,12 @@ const NO_EFFECT: [&str; 15] = [
     "nosuid",
     "nodev",
 ];
+
+const NOT_MOUNTED: Remedy = Remedy::Ignore("nothing is mounted there");
+
+fn is_of_kernel(path: &Path) -> bool {
+    ["/dev", "/proc", "/sys"].iter().any(|top| path.starts_with(top))
+}
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -67,19 +74,26 @@ impl Volume {
         if volume.kind == VolumeKind::Bind {
             let path = context.path(&volume.source);
             volume.source = path.display().to_string();
-            let is_of_kernel = ["/dev", "/proc", "/sys"].iter().any(|top| path.starts_with(top));
-            if is_of_kernel || path == Path::new("/") || volume.source.ends_with(".sock") {
-                return Err(item.mistake(format!(
-                    "{} is not supported: a node reaches no socket, device or kernel of this machine",
+            if is_of_kernel(&path) || path == Path::new("/") || volume.source.ends_with(".sock") {
+                let is_optional = ["/dev/shm", "/dev/null", "/dev/urandom", "/dev/log", "/sys/fs/cgroup"]
+                    .contains(&volume.source.as_str());
+                let why = format!(
+                    "{} is not supported: a node reaches no socket, device or kernel of the host",
                     volume.source
-                )));
+                );
+                return Err(item.mistake(why).with(if is_optional { NOT_MOUNTED } else { Remedy::Exclude }));
             }
         } else if !volume.source.is_empty() {
             let declared = context
                 .declared("volumes", &volume.source, item)?
                 .only(&["name", "driver", "labels", "external"])?;
             declared.get("driver").map(|it| it.one_of(&["local"])).transpose()?;
-            declared.get("external").map(|it| it.one_of(&["false"])).transpose()?;
+        }
+        let is_shared_memory = volume.kind == VolumeKind::Tmpfs && volume.target == "/dev/shm";
+        if is_of_kernel(Path::new(&volume.target)) && !is_shared_memory {
+            return Err(item
+                .mistake(format!("a mount at {} is not supported", volume.target))
+                .with(NOT_MOUNTED));
         }
         Ok(volume)
     }
@@ -96,7 +110,11 @@ impl Volume {
                 "nocopy" => volume.nocopy = true,
                 "size" | "mode" | "uid" | "gid" | "noexec" if source.is_empty() => {}
                 _ if NO_EFFECT.contains(&option) => {}
-                _ => return Err(item.mistake(format!("the option `{option}` is not supported"))),
+                _ => {
+                    return Err(item
+                        .mistake(format!("the option `{option}` is not supported"))
+                        .with(NOT_MOUNTED));
+                }
             }
         }
         Ok(volume)
@@ -108,7 +126,11 @@ impl Volume {
         item.get("tmpfs").map(|it| it.only(&["size", "mode"])).transpose()?;
         let options = item.get("volume").map(|it| it.only(&["nocopy"])).transpose()?;
         Ok(Volume {
-            kind: match item.required("type")?.one_of(&["volume", "bind", "tmpfs"])? {
+            kind: match item
+                .required("type")?
+                .one_of(&["volume", "bind", "tmpfs"])
+                .map_err(|it| item.mistake(it.text).with(NOT_MOUNTED))?
+            {
                 "bind" => item.required("source").map(|_| VolumeKind::Bind)?,
                 "tmpfs" => VolumeKind::Tmpfs,
                 _ => VolumeKind::Volume,
@@ -122,8 +144,13 @@ impl Volume {
 
     fn file(section: &str, item: &Node, context: &Context<'_>) -> Result<Volume> {
         let name = item.text().or_else(|_| item.only(&["source", "target"])?.required("source")?.text())?;
-        let source =
-            context.declared(section, name, item)?.only(&["file", "name"])?.required("file")?.text()?;
+        let Some(source) = context.declared(section, name, item)?.get("file") else {
+            let remedy =
+                Remedy::Ignore("supply the file with `files` in a [[node]] that has the service's name");
+            return Err(item.mistake(format!("`{name}` is not supported without a `file`")).with(remedy));
+        };
+        context.declared(section, name, item)?.only(&["file", "name", "labels"])?;
+        let source = source.text()?;
         let folder = Path::new(if section == "secrets" { "/run/secrets" } else { "/" });
         let target = folder.join(item.get("target").map_or(Ok(name), Node::text)?).display().to_string();
         Ok(Volume {

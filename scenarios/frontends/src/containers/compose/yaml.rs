@@ -5,24 +5,15 @@ use std::collections::BTreeMap;
 use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::scanner::TScalarStyle;
 
+use super::obstacles::{Mistake, Remedy};
+
 const MAX_DEPTH: usize = 64;
+/// The longest path that the values below it repeat in their own paths.
+const MAX_PATH: usize = 300;
 /// The most bytes that aliases may copy, counting 64 for each value.
 const MAX_COPIED: usize = 32 << 20;
 /// About the most bytes that [`parse`] reads in its further attempts.
 const MAX_PARSED_AGAIN: usize = 2 << 20;
-
-/// What is wrong with a file, and in which line.
-#[derive(Debug)]
-pub(super) struct Mistake {
-    pub(super) line: usize,
-    pub(super) text: String,
-}
-
-impl From<Mistake> for Vec<Mistake> {
-    fn from(mistake: Mistake) -> Vec<Mistake> {
-        vec![mistake]
-    }
-}
 
 pub(super) type Result<T> = std::result::Result<T, Mistake>;
 pub(super) type Map = BTreeMap<String, Node>;
@@ -32,6 +23,8 @@ pub(super) struct Node {
     /// In a mapping, the line and the name of its key.
     pub(super) line: usize,
     pub(super) key: String,
+    /// Its place in the document, such as `services.api.volumes[./data:/data]`.
+    pub(super) path: String,
     pub(super) value: Value,
 }
 
@@ -47,18 +40,60 @@ pub(super) enum Value {
 impl Node {
     pub(super) fn mistake(&self, why: impl std::fmt::Display) -> Mistake {
         let text = if self.key.is_empty() { why.to_string() } else { format!("`{}`: {why}", self.key) };
-        Mistake { line: self.line, text }
+        Mistake { path: self.path.clone(), ..Mistake::in_line(self.line, text) }
     }
 
     pub(super) fn unsupported<T>(&self) -> Result<T> {
-        Err(Mistake { line: self.line, text: format!("the key `{}` is not supported", self.key) })
+        let text = format!("the key `{}` is not supported", self.key);
+        Err(Mistake { text, ..self.mistake("") }.with(Remedy::for_key(&self.key)))
+    }
+
+    /// Gives a path to each value below it. An item of a list is named by its text if possible, so
+    /// that its path survives edits of the list.
+    pub(super) fn assign_paths(&mut self) {
+        let parent = format!("{:.MAX_PATH$}", self.path);
+        match &mut self.value {
+            Value::Null | Value::Text(_) => {}
+            Value::List(items) => {
+                for (index, item) in items.iter_mut().enumerate() {
+                    let label = ["target", "path", "source", "subnet"].iter().find_map(|key| item.get(key));
+                    let label =
+                        label.unwrap_or(item).text().map_or_else(|_| index.to_string(), str::to_owned);
+                    item.path = format!("{parent}[{label}]");
+                    item.assign_paths();
+                }
+            }
+            Value::Map(map) => {
+                for (key, node) in map {
+                    node.path = if parent.is_empty() { key.clone() } else { format!("{parent}.{key}") };
+                    node.assign_paths();
+                }
+            }
+        }
+    }
+
+    /// Removes the value with this path, and returns whether there was one.
+    pub(super) fn remove(&mut self, path: &str) -> bool {
+        let mut is_found = false;
+        let mut keep = |node: &mut Node| {
+            is_found |= node.path == path || path.starts_with(&node.path) && node.remove(path);
+            node.path != path
+        };
+        match &mut self.value {
+            Value::Null | Value::Text(_) => {}
+            Value::List(items) => items.retain_mut(keep),
+            Value::Map(map) => map.retain(|_, node| keep(node)),
+        }
+        is_found
     }
 
     /// Fails unless it has one of the values that are supported.
     pub(super) fn one_of(&self, supported: &[&str]) -> Result<&str> {
         match self.text()? {
             text if supported.contains(&text) => Ok(text),
-            text => Err(self.mistake(format!("`{text}` is not supported, only {}", supported.join(", ")))),
+            text => Err(self
+                .mistake(format!("`{text}` is not supported, only {}", supported.join(", ")))
+                .with(Remedy::for_key(&self.key))),
         }
     }
 
@@ -153,7 +188,12 @@ impl Node {
         let pair = |item: &Node| {
             let mut parts = item.text()?.splitn(2, '=').map(str::to_owned);
             let key = parts.next().unwrap_or_default();
-            Ok(Node { line: item.line, key, value: parts.next().map_or(Value::Null, Value::Text) })
+            Ok(Node {
+                line: item.line,
+                key,
+                path: item.path.clone(),
+                value: parts.next().map_or(Value::Null, Value::Text),
+            })
         };
         items.iter().map(pair).collect()
     }
@@ -168,7 +208,11 @@ impl Node {
             Value::Null => {}
             Value::Text(text) => match new(text) {
                 Ok(new) => *text = new,
-                Err(why) => mistakes.push(self.mistake(why)),
+                Err(why) => {
+                    let is_well_formed = super::text::interpolate(text, &|_| Some("set".to_owned())).is_ok();
+                    let remedy = if is_well_formed { Remedy::SetVariable } else { Remedy::Correct };
+                    mistakes.push(self.mistake(why).with(remedy));
+                }
             },
             Value::List(items) => items.iter_mut().for_each(|item| item.replace_texts(new, mistakes)),
             Value::Map(map) => map.values_mut().for_each(|item| item.replace_texts(new, mistakes)),
@@ -219,11 +263,12 @@ impl Reader<'_> {
                 Ok((Event::StreamStart | Event::DocumentStart | Event::DocumentEnd, _)) => {}
                 Ok(next) => break next,
                 Err(error) => {
-                    return Err(Mistake { line: error.marker().line(), text: error.info().to_owned() });
+                    return Err(Mistake::in_line(error.marker().line(), error.info()));
                 }
             }
         };
-        let mut node = Node { line: place.line(), key: format!("{key:.80}"), value: Value::Null };
+        let mut node =
+            Node { line: place.line(), key: format!("{key:.80}"), path: String::new(), value: Value::Null };
         let (anchor, tag);
         (node.value, anchor, tag) = match event {
             _ if depth > MAX_DEPTH => return Err(node.mistake("it is nested too deeply")),
@@ -247,7 +292,9 @@ impl Reader<'_> {
         if let Some(tag) =
             tag.filter(|tag| !["str", "int", "bool", "seq", "map", "merge"].contains(&tag.suffix.as_str()))
         {
-            return Err(node.mistake(format!("the tag `!{}` is not supported", tag.suffix)));
+            return Err(node
+                .mistake(format!("the tag `!{}` is not supported", tag.suffix))
+                .with(Remedy::Flatten));
         }
         if anchor > 0 {
             self.copied += node.weight(depth);
@@ -264,7 +311,7 @@ impl Reader<'_> {
         while let Some(name) = self.next("", depth)? {
             let key = name.text()?.to_owned();
             let value = self.next(&key, depth)?.map_or(Value::Null, |it| it.value);
-            let node = Node { line: name.line, key: key.clone(), value };
+            let node = Node { line: name.line, key: key.clone(), path: String::new(), value };
             if key == "<<" {
                 for other in node.items().iter().rev() {
                     merged.extend(other.entries()?.into_iter().map(|it| (it.key.clone(), it.clone())));
@@ -287,7 +334,7 @@ pub(super) fn parse(text: &str) -> Result<Node> {
     let mut result = parse_strictly(text);
     let mut last_indented = 0;
     for _ in 0..MAX_PARSED_AGAIN / (text.len() + 4096) {
-        let Err(Mistake { line, text }) = &result else { break };
+        let Err(Mistake { line, text, .. }) = &result else { break };
         last_indented = match text.as_str() {
             // This names the line of the opening quote.
             "invalid indentation in quoted scalar" => last_indented.max(*line) + 1,
@@ -303,7 +350,7 @@ pub(super) fn parse(text: &str) -> Result<Node> {
 
 fn parse_strictly(text: &str) -> Result<Node> {
     let mut reader = Reader { parser: Parser::new_from_str(text), anchors: BTreeMap::new(), copied: 0 };
-    let document = reader.next("", 0)?.ok_or(Mistake { line: 1, text: "it is empty".to_owned() })?;
+    let document = reader.next("", 0)?.ok_or(Mistake::in_line(1, "it is empty"))?;
     while let Some(other) = reader.next("", 0)? {
         if !other.is_null() {
             return Err(other.mistake("a second document is not supported"));

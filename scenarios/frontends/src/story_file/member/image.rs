@@ -18,7 +18,7 @@ pub(super) fn base_of<'a>(file: &'a File, host: &Host) -> Option<&'a Base> {
 
 impl Command {
     /// Takes the words as they are: only those of a story file have placeholders.
-    pub(super) fn in_image(words: &[String]) -> Option<Command> {
+    pub(in crate::story_file) fn in_image(words: &[String]) -> Option<Command> {
         let (name, arguments) = words.split_first()?;
         Some(Command { name: name.clone(), executable: None, arguments: arguments.to_vec() })
     }

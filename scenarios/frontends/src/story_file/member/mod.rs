@@ -38,6 +38,8 @@ pub(super) struct Member {
     pub(super) is_service: bool,
     /// Whether the story says that this node finishes with exit code 0.
     pub(super) is_job: bool,
+    /// Whether this client is stopped when the storm ends.
+    pub(super) is_workload: bool,
     pub(super) announces: Announces,
     environment: BTreeMap<String, String>,
     /// By their paths on the node.
@@ -133,6 +135,7 @@ impl Reader<'_> {
     ) -> Result<Option<Condition<Command>>, Mistake> {
         let Some(given) = given else { return Ok(None) };
         Ok(Some(match given.get_ref() {
+            Condition::Port(0) => return Err(Mistake::at(given, "a port is a number from 1 to 65535")),
             Condition::Port(port) => Condition::Port(*port),
             Condition::Text(text) => Condition::Text(self.fill(text, given)?),
             Condition::Command(words) => {
@@ -201,6 +204,7 @@ impl Member {
             base: None,
             is_service: group.is_service,
             is_job: value(&group.job).unwrap_or(false),
+            is_workload: value(&group.workload).unwrap_or(false),
             announces: Announces::No,
             memory: group.memory.as_ref().or(file.memory.as_ref()).map(size).transpose()?,
             user: group.user.as_ref().map(user).transpose()?,

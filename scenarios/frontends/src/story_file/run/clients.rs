@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use futures::FutureExt;
 use futures::future::{LocalBoxFuture, Shared, join_all};
-use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
-use stormglass_sim::process::Exit;
-use stormglass_sim::{NodeId, task};
+use stormglass_harness::internal::verdict::{End, Expectation, Gap, Process, Subject};
+use stormglass_sim::process::{Exit, Job, Program};
+use stormglass_sim::{NodeId, World, task};
 
 use super::Run;
 use super::adapter::{Adapter, Workload};
@@ -24,6 +24,8 @@ pub(super) struct Client {
     pub(super) host: NodeId,
     /// Whether it went down with that node.
     pub(super) was_stopped: Rc<Cell<bool>>,
+    /// Set if it runs on the node of a server.
+    job: Option<Job>,
     end: Shared<LocalBoxFuture<'static, ()>>,
 }
 
@@ -40,6 +42,7 @@ impl Client {
             member,
             host,
             was_stopped: was_stopped.clone(),
+            job: None,
             end: end.shared(),
         };
         if let Some((pace, workload)) = member.adapter.zip(workload) {
@@ -49,7 +52,7 @@ impl Client {
                 task::spawn(adapter.work(pace, workload.clone())).map(drop).boxed_local(),
             );
         }
-        let mut program = run.program(member, &member.run);
+        let mut program = notice_skip(run, member, run.program(member, &member.run));
         if let Some(log) = &run.log {
             program = log.clone().listen(&member.host.name, member.phase == Phase::Final, program);
         } else {
@@ -64,7 +67,7 @@ impl Client {
             });
         }
         // Only during the storm may a client go down with the node on which it runs.
-        let may_be_stopped = server.is_some() && member.phase == Phase::Storm;
+        let may_be_stopped = member.is_workload || server.is_some() && member.phase == Phase::Storm;
         let expectation = if may_be_stopped { Expectation::Workload } else { Expectation::Job };
         let log = run.stage.add_process(Process::new(
             &member.host.name,
@@ -75,11 +78,17 @@ impl Client {
         server.inspect(|server| log.runs_on(*server));
         let (run, stopped) = (run.clone(), was_stopped.clone());
         let program = output::on_end(program, move |end| {
+            if member.is_workload && end.exit == Exit::Stopped && run.storm_ended_at.get().is_some() {
+                return;
+            }
             stopped.set(end.exit == Exit::Stopped);
             log.ended(End { output: end.output + run.advice(), ..end });
         });
         match server {
-            Some(server) => client(server, world.run_on(server, program).wait().map(drop).boxed_local()),
+            Some(server) => {
+                let job = world.run_on(server, program);
+                Client { job: Some(job.clone()), ..client(server, job.wait().map(drop).boxed_local()) }
+            }
             None => {
                 let host = world.exec(&member.host.name, program);
                 client(host, world.wait(host).map(drop).boxed_local())
@@ -87,9 +96,29 @@ impl Client {
         }
     }
 
+    /// Kills a workload at the end of the storm.
+    pub(super) fn stop(&self, world: World) {
+        match &self.job {
+            _ if self.has_ended() => {}
+            Some(job) => job.kill(),
+            None => world.stop(self.host),
+        }
+    }
+
     pub(super) fn has_ended(&self) -> bool {
         self.end.clone().now_or_never().is_some()
     }
+}
+
+/// Records that a client has tested nothing if it prints the line with which TAP skips all tests.
+fn notice_skip(run: &Run, member: &'static Member, program: Program) -> Program {
+    let stage = run.stage.clone();
+    program.on_line(move |_, line| {
+        if let Some(reason) = line.strip_prefix(b"1..0 # SKIP") {
+            let reason = format!("{:.300}", output::shown(reason.trim_ascii()));
+            stage.evidence(|it| it.add_gap(Gap::ClientSkipped { name: member.host.group.clone(), reason }));
+        }
+    })
 }
 
 pub(super) async fn all_end(clients: &[Client]) {

@@ -7,6 +7,7 @@
 mod adapter;
 mod announcement;
 mod clients;
+mod composer;
 mod evidence;
 mod nodes;
 mod progress;
@@ -31,6 +32,7 @@ use stormglass_sim::{NodeId, World, activity};
 
 use self::adapter::Workload;
 use self::clients::Client;
+use self::composer::Composer;
 use self::nodes::Node;
 use super::faults::STORM;
 use super::member::{Command, Member};
@@ -120,9 +122,14 @@ impl Run {
         let clients =
             self.start_clients(self.clients_of(Phase::Storm).into_iter().filter(takes_part), start).await;
         let last = self.clients_of(Phase::Final);
+        let composer = Composer::start(&self, &nodes).await;
+        let has_endless_work =
+            workload.is_some() || composer.is_some() || clients.iter().any(|it| it.member.is_workload);
 
-        if workload.is_some() || !last.is_empty() {
-            self.storm(&nodes, &clients, workload.is_some()).await;
+        if has_endless_work || !last.is_empty() {
+            self.storm(&nodes, &clients, has_endless_work).await;
+            clients.iter().filter(|it| it.member.is_workload).for_each(|it| it.stop(self.world));
+            join_all(composer.iter().map(|it| it.end_storm())).await;
             if let Some(workload) = &workload {
                 self.wait_for_write(&nodes).await;
                 workload.pause();
@@ -139,6 +146,7 @@ impl Run {
             };
             self.stage.evidence(|evidence| evidence.clients_finished_at = Some(self.world.now()));
             self.clients_finish(&Vec::from_iter(last.into_iter().map(start))).await;
+            join_all(composer.iter().map(|it| it.conclude())).await;
             self.is_complete.set(has_read);
         } else if clients.is_empty() {
             self.storm(&nodes, &clients, false).await;
@@ -175,20 +183,22 @@ impl Run {
         self.setup.clients.iter().filter(|client| client.phase == phase).collect()
     }
 
-    async fn storm(&self, nodes: &[Rc<Node>], clients: &[Client], has_adapters: bool) {
-        let hosts: Vec<NodeId> =
+    async fn storm(&self, nodes: &[Rc<Node>], clients: &[Client], has_endless_work: bool) {
+        let mut hosts: Vec<NodeId> =
             clients.iter().filter(|client| client.member.on.is_none()).map(|client| client.host).collect();
+        hosts.extend(nodes.iter().filter(|node| node.service.acts_as_client.get()).map(|node| node.id));
         let faults = async {
             let Some(storm) = &self.setup.storm else {
-                return sleep(if has_adapters { STORM } else { Duration::ZERO }).await;
+                return sleep(if has_endless_work { STORM } else { Duration::ZERO }).await;
             };
             self.wait_for_announcement(clients.iter().map(|client| client.member)).await;
             sleep(storm.after).await;
             let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
-            let servers = Vec::from_iter(running.map(|node| node.id));
+            let servers = Vec::from_iter(running.map(|node| node.id).filter(|id| !hosts.contains(id)));
             match &storm.sequence[..] {
                 [] => {
-                    let weather = storm.weather().may_outlast_clients(!has_adapters && !clients.is_empty());
+                    let weather =
+                        storm.weather().may_outlast_clients(!has_endless_work && !clients.is_empty());
                     self.stage.storm(weather, &servers, &hosts).await
                 }
                 sequence => {

@@ -21,6 +21,7 @@ use super::Run;
 use super::service::Service;
 
 use crate::output;
+use crate::story_file::endpoint::Endpoint;
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
 
@@ -337,7 +338,20 @@ impl Node {
                     "has not run `started` with success".to_owned()
                 }
                 Some(Condition::Text(text)) if !start.has_printed_ready => {
-                    format!("has not printed {text:?}")
+                    let Some(endpoint) = Endpoint::parse(text, self.name()) else {
+                        self.obstacle.set(Some(format!("has not printed {text:?}")));
+                        sleep(POLL).await;
+                        continue;
+                    };
+                    // A server that prints its URL gets the time to do so before it sees a request.
+                    sleep(RETRY).await;
+                    if self.start.get().has_printed_ready {
+                        return;
+                    }
+                    match self.probe(&endpoint, limit).await {
+                        Ok(()) => return,
+                        Err(why) => format!("does not serve {text:?} to other nodes: {why}"),
+                    }
                 }
                 None | Some(Condition::Text(_)) => return,
                 Some(test) => {
@@ -362,9 +376,19 @@ impl Node {
     async fn leads_since(&self) -> Option<Duration> {
         let runs = matches!(self.run.stage.fault_of(self.id), None | Some(Kind::Stalls | Kind::SlowNodes));
         match self.member.leader.as_ref().filter(|_| runs)? {
-            Condition::Text(_) => self.start.get().printed_leader_at,
+            Condition::Text(text) => {
+                match Endpoint::parse(text, self.name()).filter(|it| it.path.is_some()) {
+                    Some(url) if self.probe(&url, LEADER_TIMEOUT).await.is_ok() => Some(self.run.world.now()),
+                    _ => self.start.get().printed_leader_at,
+                }
+            }
             test => self.passes(test, LEADER_TIMEOUT).await.then(|| self.run.world.now()),
         }
+    }
+
+    async fn probe(&self, endpoint: &Endpoint<'_>, limit: Duration) -> std::io::Result<()> {
+        let probe = endpoint.probe(self.run.world.ip(self.id));
+        timeout(limit, probe).await.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
     }
 
     /// Tries a port or a command once.

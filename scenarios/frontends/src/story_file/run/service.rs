@@ -22,6 +22,8 @@ pub(super) struct Service {
     pub(super) was_ready: Cell<bool>,
     /// Whether it has exited with 0 and is not started again.
     pub(super) is_done: Cell<bool>,
+    /// Whether it only holds test commands, and therefore gets the faults of a client.
+    pub(super) acts_as_client: Cell<bool>,
     /// The node for which its first start waits.
     awaited: Cell<Option<&'static str>>,
     restarts: Cell<u32>,

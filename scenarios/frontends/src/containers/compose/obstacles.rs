@@ -1,0 +1,111 @@
+//! What keeps a Compose file from running, and what a story can do about it.
+
+use std::path::Path;
+
+use crate::base::toml_list;
+
+/// What is wrong with a file, and where.
+#[derive(Debug)]
+pub(super) struct Mistake {
+    pub(super) line: usize,
+    /// The place in the document, as `ignore` names it. It is empty for the whole file.
+    pub(super) path: String,
+    pub(super) service: Option<String>,
+    pub(super) text: String,
+    pub(super) remedy: Remedy,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Remedy {
+    /// The file is invalid.
+    Correct,
+    UpdateStory,
+    SetVariable,
+    CreateFile,
+    /// The file refers to definitions that Compose can resolve.
+    Flatten,
+    /// The service can run without the setting. The text says how it then differs.
+    Ignore(&'static str),
+    /// The service works on the host itself, as a monitor or a proxy for Docker does.
+    Exclude,
+}
+
+impl Remedy {
+    pub(super) const IGNORE: Remedy = Remedy::Ignore("the default applies");
+
+    /// Returns the remedy for a key, or a value of a key, that is not supported.
+    pub(super) fn for_key(key: &str) -> Remedy {
+        Remedy::Ignore(match key {
+            "include" | "extends" => return Remedy::Flatten,
+            "network_mode" => "the service gets its own address, and reaches others by their names",
+            "privileged" | "cap_drop" => "root has all capabilities, but no access to the host",
+            "devices" | "gpus" | "runtime" => "the service runs without the host's devices",
+            "pid" | "ipc" | "uts" | "cgroup" | "userns_mode" => "the service has its own namespaces",
+            "sysctls" => "the kernel keeps its default settings",
+            "platform" => "the image must be built for linux/amd64",
+            "driver" | "driver_opts" => "a volume starts empty, and a network is a bridge",
+            "enable_ipv6" | "ipv6_address" => "services reach each other over IPv4",
+            "volumes_from" => "the service has only the volumes that it lists",
+            _ => return Remedy::IGNORE,
+        })
+    }
+
+    /// Returns whether `ignore` removes the obstacle.
+    pub(super) fn can_ignore(self) -> bool {
+        matches!(self, Remedy::Ignore(_) | Remedy::Exclude | Remedy::CreateFile)
+    }
+}
+
+impl From<Mistake> for Vec<Mistake> {
+    fn from(mistake: Mistake) -> Vec<Mistake> {
+        vec![mistake]
+    }
+}
+
+impl Mistake {
+    pub(super) fn in_line(line: usize, text: impl Into<String>) -> Mistake {
+        Mistake { line, path: String::new(), service: None, text: text.into(), remedy: Remedy::Correct }
+    }
+
+    pub(super) fn with(self, remedy: Remedy) -> Mistake {
+        Mistake { remedy, ..self }
+    }
+
+    fn advice(&self) -> String {
+        let exclude = self.service.as_ref().map(|name| format!("exclude = {}", toml_list([name])));
+        match (self.remedy, exclude) {
+            (Remedy::Correct, None) => "correct the file".to_owned(),
+            (Remedy::Correct, Some(exclude)) => {
+                format!("correct the file, or leave the service out: {exclude}")
+            }
+            (Remedy::UpdateStory, _) => "correct `exclude` or `ignore` in the story".to_owned(),
+            (Remedy::SetVariable, _) => "set the environment variable in your shell or in .env".to_owned(),
+            (Remedy::CreateFile, _) => {
+                "create the file, or ignore it if its variables are optional".to_owned()
+            }
+            (Remedy::Flatten, _) => "run `docker compose config > flat.yaml`, and use that file".to_owned(),
+            (Remedy::Ignore(effect), _) => format!("ignore it; {effect}"),
+            (Remedy::Exclude, exclude) => {
+                format!("ignore the mount, or leave the service out: {}", exclude.unwrap_or_default())
+            }
+        }
+    }
+}
+
+/// Lists the mistakes with their remedies, followed by the line that a story needs.
+pub(super) fn report(file: &Path, mistakes: &[Mistake]) -> String {
+    let mut lines = Vec::new();
+    for mistake in mistakes {
+        let service = mistake.service.as_ref().map(|name| format!("service `{name}`: ")).unwrap_or_default();
+        lines.push(format!("{}:{}: {service}{}", file.display(), mistake.line, mistake.text));
+        lines.push(format!("  remedy: {}", mistake.advice()));
+    }
+    let ignorable = Vec::from_iter(mistakes.iter().filter(|it| it.remedy.can_ignore()).map(|it| &it.path));
+    if !ignorable.is_empty() {
+        lines.push(
+            "To ignore these settings, run `stormglass init`, or add to the top of your story:".to_owned(),
+        );
+        lines.push(format!("ignore = {}", toml_list(ignorable)));
+    }
+    lines.join("\n")
+}

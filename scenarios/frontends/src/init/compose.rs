@@ -1,0 +1,69 @@
+//! The start of a story for a Compose file.
+
+use std::path::Path;
+
+use super::Application;
+use crate::base::{Outline, toml_list};
+use crate::containers;
+
+/// The usual ports of databases, brokers, mail servers and debuggers.
+const NOT_HTTP: [u16; 13] = [1025, 1433, 2181, 2345, 3306, 4222, 5005, 5432, 5672, 6379, 9092, 9229, 27017];
+
+/// Words in the name or the image of a service that stands in for an external one.
+const MOCK_WORDS: [&str; 9] =
+    ["mock", "mocks", "stub", "fake", "wiremock", "mockserver", "localstack", "mailhog", "mailpit"];
+
+fn has_word(name: &str, words: &[&str]) -> bool {
+    name.to_lowercase().split(|c: char| !c.is_ascii_alphabetic()).any(|word| words.contains(&word))
+}
+
+fn is_mock(service: &&Outline) -> bool {
+    has_word(&service.name, &MOCK_WORDS) || !service.is_built && has_word(&service.image, &MOCK_WORDS)
+}
+
+pub(super) fn describe(file: &Path, given_port: Option<u16>) -> Result<Application, String> {
+    let survey = containers::survey(file)?;
+    let is_wanted = |port: &u16| given_port.map_or(!NOT_HTTP.contains(port), |given| given == *port);
+    let port_of = |service: &Outline| service.ports.iter().copied().find(is_wanted);
+    let rank = |it: &&Outline| {
+        [
+            !is_mock(it),
+            port_of(it).is_some(),
+            it.is_built,
+            has_word(&it.name, &["api", "backend", "server", "app"]),
+        ]
+    };
+    let api = survey.services.iter().rev().max_by_key(rank).expect("a valid file has an active service");
+    let port = given_port.or(port_of(api));
+
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let mut lines = vec![format!("# Each service becomes a node.\ncompose = {}", toml::Value::from(&*name))];
+    if !survey.excluded.is_empty() {
+        lines.push(
+            "\n# These services use the host's sockets or devices, which a node cannot reach.".to_owned(),
+        );
+        lines.push(format!("exclude = {}", toml_list(&survey.excluded)));
+    }
+    if !survey.ignored.is_empty() {
+        lines.push(
+            "\n# These settings are left out. Check that the application works without them.".to_owned(),
+        );
+        lines.push("ignore = [".to_owned());
+        lines.extend(
+            survey.ignored.iter().map(|it| format!("  {},  # {}", toml::Value::from(&*it.path), it.effect)),
+        );
+        lines.push("]".to_owned());
+    }
+    if !api.has_healthcheck {
+        lines.push(format!("\n[[node]]\nname = \"{}\"\n{}", api.name, super::program::ready_line(port)));
+    }
+    let is_built = survey.services.iter().any(|service| service.is_built);
+    Ok(Application {
+        nodes: lines.join("\n") + "\n",
+        names: survey.services.iter().map(|service| service.name.clone()).collect(),
+        host: api.name.clone(),
+        port,
+        mocks: survey.services.iter().filter(is_mock).map(|service| service.name.clone()).collect(),
+        build: is_built.then(|| "docker compose build".to_owned()),
+    })
+}

@@ -1,0 +1,182 @@
+//! `stormglass init`: writes a first story for an application, with a starter workload and audit.
+
+mod compose;
+mod program;
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+
+use stormglass_harness::internal::{
+    CommandError, CommandResult, command_line, print_line, printable, shell_word,
+};
+use stormglass_sim::process::Program;
+
+use crate::base::toml_list;
+
+const STORY: &str = "story.toml";
+
+/// The names of a Compose file, in the order in which Compose prefers them.
+const COMPOSE_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+
+/// The port in the starter if the application's port is unknown.
+const DEFAULT_PORT: u16 = 8000;
+
+#[derive(clap::Args)]
+pub(crate) struct Init {
+    /// A Compose file, or a folder with a Compose file, Cargo.toml, go.mod or package.json
+    #[arg(default_value = ".")]
+    path: PathBuf,
+    /// The port on which the application serves requests [default: from the Compose file or the command]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// The language of the starter [default: javascript for a Node.js application, otherwise python]
+    #[arg(long)]
+    language: Option<Language>,
+    /// The command that starts the server. With it, no Compose file or package is read
+    #[arg(last = true)]
+    command: Vec<String>,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Language {
+    Python,
+    Javascript,
+}
+
+/// The script that has the workload and the audit.
+struct Starter {
+    file: &'static str,
+    interpreter: &'static str,
+    text: &'static str,
+}
+
+impl Language {
+    fn starter(self) -> Starter {
+        match self {
+            Language::Python => {
+                Starter { file: "workload.py", interpreter: "python3", text: include_str!("workload.py") }
+            }
+            Language::Javascript => {
+                Starter { file: "workload.mjs", interpreter: "node", text: include_str!("workload.mjs") }
+            }
+        }
+    }
+}
+
+/// What the story needs to know about an application.
+struct Application {
+    /// The beginning of the story, which defines the nodes.
+    nodes: String,
+    /// The names of all nodes.
+    names: Vec<String>,
+    /// The node to which the starter sends its requests.
+    host: String,
+    port: Option<u16>,
+    mocks: Vec<String>,
+    /// The shell command that builds it.
+    build: Option<String>,
+}
+
+impl Init {
+    pub(crate) fn execute(self) -> CommandResult {
+        let message = self.create_files().map_err(|why| CommandError::usage(printable(&why)))?;
+        print_line(&printable(&message))?;
+        Ok(0)
+    }
+
+    /// Writes the story and the starter, and returns the next steps.
+    fn create_files(&self) -> Result<String, String> {
+        let found = fs::metadata(&self.path).map_err(|error| format!("{}: {error}", self.path.display()))?;
+        let folder = if found.is_dir() { self.path.clone() } else { self.path.with_file_name(".") };
+        let is_manifest =
+            ["Cargo.toml", "go.mod", "package.json"].iter().any(|name| self.path.ends_with(name));
+        let compose = match found.is_dir() {
+            true => COMPOSE_FILES.iter().map(|name| folder.join(name)).find(|path| path.is_file()),
+            false => (!is_manifest).then(|| self.path.clone()),
+        };
+        let application = match compose {
+            _ if !self.command.is_empty() => program::of_command(&folder, &self.command, self.port)?,
+            Some(file) => compose::describe(&file, self.port)?,
+            None => program::of_package(&folder, self.port)?,
+        };
+        let uses_node =
+            folder.join("package.json").exists() || self.command.first().is_some_and(|it| it == "node");
+        let has_node = || Program::new("node").find().is_ok();
+        let usual = if uses_node && has_node() { Language::Javascript } else { Language::Python };
+        let starter = self.language.unwrap_or(usual).starter();
+        let url = format!("http://{}:{}", application.host, application.port.unwrap_or(DEFAULT_PORT));
+
+        let [story, script] = [STORY, starter.file].map(|name| {
+            PathBuf::from_iter(folder.join(name).components().filter(|part| part.as_os_str() != "."))
+        });
+        create(&story, &application.story(&starter))?;
+        create(&script, &starter.text.replace("http://app:8000", &url))
+            .inspect_err(|_| _ = fs::remove_file(&story))?;
+
+        let mut steps =
+            Vec::from_iter(application.build.map(|command| format!("Build the application: {command}")));
+        if application.port.is_none() {
+            steps.push(format!("Set the application's port in both files. The starter assumes {url}."));
+        }
+        steps.push(format!(
+            "Fill in submit() and audit() in {}. Until then, no run passes.",
+            script.display()
+        ));
+        let fuzz = format!("fuzz {} --seeds 30 --fail-fast", shell_word(&story.to_string_lossy()));
+        steps.push(format!("Search for bugs: {}", command_line(&fuzz)));
+        let steps = Vec::from_iter(steps.iter().zip(1..).map(|(step, number)| format!("  {number}. {step}")));
+        Ok(format!("Created {} and {}. Next:\n{}", story.display(), script.display(), steps.join("\n")))
+    }
+}
+
+impl Application {
+    fn story(&self, starter: &Starter) -> String {
+        let client = |role: &str| {
+            let is_taken = self.names.iter().any(|name| name.eq_ignore_ascii_case(role));
+            let name = if is_taken { format!("story-{role}") } else { role.to_owned() };
+            let run = toml_list([&without_wrapper(starter.interpreter), starter.file, role]);
+            format!("[[client]]\nname = \"{name}\"\nrun = {run}")
+        };
+        format!(
+            r#"{}
+# The workload sends requests during the faults, and retries each until it is acknowledged.
+{}
+
+# The audit runs after the recovery, and fails if work was lost or done twice.
+{}
+phase = "final"
+
+[faults]
+kinds = ["links", "partitions", "crashes", "power-losses"]
+storm = "10s"  # Virtual time with faults.
+exempt = {}  # List the mocks of external services, which must not lose their state.
+"#,
+            self.nodes,
+            client("workload"),
+            client("audit"),
+            toml_list(&self.mocks)
+        )
+    }
+}
+
+/// Prefers the system's interpreter to a version manager's shell script, which is slow to simulate.
+fn without_wrapper(interpreter: &str) -> String {
+    let mut start = [0; 2];
+    if let Ok(path) = Program::new(interpreter).find() {
+        _ = File::open(path).and_then(|mut file| file.read_exact(&mut start));
+    }
+    let system = format!("/usr/bin/{interpreter}");
+    if start == *b"#!" && Path::new(&system).is_file() { system } else { interpreter.to_owned() }
+}
+
+/// Writes a file that does not exist yet.
+fn create(path: &Path, text: &str) -> Result<(), String> {
+    let write = |mut file: File| file.write_all(text.as_bytes()).inspect_err(|_| _ = fs::remove_file(path));
+    File::create_new(path).and_then(write).map_err(|error| match error.kind() {
+        io::ErrorKind::AlreadyExists => {
+            format!("{} already exists, so nothing was written. Rename it to start again", path.display())
+        }
+        _ => format!("{}: {error}", path.display()),
+    })
+}
