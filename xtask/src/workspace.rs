@@ -22,6 +22,12 @@ pub(crate) struct Package {
     pub(crate) name: String,
     pub(crate) manifest_path: PathBuf,
     dependencies: Vec<Dependency>,
+    targets: Vec<Target>,
+}
+
+#[derive(Deserialize)]
+struct Target {
+    test: bool,
 }
 
 #[derive(Deserialize)]
@@ -44,6 +50,11 @@ impl Package {
     /// Returns whether it belongs to the built-in systems or their stories, and not to the framework.
     pub(crate) fn is_built_in(&self) -> bool {
         ["systems", "scenarios/builtin"].iter().any(|top| self.folder().starts_with(top))
+    }
+
+    /// Returns whether `cargo test` builds any test program of it.
+    pub(crate) fn has_tests(&self) -> bool {
+        self.targets.iter().any(|target| target.test)
     }
 
     fn depends_on(&self, name: &str) -> bool {

@@ -158,8 +158,9 @@ impl Ci {
 
     fn test_systems(&self, packages: &str, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
         if scope.packages.is_none() {
-            self.tests(&split::remaining_tests()).run_tests(skipped)?;
-            let systems = split::remaining_systems(&Workspace::read()?).join(",");
+            let workspace = Workspace::read()?;
+            self.tests(&split::remaining_tests(&workspace)).run_tests(skipped)?;
+            let systems = split::remaining_systems(&workspace).join(",");
             self.tests("--workspace --test stories").with(SYSTEMS, systems).run_tests(skipped)?;
         }
         if scope.has("stormglass") {

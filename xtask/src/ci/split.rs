@@ -15,16 +15,24 @@ const NEED_ALL_SYSTEMS: [&str; 3] = ["compatibility", "real", "systems"];
 
 /// Returns the arguments with which `cargo test` selects the framework and the core systems.
 pub(super) fn core(workspace: &Workspace) -> String {
-    let excluded = remaining(workspace).into_iter().flat_map(|package| [" --exclude ", &package.name]);
-    format!("--workspace{} --no-default-features --features {CORE_FEATURES}", String::from_iter(excluded))
+    format!("{} --no-default-features --features {CORE_FEATURES}", all_except(remaining(workspace)))
 }
 
 /// Returns the arguments that select the remaining tests, apart from `stories`.
 ///
 /// They repeat the core's unit tests, which takes seconds. Leaving those packages out would change
 /// the features of the dependencies, and rebuild everything.
-pub(super) fn remaining_tests() -> String {
-    format!("--workspace --lib --test builds --test {}", NEED_ALL_SYSTEMS.join(" --test "))
+pub(super) fn remaining_tests(workspace: &Workspace) -> String {
+    format!("{} --lib --test builds --test {}", with_tests(workspace), NEED_ALL_SYSTEMS.join(" --test "))
+}
+
+/// Selects the packages that have tests. `--lib` would compile the others again, despite `test = false`.
+fn with_tests(workspace: &Workspace) -> String {
+    all_except(workspace.packages.iter().filter(|package| !package.has_tests()))
+}
+
+fn all_except<'a>(packages: impl IntoIterator<Item = &'a Package>) -> String {
+    packages.into_iter().fold("--workspace".to_owned(), |line, package| line + " --exclude " + &package.name)
 }
 
 /// Returns the names of the systems whose stories the core does not run.
@@ -56,8 +64,10 @@ mod tests {
                 Step::new(format!("tree {selection} --prefix none --format {{p}}:{{f}}")).output().unwrap();
             BTreeSet::from_iter(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
         };
-        let core = built(&core(&Workspace::read().unwrap()));
+        let workspace = Workspace::read().unwrap();
+        let core = built(&core(&workspace));
         let all = built("--workspace");
+        assert!(built(&with_tests(&workspace)).is_subset(&all));
         let different = Vec::from_iter(core.difference(&all).filter_map(|line| line.split(' ').next()));
         assert_eq!(different, ["stormglass", "stormglass-systems"], "add the features to xtask/Cargo.toml");
     }
