@@ -28,6 +28,13 @@ pub(crate) struct MountPoint {
     pub(crate) number: u64,
 }
 
+impl MountPoint {
+    /// Returns the node that holds the volume. Its index is the upper half of each inode number.
+    pub(crate) fn volume(&self) -> NodeId {
+        NodeId::at((self.number >> 32) as usize)
+    }
+}
+
 impl Containers {
     pub(crate) const fn new() -> Containers {
         Containers {

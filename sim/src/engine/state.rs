@@ -113,6 +113,7 @@ pub(crate) struct WorldState {
     pub(crate) printed: Printed,
     pub(crate) misses: Misses,
     pub(crate) executables: super::executables::Accounts,
+    pub(super) file_systems: super::file_systems::FileSystems,
     pub(crate) timeout: super::timeout::Timeout,
 }
 
@@ -171,6 +172,7 @@ impl WorldState {
             printed: Printed::new(),
             misses: Misses::new(),
             executables: super::executables::Accounts::new(),
+            file_systems: super::file_systems::FileSystems::new(),
             timeout: super::timeout::Timeout::new(),
         }
     }
@@ -227,6 +229,7 @@ impl WorldState {
         self.printed = Printed::new();
         self.misses = Misses::new();
         self.executables = super::executables::Accounts::new();
+        self.file_systems = super::file_systems::FileSystems::new();
         self.timeout = super::timeout::Timeout::new();
     }
 

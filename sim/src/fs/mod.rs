@@ -2,6 +2,9 @@
 //!
 //! # The fault model: what can fail and what cannot
 //!
+//! This is the model [`FileSystem::Posix`], which native nodes have. Executables and linked
+//! processes have [`FileSystem::Ext4`], which excludes some of these outcomes.
+//!
 //! Content exists twice, in the **page cache** and on the **platter**. So do directory entries.
 //!
 //! *A process crash* ([`Disk::process_crash`]) only invalidates the handles. The kernel survives it, and
@@ -44,7 +47,8 @@
 //! This module has no links, permissions, timestamps, memory maps, file locks or flags such as `O_SYNC`; processes and
 //! executables get those from the simulated kernel. No node has block allocation (bit rot never affects the file system's own
 //! metadata, and a full disk still accepts directory entries) or a drive's queue and bandwidth (each
-//! operation has its own latency). The page cache only writes back by itself if [`DiskConfig::write_back`] is
+//! operation has its own latency). Except on ext4, the page cache only writes back by itself if
+//! [`DiskConfig::write_back`] is
 //! set, and only drops clean pages on request ([`Disk::drop_caches`]).
 
 mod file;
@@ -63,6 +67,6 @@ pub(crate) use simulated::request;
 
 pub use crate::model::disk::{
     Calm, Change, DirEntry, Disk, DiskConfig, DiskEvent, Done, Draw, DurableEntry, DurableView, Fault,
-    FaultId, FaultRule, Handle, Metadata, OpenOptions, PowerLoss, Ticket,
+    FaultId, FaultRule, FileSystem, Handle, Metadata, OpenOptions, PowerLoss, Ticket,
 };
 pub use crate::model::random::{DiskDetail, FaultKind};

@@ -259,6 +259,7 @@ impl World {
         // The process runs once the caller waits.
         let node = linked::add_process(name, command_line, main);
         with_world(|world| world.nodes[node.index()].observed.is_linked = true);
+        with_world(|world| world.add_file_system(node));
         for file in files {
             if let Err(error) = self.disk(node, |disk| file.write(disk)) {
                 panic!("cannot write {} to the disk of '{name}': {error}", file.path.display());

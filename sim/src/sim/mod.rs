@@ -219,6 +219,18 @@ impl Sim {
         with_world(|world| world.activity.clone())
     }
 
+    /// Does the same as [`World::set_file_system`](crate::World::set_file_system), before the run.
+    #[doc(hidden)]
+    pub fn set_file_system(&mut self, model: crate::fs::FileSystem) {
+        with_world(|world| world.set_file_system(model));
+    }
+
+    /// Returns the model under which a program has lost unsynced changes or had a failed sync.
+    #[doc(hidden)]
+    pub fn file_system_relied_on(&self) -> Option<crate::fs::FileSystem> {
+        with_world(|world| world.file_system_relied_on())
+    }
+
     /// Returns what the executables of this world have missed and used so far.
     pub fn executables(&self) -> Report {
         with_world(|world| world.executables.report.clone())

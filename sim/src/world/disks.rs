@@ -8,8 +8,9 @@ use futures::channel::oneshot;
 
 use super::World;
 use crate::NodeId;
+use crate::engine::containers::MountPoint;
 use crate::engine::{with_shared_world, with_world};
-use crate::model::disk::{Calm, Disk, OpenOptions, Request};
+use crate::model::disk::{Calm, Disk, FileSystem, OpenOptions, Request};
 use crate::model::random::{mix, scale};
 
 /// A way in which a file on a disk is damaged.
@@ -29,6 +30,32 @@ struct Used {
 }
 
 impl World {
+    /// Sets the file system model of all executables and linked processes, including later ones.
+    /// [`Disk::set_file_system`] sets that of a single node of any kind.
+    ///
+    /// The default is [`FileSystem::Ext4`] without one rule, which applies only after this call and
+    /// in stories of edition 2: a failed sync of a directory makes the disk read-only, until the
+    /// fault is removed or the node restarts.
+    pub fn set_file_system(self, model: FileSystem) {
+        with_shared_world(|world| world.set_file_system(model));
+    }
+
+    /// Returns whether the run replays a finding of format 4 or earlier.
+    #[doc(hidden)]
+    pub fn is_before_format_5(self) -> bool {
+        with_world(|world| world.is_before_format_5())
+    }
+
+    /// Does the same as [`sync_disk`](World::sync_disk), also for the node's shared volumes.
+    #[doc(hidden)]
+    pub fn sync_container(self, node: NodeId) -> io::Result<()> {
+        let volumes: Vec<NodeId> = with_world(|world| {
+            let mounts = world.executables.containers.mount_points.iter();
+            mounts.filter(|it| it.node == node).map(MountPoint::volume).collect()
+        });
+        volumes.into_iter().chain([node]).try_for_each(|disk| self.sync_disk(disk))
+    }
+
     /// Completes when a node next begins a sync. A power loss then falls between a write and its sync.
     pub fn next_sync(self, node: NodeId) -> impl Future<Output = ()> {
         let (watcher, begun) = oneshot::channel();

@@ -221,7 +221,7 @@ impl Caller<'_> {
             FSYNC | FDATASYNC if file.inode().is_some() && iocb.buffer | iocb.count | iocb.offset == 0 => {
                 Box::pin(async move {
                     let Some(inode) = file.inode() else { return errno(libc::EINVAL) };
-                    inode.sync(None).await.map(Outcome::Number)
+                    inode.sync(super::fs::Synced::Everything).await.map(Outcome::Number)
                 })
             }
             POLL if iocb.buffer >> 16 | iocb.count | iocb.offset == 0 => {

@@ -106,6 +106,7 @@ impl Disk {
             return Err(Errno::BadHandle.into());
         }
         let (ino, counts) = (open.ino, open.options.counts_partial_writes);
+        self.check_writable(ino)?;
         if self.swap_error(handle, false) {
             return Err(Errno::Io.into());
         }
@@ -164,6 +165,9 @@ impl Disk {
     fn write_pages(&mut self, ino: Ino, data: &[u8], offset: u64, draw: &mut dyn Draw) -> Result<(), Errno> {
         if data.is_empty() {
             return Ok(());
+        }
+        if self.ext4.is_some() {
+            self.before_write(ino, offset + data.len() as u64);
         }
         let write_back = self.config.write_back;
         let block = u64::from(self.config.block_size);
@@ -230,6 +234,7 @@ impl Disk {
             return Err(Errno::Invalid.into());
         }
         let ino = open.ino;
+        self.check_writable(ino)?;
         if len > LENGTH_MAX {
             return Err(Errno::TooBig.into());
         }
@@ -244,12 +249,17 @@ impl Disk {
 
     pub(super) fn resize(&mut self, ino: Ino, len: u64) -> Result<(), Errno> {
         let room = self.room();
+        let is_journaled = self.is_journaled(ino);
         let pages = self.tree.file_mut(ino)?;
         let before = pages.len();
         if len.saturating_sub(before) > room {
             return Err(Errno::NoSpace);
         }
-        pages.set_len(len);
+        if is_journaled {
+            self.resize_in_journal(ino, len);
+        } else {
+            pages.set_len(len);
+        }
         self.used = self.used - before + len;
         Ok(())
     }

@@ -3,7 +3,9 @@
 use super::draw::Draw;
 use super::errno::Errno;
 use super::event::{DiskEvent, Recorder};
+use super::ext4::Ext4;
 use super::faults::{FaultId, FaultRule, Faults};
+use super::file_system::FileSystem;
 use super::journal::Journal;
 use super::options::OpenOptions;
 use super::tree::{Ino, Tree};
@@ -95,6 +97,12 @@ pub struct Disk {
     pub(super) stalled_until: u64,
     /// Whether a crash interrupts a write only between two blocks, as on Linux, and not at any byte.
     pub(crate) interrupts_between_blocks: bool,
+    /// `None` in the POSIX model.
+    pub(super) ext4: Option<Box<Ext4>>,
+    /// Whether a failed commit leaves the disk writable even in the ext4 model.
+    pub(crate) stays_writable: bool,
+    /// The model that allows what power losses and failed syncs have done to this disk, if anything.
+    pub(crate) relied_on: Option<FileSystem>,
 }
 
 impl Default for Disk {
@@ -129,6 +137,9 @@ impl Disk {
             used: 0,
             stalled_until: 0,
             interrupts_between_blocks: false,
+            ext4: None,
+            stays_writable: false,
+            relied_on: None,
         }
     }
 
@@ -151,12 +162,16 @@ impl Disk {
     }
 
     /// Removes a fault. Returns false if it was already removed or exhausted.
+    ///
+    /// A file system that a failed sync has made read-only becomes writable again.
     pub fn remove_fault(&mut self, id: FaultId) -> bool {
+        self.remount();
         self.faults.remove(id)
     }
 
-    /// Removes all faults and ends a stall.
+    /// Removes all faults, ends a stall, and makes a read-only file system writable again.
     pub fn clear_faults(&mut self) {
+        self.remount();
         self.faults.clear();
         self.stalled_until = 0;
     }
@@ -246,7 +261,7 @@ impl Disk {
     /// Returns the number of directory changes that a power loss could still undo.
     #[must_use]
     pub fn pending_changes(&self) -> usize {
-        self.journal.len()
+        self.journal.directory_changes()
     }
 
     pub(super) fn files(&self) -> Vec<Ino> {

@@ -27,6 +27,8 @@ pub(crate) enum Errno {
     TooBig = 27,
     /// ENOSPC
     NoSpace = 28,
+    /// EROFS
+    ReadOnly = 30,
     /// ENOTEMPTY, the one value on which Linux and the BSD family differ.
     #[cfg(not(any(target_os = "macos", target_os = "ios", target_os = "freebsd")))]
     NotEmpty = 39,

@@ -21,7 +21,8 @@ pub enum Fault {
     WriteError,
     /// An fsync of a file fails with EIO **and marks the dirty pages clean**: they can still be read from the
     /// page cache, but the next fsync succeeds although the data never reached the platter ("fsyncgate"). An
-    /// fsync of a directory fails with EIO, and its changes remain unsynced.
+    /// fsync of a directory fails with EIO, and its changes remain unsynced. On ext4 it can also
+    /// make the disk read-only: see [`World::set_file_system`](crate::World::set_file_system).
     SyncError,
     /// A read returns fewer bytes than available, at least one.
     ShortRead,

@@ -10,6 +10,7 @@ use super::pages::{Pages, to_usize};
 use super::tree::{Directory, Ino, Kind, Node, ROOT};
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::rc::Rc;
 
 /// The type of an inode.
@@ -102,7 +103,7 @@ impl Disk {
         self.tree.nodes.get_mut(&Ino(number)).map(|node| &mut node.attributes)
     }
 
-    /// Returns the extended attributes of an inode. They are as durable as its other attributes.
+    /// Returns the extended attributes of an inode. They are durable at once.
     pub(crate) fn xattrs_mut(&mut self, number: u64) -> Option<&mut Xattrs> {
         self.tree.nodes.get_mut(&Ino(number)).map(|node| &mut node.xattrs)
     }
@@ -147,12 +148,28 @@ impl Disk {
 
     /// Stores bytes in the page cache, as far as they lie within the file.
     pub(crate) fn poke(&mut self, number: u64, offset: u64, bytes: &[u8]) {
+        self.before_write(Ino(number), 0);
         if self.live(number).is_some()
             && let Ok(pages) = self.tree.file_mut(Ino(number))
             && offset < pages.len()
         {
             let count = bytes.len().min(to_usize(pages.len() - offset));
             pages.write(offset, &bytes[..count]);
+        }
+    }
+
+    /// Drops the clean pages that overlap a range of a file, so that a read accesses the platter.
+    pub(crate) fn evict(&mut self, number: u64, range: Range<u64>) {
+        if self.live(number).is_some()
+            && let Ok(pages) = self.tree.file_mut(Ino(number))
+        {
+            // Beyond an unsynced truncation, the platter has data that is no longer part of the file.
+            let limit = if pages.cuts() { pages.floor / pages.size } else { u64::MAX };
+            let end = range.end.div_ceil(pages.size).min(limit);
+            let cached = pages.cache.range(end.min(range.start / pages.size)..end).map(|(index, _)| *index);
+            for index in Vec::from_iter(cached.filter(|index| !pages.dirty.contains(index))) {
+                pages.cache.remove(&index);
+            }
         }
     }
 

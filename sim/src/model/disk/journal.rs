@@ -14,7 +14,10 @@
 //! a surviving change implies all earlier ones; btrfs and others only keep dependent changes in order. The
 //! subset here covers both. A rename between two directories is one change, which is durable once either
 //! directory is synced.
+//!
+//! In the ext4 model the journal is *ordered*: each entry depends on the one before it.
 
+use super::ext4::InodeChange;
 use super::tree::{Ino, Place, Tree};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -34,6 +37,8 @@ pub(super) struct Renaming {
 struct Pending {
     names: Vec<Renaming>,
     needs: Vec<u64>,
+    inode: Option<Box<InodeChange>>,
+    recorded_at: u64,
 }
 
 #[derive(Debug, Default)]
@@ -42,11 +47,68 @@ pub(super) struct Journal {
     pending: BTreeMap<u64, Pending>,
     /// The latest pending change of each name.
     latest: BTreeMap<Place, u64>,
+    pub(super) is_ordered: bool,
+    /// The virtual time in nanoseconds. It only advances in an ordered journal.
+    pub(super) now: u64,
 }
 
 impl Journal {
-    pub(super) fn len(&self) -> usize {
-        self.pending.len()
+    pub(super) fn directory_changes(&self) -> usize {
+        self.pending.values().filter(|it| it.inode.is_none()).count()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    /// Forgets all entries.
+    pub(super) fn clear(&mut self) {
+        *self = Journal { is_ordered: self.is_ordered, now: self.now, ..Journal::default() };
+    }
+
+    /// Returns the number of the next entry.
+    pub(super) fn position(&self) -> u64 {
+        self.next
+    }
+
+    /// Returns the position before which no entry is pending.
+    pub(super) fn committed(&self) -> u64 {
+        self.pending.first_key_value().map_or(self.next, |(number, _)| *number)
+    }
+
+    pub(super) fn oldest_time(&self) -> Option<u64> {
+        self.pending.first_key_value().map(|(_, oldest)| oldest.recorded_at)
+    }
+
+    /// Returns whether a pending entry changes an inode or one of its names.
+    pub(super) fn changes_inode(&self, ino: Ino) -> bool {
+        self.pending.values().any(|entry| match &entry.inode {
+            Some(change) => change.ino == ino,
+            None => entry.names.iter().any(|name| [name.before, name.after].contains(&Some(ino))),
+        })
+    }
+
+    /// Returns whether a pending entry creates or links a file, or changes its length or blocks.
+    pub(super) fn changes_layout(&self, ino: Ino) -> bool {
+        self.pending.values().any(|entry| match &entry.inode {
+            Some(change) => change.ino == ino && change.is_of_layout(),
+            None => matches!(&entry.names[..], [name] if name.after == Some(ino)),
+        })
+    }
+
+    /// Records the change of an inode in an ordered journal.
+    pub(super) fn record_inode(&mut self, tree: &mut Tree, change: InodeChange) {
+        self.record(tree, Vec::new(), Vec::new());
+        if let Some(mut entry) = self.pending.last_entry() {
+            entry.get_mut().inode = Some(Box::new(change));
+        }
+    }
+
+    /// Loses all pending entries, the latest first.
+    pub(super) fn undo_all(&mut self, tree: &mut Tree) {
+        while let Some((&number, _)) = self.pending.last_key_value() {
+            self.take(tree, number, false);
+        }
     }
 
     /// Returns whether a pending change could still alter the durable state of a name.
@@ -68,9 +130,12 @@ impl Journal {
                 directory.pending.insert(number);
             }
         }
+        if self.is_ordered {
+            needs.extend(number.checked_sub(1));
+        }
         needs.sort_unstable();
         needs.dedup();
-        self.pending.insert(number, Pending { names, needs });
+        self.pending.insert(number, Pending { names, needs, inode: None, recorded_at: self.now });
         if self.pending.len() > PENDING_MAX {
             let oldest = self.pending.first_key_value().map(|(number, _)| *number);
             self.settle(tree, oldest);
@@ -130,6 +195,11 @@ impl Journal {
 
     fn take(&mut self, tree: &mut Tree, number: u64, happened: bool) {
         let Some(pending) = self.pending.remove(&number) else { return };
+        match pending.inode {
+            Some(change) if happened => change.commit(tree, number),
+            Some(change) => change.undo(tree),
+            None => {}
+        }
         for Renaming { place, before, after } in pending.names {
             let dir = place.dir;
             if let Ok(directory) = tree.dir_mut(dir) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use super::attributes::Volume;
+use super::attributes::{Attributes, Volume};
 use super::tree::{Ino, Kind, ROOT, Tree};
 use crate::text::preview;
 
@@ -18,6 +18,7 @@ pub(super) struct Before {
     /// The directories without entries, whose loss is not worth a sentence.
     empty: Vec<Ino>,
     directories: Vec<Ino>,
+    attributes: BTreeMap<Ino, Attributes>,
 }
 
 /// Returns all paths but those of a tmpfs, which no sync would have saved.
@@ -39,6 +40,7 @@ impl Before {
             unsynced: BTreeMap::new(),
             empty: Vec::new(),
             directories: Vec::new(),
+            attributes: tree.nodes.iter().map(|(ino, node)| (*ino, node.attributes)).collect(),
         };
         for (ino, node) in &tree.nodes {
             match &node.kind {
@@ -65,7 +67,9 @@ impl Before {
                 after.iter().find(|(other, its)| *its == ino && self.paths.get(*other) != Some(ino));
             let unsynced = "its directory was never synced after";
             losses.extend(match (after.get(path), old_name) {
-                (Some(same), _) if same == ino => self.lost_content(tree, path, *ino),
+                (Some(same), _) if same == ino => {
+                    self.lost_content(tree, path, *ino).or_else(|| self.lost_permissions(tree, path, *ino))
+                }
                 (Some(_), _) => Some(format!("{path} is the old file again: {unsynced} it was replaced")),
                 (None, Some((old, _))) => Some(format!("{path} is {old} again: {unsynced} the rename")),
                 (None, None) if self.empty.contains(ino) => None,
@@ -81,6 +85,11 @@ impl Before {
             }
         }
         losses
+    }
+
+    fn lost_permissions(&self, tree: &Tree, path: &str, ino: Ino) -> Option<String> {
+        (*self.attributes.get(&ino)? != tree.node(ino).attributes)
+            .then(|| format!("{path} has its old mode or owner again: it was never synced after the change"))
     }
 
     fn lost_content(&self, tree: &Tree, path: &str, ino: Ino) -> Option<String> {

@@ -89,6 +89,9 @@ impl Disk {
 
     /// Ends one use of an open node.
     pub(super) fn release(&mut self, ino: Ino) {
+        if self.ext4.is_some() {
+            self.before_close(ino);
+        }
         self.tree.node_mut(ino).handles -= 1;
         self.release_space(ino);
     }
@@ -165,6 +168,7 @@ impl Disk {
                 (false, true) => return Err(Errno::IsDir.into()),
                 (true, false) => return Err(Errno::NotDir.into()),
                 (true, true) => needs.extend(self.emptied(target)?),
+                (false, false) if self.ext4.is_some() => self.write_back_replacement(ino),
                 (false, false) => {}
             }
             self.tree.detach(&new, target);
@@ -250,6 +254,7 @@ impl Disk {
     }
 
     fn check_metadata(&mut self, path: &Rc<str>, draw: &mut dyn Draw) -> io::Result<()> {
+        self.check_name_writable(path)?;
         if self.fault_occurs(Fault::WriteError, path, draw) { Err(Errno::Io.into()) } else { Ok(()) }
     }
 
@@ -286,13 +291,19 @@ impl Disk {
     }
 
     /// Frees the space of a node that has neither a name nor a handle any more, and drops its unsynced data.
+    /// On ext4 the data stays until the removal is committed.
     pub(super) fn release_space(&mut self, ino: Ino) {
         if !self.tree.node(ino).in_use() {
+            let mut retained = 0;
             if let Ok(pages) = self.tree.file_mut(ino) {
                 self.used -= pages.len();
-                pages.discard();
+                match self.ext4 {
+                    Some(_) => retained = pages.dirty.len(),
+                    None => pages.discard(),
+                }
             }
             self.tree.remove_unreferenced(ino);
+            self.retain_blocks(retained);
         }
     }
 }

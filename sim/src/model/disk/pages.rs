@@ -58,6 +58,7 @@ impl Pages {
             && self.len == self.platter_len
             && !self.cuts()
             && self.history.truncations() == 0
+            && !self.syncs.iter().any(Syncing::is_of_journal)
     }
 
     /// Returns all that is unsynced now. The blocks are shared.

@@ -12,6 +12,9 @@ use std::rc::Rc;
 /// The maximum number of dirty blocks of a removed file that are kept in case the removal is lost.
 const REMOVED_BLOCKS_MAX: usize = 16;
 
+/// The lowest id of the syncs that stand for entries of ext4's journal.
+pub(super) const FIRST_JOURNAL_SYNC: u64 = 1 << 63;
+
 /// An unfinished fsync, with the file as it was when the fsync began. Blocks are shared with the cache until
 /// they are written to.
 #[derive(Debug)]
@@ -33,6 +36,14 @@ pub(super) struct Syncing {
 impl Syncing {
     pub(super) fn cut(&mut self, len: u64) {
         self.floor = self.floor.min(len);
+    }
+
+    pub(super) fn is_of_journal(&self) -> bool {
+        self.id >= FIRST_JOURNAL_SYNC
+    }
+
+    fn writes_data(&self, index: u64) -> bool {
+        position(&self.blocks, index).is_ok_and(|at| self.blocks[at].1.is_some())
     }
 
     /// Keeps this fsync from undoing a later sync of some blocks, which has left the platter with this length and has made
@@ -106,6 +117,33 @@ impl Pages {
         sync.blocks.len() as u64
     }
 
+    /// Begins a sync that covers only the present length.
+    pub(super) fn begin_length_sync(&mut self, id: u64) {
+        self.syncs.push(Syncing {
+            id,
+            len: self.len,
+            writes: 0,
+            cut_to: u64::MAX,
+            floor: self.len,
+            blocks: Vec::new(),
+            owed: BTreeSet::new(),
+        });
+    }
+
+    /// Completes a sync and each earlier one, without faults.
+    pub(super) fn finish_syncs_through(&mut self, id: u64) {
+        let Some(last) = self.syncs.iter().position(|sync| sync.id == id) else { return };
+        for _ in 0..=last {
+            self.finish_sync(self.syncs[0].id, |_, _| true);
+        }
+    }
+
+    /// Returns whether a sync of these bytes changes the durable length, or which blocks exist.
+    pub(super) fn allocates(&self, range: &Range<u64>) -> bool {
+        let is_overwrite = |index| self.platter.contains_key(index) && self.cache.contains_key(index);
+        self.len.min(range.end) > self.floor || !self.dirty_within(range).iter().all(is_overwrite)
+    }
+
     fn dirty_within(&self, range: &Range<u64>) -> Vec<u64> {
         self.dirty.range(range.start / self.size..range.end.div_ceil(self.size)).copied().collect()
     }
@@ -173,7 +211,9 @@ impl Pages {
     fn clean(&mut self, index: u64, then: Option<&Block>) {
         let same = match (self.cache.get(&index), then) {
             (Some(now), Some(then)) => Rc::ptr_eq(now, then),
-            (now, then) => now.is_none() && then.is_none(),
+            // A later sync may still write data that the hole has replaced since.
+            (None, None) => self.syncs.iter().all(|sync| !sync.writes_data(index)),
+            _ => false,
         };
         if same {
             self.dirty.remove(&index);

@@ -19,7 +19,8 @@ pub enum PowerLoss {
     /// Nothing unsynced survives.
     LoseAll,
     /// Each unsynced block, length and directory change survives or not, independently. In place of a lost
-    /// block or length, any of its earlier unsynced versions may survive.
+    /// block or length, any of its earlier unsynced versions may survive. On ext4, the metadata changes
+    /// up to a random one survive.
     Mixed,
 }
 
@@ -65,6 +66,7 @@ impl Disk {
         for open in std::mem::take(&mut self.handles).into_values() {
             self.release(open.ino);
         }
+        self.remount();
         self.recorder.incident("process_crash", 0);
     }
 
@@ -82,7 +84,11 @@ impl Disk {
         let mut outage = Outage { how, lost_rate: self.config.unsynced_lost, draw, lost: 0 };
         let before = self.recorder.is_detailed.then(|| Before::of(&self.tree));
         self.handles.clear();
-        self.journal.power_loss(&mut self.tree, || !outage.loses(DiskDetail::DirectoryChangeLost));
+        if self.ext4.is_some() {
+            self.recover_journal(&mut outage);
+        } else {
+            self.journal.power_loss(&mut self.tree, || !outage.loses(DiskDetail::DirectoryChangeLost));
+        }
         self.tree.restart();
         let files = self.files();
         let torn = self.torn_block(&files, &mut outage);
@@ -91,10 +97,17 @@ impl Disk {
         for ino in files {
             let Ok(pages) = self.tree.file_mut(ino) else { continue };
             let torn = torn.filter(|(file, _)| *file == ino).map(|(_, index)| index);
+            let committed = pages.platter_len();
             pages.power_loss(torn, sector, &mut outage);
+            if self.ext4.is_some() {
+                pages.end_at_last_block(committed);
+            }
             self.used += pages.len();
         }
         let lost = outage.lost;
+        if lost > 0 {
+            self.rely_on(self.file_system());
+        }
         if let Some(losses) =
             before.map(|before| before.losses(&self.tree)).filter(|losses| !losses.is_empty())
         {
@@ -109,12 +122,17 @@ impl Disk {
         if !tearable {
             return None;
         }
+        // On ext4 a new block becomes part of its file only after it was written completely.
+        let can_tear = |&(ino, index): &(Ino, u64)| {
+            self.ext4.is_none() || self.tree.file(ino).is_ok_and(|pages| pages.platter.contains_key(&index))
+        };
         let dirty = || {
             let blocks = |ino: &Ino| self.tree.file(*ino).map(|pages| (*ino, pages)).ok();
             files
                 .iter()
                 .filter_map(blocks)
                 .flat_map(|(ino, pages)| pages.dirty_data().map(move |index| (ino, index)))
+                .filter(can_tear)
         };
         let count = dirty().count() as u64;
         if count == 0 || !happens(outage.draw, DiskDetail::BlockTorn.name(), self.config.torn) {
@@ -128,7 +146,8 @@ impl Disk {
         let changes = self.tree.changes + 1;
         self.tree = Tree::new();
         self.tree.changes = changes;
-        self.journal = super::journal::Journal::default();
+        self.journal.clear();
+        self.ext4 = self.ext4.is_some().then(Box::default);
         self.handles.clear();
         self.unfinished.clear();
         self.used = 0;

@@ -24,6 +24,8 @@ pub(crate) enum Request {
     Exchange { one: PathBuf, other: PathBuf },
     /// sync(2)
     SyncEverything,
+    /// fdatasync(2)
+    SyncData(Handle),
     /// The sync of a range of bytes: `O_DSYNC`, msync(2).
     SyncRange { handle: Handle, range: Range<u64> },
     /// linkat(2) of a file that was opened with `O_TMPFILE`.
@@ -39,6 +41,7 @@ impl Request {
             self,
             Request::Change(Change::SyncFile(_) | Change::SyncDir(_))
                 | Request::SyncEverything
+                | Request::SyncData(_)
                 | Request::SyncRange { .. }
         )
     }
@@ -74,6 +77,7 @@ impl Request {
                 | Change::SetLen(handle, _)
                 | Change::SyncFile(handle),
             )
+            | Request::SyncData(handle)
             | Request::SyncRange { handle, .. }
             | Request::LinkUnnamed { handle, .. } => Some(*handle),
             _ => None,

@@ -3,6 +3,7 @@
 use super::device::{Disk, Handle};
 use super::draw::Draw;
 use super::errno::Errno;
+use super::ext4::Coverage;
 use super::faults::Fault;
 use super::pages::{Block, Pages};
 use super::tree::{Ino, Kind};
@@ -15,8 +16,8 @@ use std::rc::Rc;
 /// What an fsync covers, determined when it begins.
 #[derive(Debug)]
 pub(super) enum Scope {
-    /// The dirty pages of a file, with the number of the fsync.
-    Pages(Ino, u64),
+    /// The dirty pages of a file.
+    Pages(FileSync),
     /// The pending changes of a directory.
     Names(Vec<u64>),
     /// All unsynced files, which are kept open meanwhile, and all pending changes, with the number of the sync.
@@ -25,16 +26,24 @@ pub(super) enum Scope {
     Nothing,
 }
 
+/// An unfinished sync of one file.
+#[derive(Debug)]
+pub(super) struct FileSync {
+    ino: Ino,
+    id: u64,
+    /// The position before which it also commits an ordered journal.
+    commit: Option<u64>,
+}
+
 impl Disk {
     /// Makes the content and length of a file durable, or the names in a directory (fsync). The *name* of a
-    /// file is part of its directory. fdatasync is the same here: the length is needed to read the data back,
-    /// and there is no other metadata.
+    /// file is part of its directory. On ext4, a sync of a changed file also commits the journal.
     ///
     /// # Errors
     /// EBADF; EIO from a fault, after which the dirty pages are marked clean but are not durable (see
     /// [`Fault::SyncError`]).
     pub fn sync_file(&mut self, handle: Handle, draw: &mut dyn Draw) -> io::Result<()> {
-        let scope = self.begin_sync(self.opened(handle).map(|open| open.ino).ok());
+        let scope = self.begin_sync(self.opened(handle).map(|open| open.ino).ok(), &Coverage::Inode);
         self.finish_sync_file(handle, scope, draw)
     }
 
@@ -48,14 +57,16 @@ impl Disk {
     }
 
     /// Determines what an fsync covers.
-    pub(super) fn begin_sync(&mut self, ino: Option<Ino>) -> Scope {
+    pub(super) fn begin_sync(&mut self, ino: Option<Ino>, coverage: &Coverage) -> Scope {
         let Some(ino) = ino else { return Scope::Nothing };
+        let commit = self.ext4.as_ref().and_then(|_| self.commit_of_sync(ino, coverage));
         match &mut self.tree.node_mut(ino).kind {
+            Kind::Directory(_) if self.journal.is_ordered => Scope::Names(self.journal.all()),
             Kind::Directory(directory) => Scope::Names(directory.pending.iter().copied().collect()),
             Kind::File(pages) => {
                 let id = self.unfinished.number();
                 pages.begin_sync(id);
-                Scope::Pages(ino, id)
+                Scope::Pages(FileSync { ino, id, commit })
             }
             _ => Scope::Nothing,
         }
@@ -81,10 +92,11 @@ impl Disk {
     pub(super) fn finish_sync_everything(&mut self, scope: Scope, draw: &mut dyn Draw) -> io::Result<()> {
         let Scope::Everything { files, changes, id } = scope else { return Err(Errno::Invalid.into()) };
         let root = Rc::from("/");
+        let commit = changes.last().filter(|_| self.journal.is_ordered).map(|last| last + 1);
         let mut results = Vec::new();
         for ino in files {
             let path = Rc::clone(self.tree.path(ino));
-            results.push(self.sync_pages(ino, id, &path, draw));
+            results.push(self.sync_pages(FileSync { ino, id, commit }, &path, draw));
             self.release(ino);
         }
         results.push(self.sync_names(changes, &root, draw));
@@ -96,7 +108,7 @@ impl Disk {
     /// it open.
     pub(super) fn begin_sync_dir(&mut self, path: &Path) -> Scope {
         let ino = self.tree.lookup(path).ok();
-        self.begin_sync(ino.filter(|ino| self.tree.dir(*ino).is_ok()))
+        self.begin_sync(ino.filter(|ino| self.tree.dir(*ino).is_ok()), &Coverage::Inode)
     }
 
     /// Abandons an unfinished fsync.
@@ -107,7 +119,7 @@ impl Disk {
             }
         };
         match scope {
-            Scope::Pages(ino, id) => abort(*ino, *id),
+            Scope::Pages(sync) => abort(sync.ino, sync.id),
             Scope::Everything { files, id, .. } => {
                 files.iter().for_each(|ino| abort(*ino, *id));
                 files.iter().for_each(|ino| self.release(*ino));
@@ -125,7 +137,7 @@ impl Disk {
         let path = self.path_of(handle);
         let result = match (self.opened(handle), scope) {
             (Err(error), _) => Err(error.into()),
-            (Ok(_), Scope::Pages(ino, id)) => self.sync_pages(ino, id, &path, draw),
+            (Ok(_), Scope::Pages(sync)) => self.sync_pages(sync, &path, draw),
             (Ok(_), Scope::Names(changes)) => self.sync_names(changes, &path, draw),
             (Ok(_), Scope::Everything { .. } | Scope::Nothing) => Err(Errno::Invalid.into()),
         };
@@ -147,16 +159,36 @@ impl Disk {
     }
 
     fn sync_names(&mut self, changes: Vec<u64>, path: &Rc<str>, draw: &mut dyn Draw) -> io::Result<u64> {
-        if self.fault_occurs(Fault::SyncError, path, draw) {
+        if self.is_aborted() {
+            return Err(Errno::ReadOnly.into());
+        }
+        if self.sync_fails(path, draw) {
+            self.abort_journal();
             return Err(Errno::Io.into());
         }
         Ok(self.journal.settle(&mut self.tree, changes))
     }
 
-    fn sync_pages(&mut self, ino: Ino, id: u64, path: &Rc<str>, draw: &mut dyn Draw) -> io::Result<u64> {
-        if self.fault_occurs(Fault::SyncError, path, draw) {
+    fn sync_fails(&mut self, path: &Rc<str>, draw: &mut dyn Draw) -> bool {
+        let fails = self.fault_occurs(Fault::SyncError, path, draw);
+        if fails {
+            self.rely_on(self.file_system());
+        }
+        fails
+    }
+
+    fn sync_pages(&mut self, sync: FileSync, path: &Rc<str>, draw: &mut dyn Draw) -> io::Result<u64> {
+        let FileSync { ino, id, commit } = sync;
+        if self.is_aborted() {
+            self.tree.file_mut(ino)?.abort_sync(id);
+            return Err(Errno::ReadOnly.into());
+        }
+        if self.sync_fails(path, draw) {
             self.tree.file_mut(ino)?.fail_sync(id);
             return Err(Errno::Io.into());
+        }
+        if let Some(position) = commit {
+            self.commit_before(position);
         }
         self.write_blocks(ino, path, draw, |pages, lands| pages.finish_sync(id, lands))
     }
@@ -170,10 +202,17 @@ impl Disk {
     ) -> io::Result<()> {
         let path = self.path_of(handle);
         let ino = self.opened(handle)?.ino;
-        let result = if self.fault_occurs(Fault::SyncError, &path, draw) {
+        let result = if self.is_aborted() {
+            Err(Errno::ReadOnly.into())
+        } else if self.sync_fails(&path, draw) {
             self.tree.file_mut(ino)?.fail_range(&range);
             Err(Errno::Io.into())
         } else {
+            if self.ext4.is_some()
+                && let Some(position) = self.commit_of_sync(ino, &Coverage::Data(range.clone()))
+            {
+                self.commit_before(position);
+            }
             self.write_blocks(ino, &path, draw, |pages, lands| pages.sync_range(&range, lands))
         };
         self.recorder

@@ -7,6 +7,7 @@
 use super::device::{Disk, Handle};
 use super::draw::Draw;
 use super::errno::Errno;
+use super::ext4::Coverage;
 use super::options::OpenOptions;
 use super::request::Request;
 use super::sync::Scope;
@@ -137,7 +138,8 @@ impl Disk {
             open.busy += 1;
         }
         let scope = match &request {
-            Request::Change(Change::SyncFile(_)) => self.begin_sync(ino),
+            Request::Change(Change::SyncFile(_)) => self.begin_sync(ino, &Coverage::Inode),
+            Request::SyncData(_) => self.begin_sync(ino, &Coverage::Data(0..u64::MAX)),
             Request::Change(Change::SyncDir(path)) => self.begin_sync_dir(path),
             Request::SyncEverything => self.begin_sync_everything(),
             _ => Scope::Nothing,
@@ -187,13 +189,19 @@ impl Disk {
 
     /// Completes all operations that are due by `now`, in the order of their due times.
     pub fn settle(&mut self, now: u64, draw: &mut dyn Draw) {
-        while let Some(((_, id), operation)) = self.unfinished.waiting.pop_if(|((due, _), _)| *due <= now) {
+        while let Some(((due, id), operation)) = self.unfinished.waiting.pop_if(|((due, _), _)| *due <= now) {
+            if self.ext4.is_some() {
+                self.catch_up(due);
+            }
             let result = self.carry_out(operation, draw);
             if self.unfinished.forgotten.remove(&id) {
                 self.drop_result(result);
             } else {
                 self.unfinished.done.push((id, result));
             }
+        }
+        if self.ext4.is_some() {
+            self.catch_up(now);
         }
     }
 
@@ -243,6 +251,7 @@ impl Disk {
             Request::Symlink { target, path } => self.symlink(&target, &path, draw)?,
             Request::MakeNode { path, file_type } => self.make_node(&path, file_type, draw)?,
             Request::Exchange { one, other } => self.exchange(&one, &other, draw)?,
+            Request::SyncData(handle) => self.finish_sync_file(handle, scope, draw)?,
             Request::SyncRange { handle, range } => self.sync_range(handle, range, draw)?,
             Request::LinkUnnamed { handle, to } => self.link_unnamed(handle, &to, draw)?,
             Request::Create { request, attributes } => {

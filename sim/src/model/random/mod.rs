@@ -120,6 +120,11 @@ impl Chance {
         self.keep(0);
     }
 
+    /// Returns whether the overrides name a stream as calm.
+    pub(crate) fn is_calm(&self, stream: &str) -> bool {
+        self.overrides.calm_streams.contains(stream)
+    }
+
     /// Returns bits that depend only on the seed, for hashes that must not change during a run.
     pub(crate) fn hash_key(&self) -> u64 {
         u64::from(self.root[0]) << 32 | u64::from(self.root[1])

@@ -69,6 +69,15 @@ impl Overrides {
     #[doc(hidden)]
     pub const SWITCHES: &str = "switches";
 
+    /// If this stream is calm, the simulator behaves as it did for findings of format 4 and earlier.
+    /// Nothing is drawn from it.
+    #[doc(hidden)]
+    pub const BEFORE_FORMAT_5: &str = "before format 5";
+
+    /// If this stream is calm, all programs get the ext4 model, whichever the story asks for.
+    #[doc(hidden)]
+    pub const FORCE_EXT4: &str = "force ext4";
+
     /// Returns whether the decisions of a stream are calm unless they are set.
     #[doc(hidden)]
     pub fn calms(&self, stream: &str) -> bool {

@@ -101,6 +101,7 @@ impl World {
                 .containers
                 .by_node
                 .extend(handle.program.container.clone().map(|it| (node, it)));
+            world.add_file_system(node);
             let state = &mut world.nodes[node.index()];
             state.life = NodeStatus::Down;
             state.factory = Some(Rc::new(move |node| traced::start(node, &of_factory)));

@@ -1,5 +1,6 @@
 //! The calls that change the mode, owner and times of a file.
 
+use super::disks::with_disk_of;
 use super::now;
 use super::overlay::change_attributes;
 use super::place::{Entry, Place};
@@ -22,7 +23,11 @@ impl Caller<'_> {
             Entry::Pseudo(Pseudo::Terminal(terminal)) => {
                 change(&mut self.terminal_status(terminal).borrow_mut().attributes)
             }
-            _ => change_attributes(self.kernel.files.copy_up(place)?, change)?,
+            _ => {
+                let number = self.kernel.files.copy_up(place)?;
+                with_disk_of(number, |disk| disk.before_attribute_change(number))??;
+                change_attributes(number, change)?;
+            }
         }
         self.kernel.files.notify(place, event);
         Ok(0)

@@ -54,6 +54,7 @@ fn volume_node(name: &str) -> NodeId {
         let node = world::add_node(&name, Some(address.into()), None);
         with_world(|world| {
             world.executables.containers.volumes.insert(node, None);
+            world.add_file_system(node);
             world.with_disk(node, |disk, _, _| disk.number_inodes_from((node.index() as u64) << 32));
         });
         node

@@ -117,6 +117,7 @@ fn route(request: &mut Request) -> DiskId {
             | SetLen(handle, _)
             | SyncFile(handle),
         )
+        | Request::SyncData(handle)
         | Request::SyncRange { handle, .. } => of_handle(*handle),
         Request::SyncEverything => None,
     }

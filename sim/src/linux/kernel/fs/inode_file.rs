@@ -10,7 +10,7 @@ use super::lower::Content;
 use super::overlay::{change_attributes, touch};
 use super::place::{Entry, Place, is_within};
 use super::status::Status;
-use super::{FileId, Files};
+use super::{FileId, Files, Synced};
 use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::clock::ROUND;
@@ -209,6 +209,9 @@ impl InodeFile {
             Backing::Disk(on_disk) => {
                 let mut bytes = vec![0; count as usize];
                 self.files.mappings.collect(self.id, start..start + count);
+                if flags.has(libc::O_DIRECT) {
+                    self.evict(start..start + count)?;
+                }
                 let count = on_disk.read_at(&mut bytes, start).await?;
                 bytes.truncate(count);
                 bytes
@@ -254,7 +257,7 @@ impl InodeFile {
         self.files.mappings.refresh(self.id, start..end);
         touch(on_disk.number)?;
         if flags.has(libc::O_DSYNC) {
-            self.sync(Some(start..end)).await?;
+            self.sync(Synced::Range(start..end)).await?;
         }
         if offset.is_none() {
             self.position.set(end);

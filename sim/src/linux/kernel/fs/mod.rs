@@ -48,6 +48,7 @@ use place::Place;
 pub(crate) use programs::Executable;
 pub(crate) use pseudo::PseudoFile;
 pub(super) use status::AnonymousInode;
+pub(super) use sync::Synced;
 
 use super::aio::Contexts;
 use super::clock::Clock;

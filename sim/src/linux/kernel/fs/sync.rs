@@ -7,31 +7,54 @@ use std::path::Path;
 use super::InodeFile;
 use super::disks::{self, with_disk_of};
 use super::inode_file::Backing;
+use crate::engine::with_world;
 use crate::linux::kernel::abi::Fd;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::Kind;
-use crate::model::disk::{Calm, Change, Request, Volume};
+use crate::model::disk::{Calm, Change, FileSystem, Request, Volume};
+
+/// The part of a file that a call makes durable.
+pub(in crate::linux::kernel) enum Synced {
+    Everything,
+    Data,
+    Range(Range<u64>),
+}
 
 impl InodeFile {
-    /// Makes a range of the file durable, or all of it.
+    /// Drops the clean pages of a range. After a failed sync they differ from what the disk has.
+    pub(super) fn evict(&self, range: Range<u64>) -> Result<()> {
+        let Ok(file) = self.on_disk() else { return Ok(()) };
+        if self.files.mappings.has(self.id) || with_world(|world| world.is_before_format_5()) {
+            return Ok(());
+        }
+        with_disk_of(file.number, |disk| disk.evict(file.number, range))
+    }
+
+    /// Makes a part of the file durable.
     ///
-    /// For an executable, a sync of a directory and the first one of a new file also commit the directories above. POSIX does
-    /// not promise this, but the journals of ext4 and XFS do it, and servers such as etcd rely on it.
-    pub(in crate::linux::kernel) async fn sync(&self, range: Option<Range<u64>>) -> Result {
+    /// For an executable in the POSIX model, a sync of a directory and the first one of a new file
+    /// also commit the directories above. POSIX does not promise this, but servers such as etcd
+    /// rely on it. In the ext4 model it follows from the order of the journal.
+    pub(in crate::linux::kernel) async fn sync(&self, part: Synced) -> Result {
         let attributes = self.status()?.attributes;
         let Backing::Disk(on_disk) = self.backing.borrow().clone() else { return Ok(0) };
-        self.files.mappings.collect(self.id, range.clone().unwrap_or(0..u64::MAX));
+        let bytes = if let Synced::Range(range) = &part { range.clone() } else { 0..u64::MAX };
+        self.files.mappings.collect(self.id, bytes);
         if attributes.volume == Volume::Memory {
             return Ok(0);
         }
         let commits_path = self.files.lower.user.get().is_some() && (self.is_directory || attributes.is_new);
-        let path =
-            with_disk_of(on_disk.number, |disk| disk.current_path(on_disk.number))?.filter(|_| commits_path);
-        match range {
-            Some(range) => _ = disks::request(Request::SyncRange { handle: on_disk.handle, range }).await?,
-            None => _ = disks::change(Change::SyncFile(on_disk.handle)).await?,
-        }
+        let path = with_disk_of(on_disk.number, |disk| {
+            disk.current_path(on_disk.number)
+                .filter(|_| commits_path && disk.file_system() == FileSystem::Posix)
+        })?;
+        let request = match part {
+            Synced::Everything => Request::Change(Change::SyncFile(on_disk.handle)),
+            Synced::Data => Request::SyncData(on_disk.handle),
+            Synced::Range(range) => Request::SyncRange { handle: on_disk.handle, range },
+        };
+        disks::request(request).await?;
         with_disk_of(on_disk.number, |disk| {
             disk.attributes_mut(on_disk.number).into_iter().for_each(|it| it.is_new = false);
             for above in path.iter().flat_map(|path| Path::new(&**path).ancestors().skip(1)) {
@@ -45,8 +68,16 @@ impl InodeFile {
 
 impl Caller<'_> {
     pub(in crate::linux::kernel) async fn fsync(&self, fd: Fd) -> Result {
+        self.sync_fd(fd, Synced::Everything).await
+    }
+
+    pub(in crate::linux::kernel) async fn fdatasync(&self, fd: Fd) -> Result {
+        self.sync_fd(fd, Synced::Data).await
+    }
+
+    async fn sync_fd(&self, fd: Fd, part: Synced) -> Result {
         match &self.opened_file(fd)?.kind {
-            Kind::Inode(file) => file.sync(None).await,
+            Kind::Inode(file) => file.sync(part).await,
             Kind::Pseudo(file) if file.place.is_reports() => Ok(0),
             _ => errno(libc::EINVAL),
         }
@@ -84,9 +115,22 @@ impl Caller<'_> {
         ensure(file.position().is_some(), libc::ESPIPE).map(|()| 0)
     }
 
-    pub(in crate::linux::kernel) fn fadvise(&self, fd: Fd, length: i64, advice: c_int) -> Result {
-        ensure(!matches!(self.opened_file(fd)?.kind, Kind::Pipe(_)), libc::ESPIPE)?;
-        ensure(length >= 0 && (0..=libc::POSIX_FADV_NOREUSE).contains(&advice), libc::EINVAL).map(|()| 0)
+    pub(in crate::linux::kernel) fn fadvise(
+        &self,
+        fd: Fd,
+        offset: i64,
+        length: i64,
+        advice: c_int,
+    ) -> Result {
+        let file = self.opened_file(fd)?;
+        ensure(!matches!(file.kind, Kind::Pipe(_)), libc::ESPIPE)?;
+        ensure(length >= 0 && (0..=libc::POSIX_FADV_NOREUSE).contains(&advice), libc::EINVAL)?;
+        if let (libc::POSIX_FADV_DONTNEED, Some(file), Ok(start)) =
+            (advice, file.inode(), u64::try_from(offset))
+        {
+            file.evict(start..if length == 0 { u64::MAX } else { start + length.cast_unsigned() })?;
+        }
+        Ok(0)
     }
 
     pub(in crate::linux::kernel) fn readahead(&self, fd: Fd) -> Result {

@@ -51,12 +51,13 @@ calls! { |sys|
     Partial ioctl(fd, request, argument);
     Full flock(fd, operation).await;
 
-    Full fsync | fdatasync(fd).await;
+    Full fsync(fd).await;
+    Full fdatasync(fd).await;
     Full sync().await;
     Full syncfs(fd).await;
     /// It makes nothing durable, as Linux promises nothing.
     Full sync_file_range(fd, offset, length, flags);
-    Full fadvise64(fd, _offset: i64, length, advice) => sys.fadvise(fd, length, advice);
+    Full fadvise64(fd, offset, length, advice) => sys.fadvise(fd, offset, length, advice);
     Full readahead(fd);
     Full truncate(path, length).await;
     Full ftruncate(fd, length).await;

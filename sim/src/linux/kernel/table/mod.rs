@@ -84,12 +84,17 @@ impl Caller<'_> {
             }
             Support::Absent(number) => return absent(format!("the system call {}", row.call), number),
         }
-        match part {
+        let began = self.kernel.files.time_if_mapped();
+        let result = match part {
             Part::Files => files::answer(self, row.call, call.arguments).await,
             Part::Sockets => sockets::answer(self, row.call, call.arguments).await,
             Part::Waiting => waiting::answer(self, row.call, call.arguments).await,
             Part::Processes => processes::answer(self, row.call, call.arguments).await,
             Part::Absent => absent::answer(self, row.call, call.arguments).await,
+        };
+        if let Some(began) = began {
+            self.kernel.files.write_back_mappings(began);
         }
+        result
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use services::Mistake;
 use services::bank::{Bank, Done, NUMBER, OnFjall, OnRedb, OnSqlite, START};
+use stormglass::sim::fs::FileSystem;
 use stormglass::sim::{World, time};
 use stormglass::{Seeds, check};
 
@@ -13,6 +14,10 @@ use crate::fail_again_and_again;
 
 /// Checks that no coin is lost, and that no acknowledged transfer is: account 0 only gives.
 pub(crate) async fn keeps_transfers<B: Bank>(world: World, mistake: Mistake) {
+    // ext4 commits the name of a new file with the first sync of its data.
+    if matches!(mistake, Mistake::NoFolderSync) {
+        world.set_file_system(FileSystem::Posix);
+    }
     let given = Arc::new(AtomicU64::new(0));
     let acknowledged = given.clone();
     let node = world.process("bank", move || -> Done<()> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use redb::TableDefinition;
 use services::bank::Done;
+use stormglass::sim::fs::FileSystem;
 use stormglass::sim::{NodeId, World, time};
 use stormglass::{Seeds, check};
 
@@ -14,8 +15,14 @@ const NUMBERS: TableDefinition<'_, u64, u64> = TableDefinition::new("numbers");
 
 /// Starts a program, makes the node fail within some milliseconds, and starts the program again. Neither run may end with an
 /// error. The program gets the promise of the run before.
-fn fails_once(within: Duration, fail: fn(World, NodeId), program: fn(&Promise) -> Done<()>) {
+fn fails_once(
+    model: FileSystem,
+    within: Duration,
+    fail: fn(World, NodeId),
+    program: fn(&Promise) -> Done<()>,
+) {
     check(Seeds::range(0..500), move |world| async move {
+        world.set_file_system(model);
         let promise = std::sync::Arc::new(Promise::default());
         let node = world.process("node", move || {
             program(&promise)?;
@@ -56,7 +63,7 @@ fn store_in_redb(promise: &Promise) -> Done<()> {
 #[test]
 #[should_panic(expected = "durable data is lost")]
 fn redb_loses_a_new_database_with_the_power() {
-    fails_once(Duration::from_secs(1), World::power_off, store_in_redb);
+    fails_once(FileSystem::Posix, Duration::from_secs(1), World::power_off, store_in_redb);
 }
 
 /// redb 5.0.1 does not open a database whose creation was interrupted: the file has its length, but not the magic number
@@ -64,14 +71,14 @@ fn redb_loses_a_new_database_with_the_power() {
 #[test]
 #[should_panic(expected = "magic number mismatch")]
 fn redb_does_not_open_a_database_whose_creation_was_interrupted() {
-    fails_once(Duration::from_millis(5), World::crash, store_in_redb);
+    fails_once(FileSystem::Ext4, Duration::from_millis(5), World::crash, store_in_redb);
 }
 
 /// fjall 3.1.13 syncs neither the folder in which it creates that of a database, nor the one with the folders of keyspaces.
 #[test]
 #[should_panic(expected = "durable data is lost")]
 fn fjall_loses_a_new_database_with_the_power() {
-    fails_once(Duration::from_secs(1), World::power_off, |promise| {
+    fails_once(FileSystem::Posix, Duration::from_secs(1), World::power_off, |promise| {
         let database = fjall::Database::builder("data").open()?;
         let numbers = database.keyspace("numbers", fjall::KeyspaceCreateOptions::default)?;
         promise.requires(numbers.get("1")?.is_some())?;
@@ -85,7 +92,7 @@ fn fjall_loses_a_new_database_with_the_power() {
 #[test]
 #[should_panic(expected = "durable data is lost")]
 fn sqlite_undoes_the_last_transaction_with_the_power() {
-    fails_once(Duration::from_secs(1), World::power_off, |promise| {
+    fails_once(FileSystem::Ext4, Duration::from_secs(1), World::power_off, |promise| {
         let database = rusqlite::Connection::open("data")?;
         database.execute_batch("CREATE TABLE IF NOT EXISTS numbers (number INTEGER)")?;
         let count: i64 = database.query_row("SELECT count(*) FROM numbers", [], |row| row.get(0))?;

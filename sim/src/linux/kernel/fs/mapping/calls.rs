@@ -12,6 +12,7 @@ use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Failure, Result, ensure, errno};
 use crate::linux::kernel::file::{File, Kind};
 use crate::linux::kernel::fs::Device;
+use crate::linux::kernel::fs::Synced;
 use crate::linux::kernel::fs::inode_file::Backing;
 use crate::linux::kernel::fs::lower::Content;
 
@@ -154,7 +155,7 @@ impl Caller<'_> {
         for region in regions.iter().filter(|region| region.may_write) {
             let bytes = region.offset_of(range.start)..region.offset_of(range.end);
             match region.file.inode().filter(|_| flags.has(libc::MS_SYNC)) {
-                Some(file) => _ = file.sync(Some(bytes)).await?,
+                Some(file) => _ = file.sync(Synced::Range(bytes)).await?,
                 None => region.mirror.collect(bytes),
             }
         }

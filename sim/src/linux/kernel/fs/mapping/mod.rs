@@ -24,6 +24,7 @@ use crate::model::disk::Disk;
 
 mod calls;
 pub(super) mod origins;
+mod write_back;
 
 pub(crate) use calls::Mapping;
 
@@ -35,6 +36,8 @@ const ZEROS: [u8; PAGE as usize] = [0; PAGE as usize];
 pub(super) struct Mappings {
     regions: RefCell<Vec<Region>>,
     shared: Rc<Mirrors>,
+    /// The virtual time at which to look again for files that are due for write-back.
+    next_scan: Cell<u64>,
 }
 
 /// The mapped files of shared volumes, of all nodes.
@@ -67,6 +70,8 @@ struct Mirror {
     known: RefCell<BTreeMap<u64, Box<[u8]>>>,
     /// Whether stores can reach it.
     is_writable: Cell<bool>,
+    /// The virtual time of its creation or last periodic write-back.
+    written_back_at: Cell<u64>,
 }
 
 /// Calls `act` with the disk of a node, also when its process has just ended.
@@ -113,7 +118,14 @@ impl Region {
 impl Mirror {
     fn new(id: FileId, file: Rc<DiskFile>) -> Result<Rc<Mirror>> {
         let memory = memory_file()?;
-        let mirror = Mirror { id, file, memory, known: RefCell::default(), is_writable: false.into() };
+        let mirror = Mirror {
+            id,
+            file,
+            memory,
+            known: RefCell::default(),
+            is_writable: false.into(),
+            written_back_at: with_world(|world| world.now).into(),
+        };
         mirror.refresh(0..u64::MAX);
         Ok(Rc::new(mirror))
     }
@@ -186,7 +198,7 @@ impl super::Files {
 
 impl Mappings {
     pub(super) fn sharing(shared: Rc<Mirrors>) -> Mappings {
-        Mappings { shared, regions: RefCell::default() }
+        Mappings { shared, ..Mappings::default() }
     }
 
     fn new_mirror(&self, id: FileId, file: Rc<DiskFile>) -> Result<Rc<Mirror>> {
@@ -205,6 +217,10 @@ impl Mappings {
             .find(|region| region.mirror.id == id)
             .map(|region| region.mirror.clone());
         own.or_else(|| self.shared.0.borrow().get(&id)?.upgrade())
+    }
+
+    pub(super) fn has(&self, id: FileId) -> bool {
+        self.mirror(id).is_some()
     }
 
     /// Returns whether a mapping can change a file.
@@ -240,6 +256,7 @@ impl Mappings {
             let is_open = |disk: &mut Disk| disk.number_of_open(mirror.file.handle).is_ok();
             let has_cache = with_world(|world| world.nodes[process.node.index()].life) == NodeStatus::Down;
             if has_cache || with_disk_of(mirror.id.node, is_open) {
+                mirror.write_back_if_due();
                 mirror.collect(0..u64::MAX);
             }
         }

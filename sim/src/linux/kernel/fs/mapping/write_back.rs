@@ -1,0 +1,48 @@
+//! The write-back of stores to mapped files.
+//!
+//! The disk does not see a store when it happens. But no store happens while all threads wait, so it
+//! is enough to look for overdue stores before a thread resumes, and when its process ends.
+
+use super::{Mirror, with_disk_of};
+use crate::engine::{CONTEXT, with_world};
+use crate::linux::kernel::fs::Files;
+use crate::model::disk::{DIRTY_EXPIRY, Disk, FileSystem, Volume};
+
+impl Mirror {
+    pub(super) fn write_back_if_due(&self) {
+        let now = with_world(|world| world.now);
+        let due = self.written_back_at.get().saturating_add(DIRTY_EXPIRY);
+        if now < due || !self.is_writable.get() {
+            return;
+        }
+        self.written_back_at.set(now);
+        let is_on_ext4 = |disk: &mut Disk| {
+            disk.file_system() == FileSystem::Ext4
+                && disk.number_of_open(self.file.handle).is_ok()
+                && disk.inode(self.file.number).is_some_and(|it| it.attributes.volume != Volume::Memory)
+        };
+        if with_disk_of(self.id.node, is_on_ext4) {
+            self.collect(0..u64::MAX);
+            with_disk_of(self.id.node, |disk| disk.write_back_late(self.file.number, due));
+        }
+    }
+}
+
+impl Files {
+    /// Returns the virtual time if any file is mapped. An allocator may call this at any moment.
+    pub(in crate::linux::kernel) fn time_if_mapped(&self) -> Option<u64> {
+        self.mappings.regions.try_borrow().ok()?.first()?;
+        CONTEXT.with(|context| context.world.try_borrow().ok().map(|world| world.now))
+    }
+
+    /// Writes back the mapped files that are due, after a system call that began at `began`. A call
+    /// that has not waited may be that of an allocator, and does nothing.
+    pub(in crate::linux::kernel) fn write_back_mappings(&self, began: u64) {
+        const SCAN_INTERVAL: u64 = 1_000_000_000;
+        let next_scan = &self.mappings.next_scan;
+        if let Some(now) = self.time_if_mapped().filter(|now| *now > began && *now >= next_scan.get()) {
+            next_scan.set(now.saturating_add(SCAN_INTERVAL));
+            self.mappings.mirrors(|it| it.may_write).iter().for_each(|mirror| mirror.write_back_if_due());
+        }
+    }
+}
