@@ -39,6 +39,8 @@ pub(crate) struct Node {
     pub(crate) key: u64,
     pub(crate) ip: IpAddr,
     pub(crate) life: NodeStatus,
+    /// The virtual time at which it last stopped or lost power.
+    pub(crate) stopped_at: u64,
     pub(crate) paused: bool,
     pub(crate) factory: Option<Factory>,
     /// The source location at which the node was created: the spawn site of its main task.
@@ -84,6 +86,7 @@ impl Node {
             name,
             ip,
             life: NodeStatus::Down,
+            stopped_at: 0,
             paused: false,
             factory,
             site,
@@ -250,6 +253,7 @@ pub(crate) fn stop(node: NodeId, death: StopKind) {
                 return;
             }
             state.paused = false;
+            state.stopped_at = world.now;
             state.life = if death == StopKind::PowerLoss { NodeStatus::Off } else { NodeStatus::Down };
             world.off += usize::from(death == StopKind::PowerLoss);
             context.shared_access.set(true);

@@ -1,6 +1,7 @@
 //! The network of a world at work: ports, the transmission and delivery of messages, and the hosts' part of TCP.
 
 mod counters;
+mod neighbours;
 pub(crate) mod packets;
 pub(crate) mod ports;
 mod tcp;

@@ -37,6 +37,10 @@ impl WorldState {
     ) -> Key {
         if let Some(settings) = settings {
             connection.configure(settings, self.now);
+            if !self.is_before_format_5() {
+                connection.enable_growth();
+            }
+            self.resolve_neighbour(ends);
         }
         let endpoint = Endpoint {
             ends,
@@ -329,9 +333,11 @@ impl WorldState {
         }
         self.now = at;
         CONTEXT.with(|context| context.cause.set(cause));
+        let is_unreachable = self.net.streams.endpoints.peek(index).is_some_and(|it| self.is_unreachable(it));
         let Some(endpoint) = self.net.streams.endpoints.get(index) else { return false };
         let Ends { node, peer, peer_port: port, .. } = endpoint.ends;
-        let what = endpoint.connection.expire(at);
+        let connection = &mut endpoint.connection;
+        let what = if is_unreachable { connection.expire_unreachable() } else { connection.expire(at) };
         let event = self.record(code::STREAM, node, peer.index() as u64, u64::from(port), |line, world| {
             line.text("to", world.node_name(peer)).field("port", u64::from(port)).text("what", what);
         });
@@ -366,6 +372,7 @@ impl WorldState {
         }
         if !crash {
             self.net.streams.time_wait.retain(|(owner, _), _| *owner != node);
+            self.net.streams.neighbours.retain(|(owner, _)| *owner != node);
         }
     }
 

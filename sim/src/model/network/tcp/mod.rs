@@ -24,6 +24,8 @@ pub(crate) enum Break {
     Reset,
     /// The peer did not answer.
     TimedOut,
+    /// The peer's host did not answer ARP requests.
+    Unreachable,
 }
 
 impl Break {
@@ -31,6 +33,7 @@ impl Break {
         match self {
             Break::Refused => io::ErrorKind::ConnectionRefused,
             Break::Reset => io::ErrorKind::ConnectionReset,
+            Break::Unreachable => io::ErrorKind::HostUnreachable,
             Break::TimedOut => io::ErrorKind::TimedOut,
         }
     }

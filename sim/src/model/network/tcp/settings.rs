@@ -1,5 +1,6 @@
 //! The options of a connection, and the timers that only they start.
 
+use super::connection::Growth;
 use super::{BUFFER, SECOND};
 use crate::model::network::Reuse;
 
@@ -8,6 +9,9 @@ use crate::model::network::Reuse;
 pub(crate) struct Settings {
     pub(crate) send_buffer: u64,
     pub(crate) receive_buffer: u64,
+    /// Whether each buffer may grow. It does not once the program has set its size.
+    pub(crate) grows_send_buffer: bool,
+    pub(crate) grows_receive_buffer: bool,
     pub(crate) nodelay: bool,
     pub(crate) keepalive: Option<Keepalive>,
     /// `TCP_USER_TIMEOUT`: the time without progress after which the connection breaks, even if the peer answers.
@@ -24,6 +28,8 @@ impl Settings {
     pub(crate) const PLAIN: Settings = Settings {
         send_buffer: BUFFER,
         receive_buffer: BUFFER,
+        grows_send_buffer: false,
+        grows_receive_buffer: false,
         nodelay: false,
         keepalive: None,
         user_timeout: None,
@@ -54,6 +60,8 @@ pub(super) struct Tuned {
     pub(super) probes: u32,
     /// Until when the connection is hidden from `accept`.
     pub(super) deferred_until: Option<u64>,
+    /// `None` if the buffers never grow.
+    pub(super) growth: Option<Growth>,
 }
 
 impl Tuned {

@@ -1,6 +1,6 @@
 //! The connection endpoints and listeners of a world.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{Hash, Hasher};
 use std::net::SocketAddr;
 use std::task::Waker;
@@ -230,6 +230,8 @@ pub(crate) struct Streams {
     pub(crate) chance: FxHashMap<(NodeId, NodeId), StreamId>,
     /// The local addresses that connections of processes have left. Entries that have expired may remain.
     pub(crate) time_wait: BTreeMap<(NodeId, SocketAddr), TimeWait>,
+    /// The pairs of a node and a peer whose hardware address a socket of the node has learned.
+    pub(crate) neighbours: BTreeSet<(NodeId, NodeId)>,
     /// The number of endpoints created so far.
     pub(crate) made: u64,
 }
@@ -242,6 +244,7 @@ impl Streams {
             ends: FxHashMap::with_hasher(FxBuildHasher),
             chance: FxHashMap::with_hasher(FxBuildHasher),
             time_wait: BTreeMap::new(),
+            neighbours: BTreeSet::new(),
             made: 0,
         }
     }
@@ -276,6 +279,7 @@ impl Streams {
         self.ends.clear();
         self.chance.clear();
         self.time_wait.clear();
+        self.neighbours.clear();
         self.made = 0;
         wakers
     }

@@ -113,11 +113,9 @@ impl Socket {
             (SOL_SOCKET, libc::SO_SNDBUF, Protocol::Tcp(tcp)) if tcp.peer().is_err() => {
                 options.numbers.get(&Name::SendBuffer).copied().unwrap_or(16_384)
             }
-            (SOL_SOCKET, libc::SO_SNDBUF, Protocol::Tcp(tcp)) => {
-                options.settings(tcp.is_within_node()).send_buffer as c_int
-            }
-            (SOL_SOCKET, libc::SO_RCVBUF, Protocol::Tcp(_)) => {
-                options.settings(false).receive_buffer as c_int
+            (SOL_SOCKET, libc::SO_SNDBUF, Protocol::Tcp(tcp)) => tcp.settings(&options).send_buffer as c_int,
+            (SOL_SOCKET, libc::SO_RCVBUF, Protocol::Tcp(tcp)) => {
+                tcp.settings(&options).receive_buffer as c_int
             }
             (IPPROTO_TCP, libc::TCP_MAXSEG, Protocol::Tcp(tcp)) => {
                 tcp.peer().map_or(536, |_| udp::MTU as c_int - 40)

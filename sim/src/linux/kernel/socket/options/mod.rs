@@ -76,7 +76,7 @@ impl Options {
         (2..=4).contains(&discovery) || (!is_v4 && self.is_on(Name::DontFragment))
     }
 
-    /// Returns the settings of a TCP connection. Its buffers have the sizes with which those of Linux begin, and do not grow.
+    /// Returns the settings of a TCP connection. Its buffers begin with the sizes that they have on Linux.
     pub(super) fn settings(&self, is_within_node: bool) -> Settings {
         let size = |name, default| self.numbers.get(&name).map_or(default, |&size| size as u64);
         let number = |name| self.get(name) as u64;
@@ -90,6 +90,8 @@ impl Options {
             // Linux makes room for the low mark.
             receive_buffer: size(Name::ReceiveBuffer, 131_072)
                 .max(2 * number(Name::ReceiveLowMark).min(1 << 22)),
+            grows_send_buffer: !self.numbers.contains_key(&Name::SendBuffer),
+            grows_receive_buffer: !self.numbers.contains_key(&Name::ReceiveBuffer),
             nodelay: self.is_on(Name::NoDelay),
             keepalive,
             user_timeout: Some(number(Name::UserTimeout) * (SECOND / 1000)).filter(|&limit| limit > 0),

@@ -17,7 +17,7 @@ use crate::engine::net::Opener;
 use crate::engine::{WorldState, with_world};
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::{File, IN};
-use crate::model::network::tcp::{Endpoint, Ends, Key, Listening};
+use crate::model::network::tcp::{Endpoint, Ends, Key, Listening, Settings};
 use crate::model::network::{Binding, BindingKey, Protocol};
 use stream::Phase;
 
@@ -97,6 +97,13 @@ impl Tcp {
 
     pub(super) fn is_within_node(&self) -> bool {
         self.is_within_node.get()
+    }
+
+    /// Returns the settings, with the sizes to which the buffers have grown.
+    pub(super) fn settings(&self, options: &Options) -> Settings {
+        let mut settings = options.settings(self.is_within_node());
+        with_world(|world| self.endpoint(world).map(|it| it.connection.add_growth(&mut settings)));
+        settings
     }
 
     /// Passes the options on to the port, the listener and the connection.

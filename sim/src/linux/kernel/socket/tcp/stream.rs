@@ -63,6 +63,7 @@ impl Tcp {
                 };
             }
             Some(Break::Refused) => Some(libc::ECONNREFUSED),
+            Some(Break::Unreachable) => Some(libc::EHOSTUNREACH),
             Some(Break::TimedOut) => Some(libc::ETIMEDOUT),
             // The model forgets an endpoint whose own FIN is acknowledged, and answers the last FIN with RST.
             Some(Break::Reset) if is_at_end && sending.is_closed() && sending.queued() == 0 => None,
@@ -161,6 +162,7 @@ impl Tcp {
     pub(in crate::linux::kernel::socket) fn receive(&self, request: Request) -> Poll<Result<Received>> {
         pending_if_none(with_network(|world| {
             let Status { shutdown, error, .. } = self.status(world);
+            let now = world.now;
             let end = Received { is_final: shutdown.read, ..Received::default() };
             let (Some(key), Some(endpoint)) = (self.key(), self.endpoint(world)) else {
                 return if shutdown.read && !self.is_listening() {
@@ -178,7 +180,7 @@ impl Tcp {
             let (one, two) = connection.receiving.unread();
             let split = count.min(one.len());
             let bytes = [&one[..split], &two[..count - split]].concat();
-            if !request.peeks() && connection.consume(count) {
+            if !request.peeks() && connection.consume_and_grow(count, now) {
                 world.nudge(ends);
                 world.settle(key.index);
             }

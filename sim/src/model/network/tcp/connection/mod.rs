@@ -1,17 +1,21 @@
 //! One endpoint of a connection: the state machine of RFC 9293, without input or output. It takes segments
 //! and the time, and returns what to send.
 
+mod buffers;
+#[cfg(test)]
+mod tests;
+mod timers;
+
+pub(super) use buffers::Growth;
+
 use std::io;
 use std::ops::Range;
 
+use super::Break;
 use super::receiving::Receiving;
 use super::segment::{ACK, FIN, Header, PROBE, RST, SYN};
 use super::sending::Sending;
 use super::settings::{LINUX_TIMEOUT, Settings, Tuned};
-use super::{Break, SECOND};
-
-/// The maximum number of retransmissions of a SYN-ACK, as on Linux.
-const SYN_ACK_RETRIES: u32 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -92,15 +96,14 @@ impl Connection {
     pub(crate) fn configure(&mut self, settings: Settings, now: u64) {
         let defers = self.state == State::Accepting && settings.defer_accept > 0;
         let deferred_until = defers.then_some(now + settings.defer_accept);
-        let tuned = self
-            .tuned
-            .get_or_insert_with(|| Box::new(Tuned { settings, heard: now, probes: 0, deferred_until }));
+        let tuned = self.tuned.get_or_insert_with(|| {
+            Box::new(Tuned { settings, heard: now, probes: 0, deferred_until, growth: None })
+        });
         if tuned.settings.keepalive.is_none() {
             (tuned.heard, tuned.probes) = (now, 0);
         }
         tuned.settings = settings;
-        self.receiving.capacity = settings.receive_buffer;
-        self.sending.capacity = settings.send_buffer;
+        self.resize_buffers();
         self.sending.nodelay = settings.nodelay;
         self.sending.needs_progress = settings.user_timeout.is_some();
         self.sending.timer.limit = settings.user_timeout.unwrap_or(LINUX_TIMEOUT);
@@ -202,6 +205,7 @@ impl Connection {
         self.sending.acknowledge(header.ack, header.ack + u64::from(header.window), now);
         if let Some(tuned) = &mut self.tuned {
             (tuned.heard, tuned.probes) = (now, 0);
+            self.grow_send_buffer();
         }
         self.acknowledged_at = now;
         if header.has(PROBE) {
@@ -277,91 +281,6 @@ impl Connection {
         }
     }
 
-    /// Returns the time at which [`expire`](Self::expire) must be called.
-    pub(crate) fn deadline(&self) -> Option<u64> {
-        let own = match self.state {
-            State::Connecting | State::Accepting => {
-                Some(self.tried + (SECOND << self.tries.min(7)).min(120 * SECOND))
-            }
-            State::Open => self.sending.timer.deadline(),
-            State::Broken(_) => return None,
-        };
-        let Some(tuned) = &self.tuned else { return own };
-        let others = match self.state {
-            State::Open => [self.sending.corked_until, tuned.deferred_until, self.keepalive_deadline()],
-            _ => [self.handshake_limit(), None, None],
-        };
-        others.into_iter().flatten().chain(own).min()
-    }
-
-    /// Returns when `TCP_USER_TIMEOUT` ends the attempt to connect.
-    fn handshake_limit(&self) -> Option<u64> {
-        let limit = self.settings()?.user_timeout.filter(|_| self.state == State::Connecting)?;
-        Some(self.began + limit)
-    }
-
-    /// Returns when the next keepalive probe is due. Only a connection with nothing to send has them.
-    fn keepalive_deadline(&self) -> Option<u64> {
-        let is_closed = self.sending.is_finished() && self.receiving.is_at_end();
-        self.tuned.as_ref()?.keepalive_deadline().filter(|_| !self.sending.timer.is_running() && !is_closed)
-    }
-
-    /// Handles a deadline that an option has set, if one is due.
-    fn expire_option(&mut self, now: u64) -> Option<&'static str> {
-        let is_due = |at: Option<u64>| at.is_some_and(|at| at <= now);
-        let (is_open, keepalive, handshake) =
-            (self.is_open(), self.keepalive_deadline(), self.handshake_limit());
-        let tuned = self.tuned.as_mut()?;
-        if self.sending.corked_until.take_if(|at| *at <= now).is_some() {
-            return Some("uncork");
-        }
-        if is_open && tuned.deferred_until.take_if(|at| *at <= now).is_some() {
-            return Some("accept without data");
-        }
-        if is_open && is_due(keepalive) {
-            if tuned.probe(now) {
-                self.due_flags |= PROBE;
-                return Some("keepalive");
-            }
-            self.due_flags = RST;
-        } else if is_due(handshake) {
-            self.due_flags = 0;
-        } else {
-            return None;
-        }
-        self.state = State::Broken(Break::TimedOut);
-        Some("timed out")
-    }
-
-    /// Handles the deadline. Returns a description for the trace.
-    pub(crate) fn expire(&mut self, now: u64) -> &'static str {
-        if let Some(what) = self.expire_option(now) {
-            return what;
-        }
-        let (continues, what) = match self.state {
-            State::Connecting | State::Accepting => {
-                let retries = self.settings().unwrap_or(&Settings::PLAIN).syn_retries;
-                let limit = if self.state == State::Connecting { retries } else { SYN_ACK_RETRIES };
-                self.tries += 1;
-                self.tried = now;
-                self.due_flags |= SYN;
-                (self.tries <= limit, "syn again")
-            }
-            State::Open if self.sending.is_stalled() => {
-                self.due_flags |= PROBE;
-                (self.sending.expire(now), "probe")
-            }
-            State::Open => (self.sending.expire(now), "retransmit"),
-            State::Broken(_) => (true, ""),
-        };
-        if continues {
-            return what;
-        }
-        self.state = State::Broken(Break::TimedOut);
-        self.due_flags = 0;
-        "timed out"
-    }
-
     /// Removes bytes that were read. Returns whether to send a window update.
     pub(crate) fn consume(&mut self, count: usize) -> bool {
         let opens = self.receiving.consume(count);
@@ -396,71 +315,5 @@ impl Connection {
         if self.broken().is_none() {
             self.state = State::Broken(Break::Reset);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the header of the next segment.
-    fn next_header(end: &mut Connection) -> Option<Header> {
-        let outgoing = end.next(0)?;
-        let (window, ack) = (end.receiving.advertise(), end.receiving.next());
-        Some(Header { source: 1, target: 2, flags: outgoing.flags, window, seq: outgoing.seq, ack })
-    }
-
-    fn open() -> (Connection, Connection) {
-        let mut a = Connection::connect(1 << 40, 0);
-        let syn = next_header(&mut a).expect("SYN");
-        let mut b = Connection::answer(2 << 40, &syn, 0);
-        let answer = next_header(&mut b).expect("SYN-ACK");
-        assert!(a.receive(&answer, &[], 0) && a.is_open() && !b.is_open());
-        let ack = next_header(&mut a).expect("ACK");
-        assert!(b.receive(&ack, &[], 0) && b.is_open());
-        (a, b)
-    }
-
-    #[test]
-    fn repeated_syn_is_answered_again_and_the_handshake_completes_once() {
-        let mut a = Connection::connect(1 << 40, 0);
-        let syn = next_header(&mut a).expect("SYN");
-        let mut b = Connection::answer(2 << 40, &syn, 0);
-        let answer = next_header(&mut b).expect("SYN-ACK");
-        assert_eq!(next_header(&mut b), None);
-        assert!(b.receive(&syn, &[], 0));
-        assert_eq!(next_header(&mut b), Some(answer), "immediately, not after a second");
-        assert!(a.receive(&answer, &[], 0));
-        let ack = next_header(&mut a).expect("ACK");
-        assert!(b.receive(&ack, &[], 0) && a.receive(&answer, &[], 0));
-        assert_eq!(
-            next_header(&mut a),
-            Some(ack),
-            "the repeated answer shows that its acknowledgement was lost"
-        );
-    }
-
-    #[test]
-    fn segments_of_an_earlier_connection_have_no_effect() {
-        let (mut a, _) = open();
-        let stale = Header { source: 2, target: 1, flags: ACK, window: 9, seq: 1 << 39, ack: 1 << 40 };
-        assert!(a.receive(&Header { flags: ACK | FIN, ..stale }, b"stale", 0));
-        assert!(!a.is_readable(), "neither data nor an end of the stream");
-        assert_eq!(next_header(&mut a).map(|it| (it.flags, it.ack)), Some((ACK, (2 << 40) + 1)));
-        assert!(a.receive(&Header { flags: RST | ACK, ..stale }, &[], 0));
-        assert_eq!(a.broken(), None);
-        assert!(a.receive(&Header { flags: RST | ACK, seq: (2 << 40) + 1, ..stale }, &[], 0));
-        assert_eq!(a.broken(), Some(Break::Reset), "a reset by the current peer ends the connection");
-    }
-
-    #[test]
-    fn answers_to_an_unknown_syn_are_rejected() {
-        let mut a = Connection::connect(3 << 40, 0);
-        let stale = Header { source: 2, target: 1, flags: SYN | ACK, window: 9, seq: 7, ack: 1 << 40 };
-        assert!(!a.receive(&stale, &[], 0) && !a.is_open());
-        assert!(a.receive(&Header { flags: RST | ACK, ..stale }, &[], 0));
-        assert_eq!(a.broken(), None, "refuses another SYN");
-        assert!(a.receive(&Header { flags: RST | ACK, ack: (3 << 40) + 1, ..stale }, &[], 0));
-        assert_eq!(a.broken(), Some(Break::Refused));
     }
 }

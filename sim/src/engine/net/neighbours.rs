@@ -1,0 +1,32 @@
+//! Address resolution (ARP), as far as programs notice it: connecting to a host that is off fails
+//! with `EHOSTUNREACH`. A partition drops only IP packets, as a firewall does, so it causes timeouts.
+
+use crate::engine::WorldState;
+use crate::engine::lifecycle::NodeStatus;
+use crate::model::network::tcp::{Endpoint, Ends};
+
+const SECOND: u64 = 1_000_000_000;
+/// The time for three unanswered requests.
+const RESOLUTION_TIME: u64 = 3 * SECOND;
+/// The time for which a known address is still used: `base_reachable_time` and `delay_first_probe_time`.
+const CACHE_TIME: u64 = 35 * SECOND;
+
+impl WorldState {
+    /// Records that two hosts have resolved each other's addresses, unless the peer is off.
+    pub(super) fn resolve_neighbour(&mut self, Ends { node, peer, .. }: Ends) {
+        if self.nodes[peer.index()].life != NodeStatus::Off {
+            self.net.streams.neighbours.extend([(node, peer), (peer, node)]);
+        }
+    }
+
+    /// Returns whether an attempt to connect fails now because the peer's address is unknown.
+    pub(super) fn is_unreachable(&self, Endpoint { ends, connection, .. }: &Endpoint) -> bool {
+        let peer = &self.nodes[ends.peer.index()];
+        if !connection.is_socket_connecting() || peer.life != NodeStatus::Off || self.is_before_format_5() {
+            return false;
+        }
+        let is_known = self.net.streams.neighbours.contains(&(ends.node, ends.peer));
+        let unknown_since = peer.stopped_at + if is_known { CACHE_TIME } else { 0 };
+        self.now >= unknown_since.max(connection.began) + RESOLUTION_TIME
+    }
+}

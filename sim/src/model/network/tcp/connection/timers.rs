@@ -1,0 +1,106 @@
+//! The deadlines of a connection: retransmission, keepalive and timeouts.
+
+use super::{Connection, State};
+use crate::model::network::tcp::segment::{PROBE, RST, SYN};
+use crate::model::network::tcp::{Break, SECOND, Settings};
+
+/// The maximum number of retransmissions of a SYN-ACK, as on Linux.
+const SYN_ACK_RETRIES: u32 = 5;
+
+impl Connection {
+    /// Returns the time at which [`expire`](Self::expire) must be called.
+    pub(crate) fn deadline(&self) -> Option<u64> {
+        let own = match self.state {
+            State::Connecting | State::Accepting => {
+                Some(self.tried + (SECOND << self.tries.min(7)).min(120 * SECOND))
+            }
+            State::Open => self.sending.timer.deadline(),
+            State::Broken(_) => return None,
+        };
+        let Some(tuned) = &self.tuned else { return own };
+        let others = match self.state {
+            State::Open => [self.sending.corked_until, tuned.deferred_until, self.keepalive_deadline()],
+            _ => [self.handshake_limit(), None, None],
+        };
+        others.into_iter().flatten().chain(own).min()
+    }
+
+    /// Returns when `TCP_USER_TIMEOUT` ends the attempt to connect.
+    fn handshake_limit(&self) -> Option<u64> {
+        let limit = self.settings()?.user_timeout.filter(|_| self.state == State::Connecting)?;
+        Some(self.began + limit)
+    }
+
+    /// Returns when the next keepalive probe is due. Only a connection with nothing to send has them.
+    fn keepalive_deadline(&self) -> Option<u64> {
+        let is_closed = self.sending.is_finished() && self.receiving.is_at_end();
+        self.tuned.as_ref()?.keepalive_deadline().filter(|_| !self.sending.timer.is_running() && !is_closed)
+    }
+
+    /// Handles a deadline that an option has set, if one is due.
+    fn expire_option(&mut self, now: u64) -> Option<&'static str> {
+        let is_due = |at: Option<u64>| at.is_some_and(|at| at <= now);
+        let (is_open, keepalive, handshake) =
+            (self.is_open(), self.keepalive_deadline(), self.handshake_limit());
+        let tuned = self.tuned.as_mut()?;
+        if self.sending.corked_until.take_if(|at| *at <= now).is_some() {
+            return Some("uncork");
+        }
+        if is_open && tuned.deferred_until.take_if(|at| *at <= now).is_some() {
+            return Some("accept without data");
+        }
+        if is_open && is_due(keepalive) {
+            if tuned.probe(now) {
+                self.due_flags |= PROBE;
+                return Some("keepalive");
+            }
+            self.due_flags = RST;
+        } else if is_due(handshake) {
+            self.due_flags = 0;
+        } else {
+            return None;
+        }
+        self.state = State::Broken(Break::TimedOut);
+        Some("timed out")
+    }
+
+    /// Handles the deadline. Returns a description for the trace.
+    pub(crate) fn expire(&mut self, now: u64) -> &'static str {
+        if let Some(what) = self.expire_option(now) {
+            return what;
+        }
+        let (continues, what) = match self.state {
+            State::Connecting | State::Accepting => {
+                let retries = self.settings().unwrap_or(&Settings::PLAIN).syn_retries;
+                let limit = if self.state == State::Connecting { retries } else { SYN_ACK_RETRIES };
+                self.tries += 1;
+                self.tried = now;
+                self.due_flags |= SYN;
+                (self.tries <= limit, "syn again")
+            }
+            State::Open if self.sending.is_stalled() => {
+                self.due_flags |= PROBE;
+                (self.sending.expire(now), "probe")
+            }
+            State::Open => (self.sending.expire(now), "retransmit"),
+            State::Broken(_) => (true, ""),
+        };
+        if continues {
+            return what;
+        }
+        self.state = State::Broken(Break::TimedOut);
+        self.due_flags = 0;
+        "timed out"
+    }
+
+    /// Returns whether this is the socket of a process that is waiting for an answer to its SYN.
+    pub(crate) fn is_socket_connecting(&self) -> bool {
+        self.state == State::Connecting && self.tuned.is_some()
+    }
+
+    /// Handles the deadline if the peer's address cannot be resolved.
+    pub(crate) fn expire_unreachable(&mut self) -> &'static str {
+        self.state = State::Broken(Break::Unreachable);
+        "no route to host"
+    }
+}
