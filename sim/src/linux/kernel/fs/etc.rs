@@ -44,6 +44,15 @@ pub(super) fn setting(name: &str, user: Option<u32>) -> Option<Setting> {
     Some(Setting::Text(match name {
         "localtime" => return Some(Setting::Link("/usr/share/zoneinfo/Etc/UTC")),
         "mtab" => return Some(Setting::Link("/proc/self/mounts")),
+        // PAM rejects an account without an entry here, even when root runs `su`. No password is valid.
+        "shadow" if user == Some(0) => {
+            let users = accounts("/etc/passwd", user, |name, _| format!("{name}\n"));
+            users
+                .lines()
+                .filter_map(|line| line.split(':').next())
+                .flat_map(|name| [name, ":*:::::::\n"])
+                .collect()
+        }
         "gai.conf" | "gshadow" | "ld.so.preload" | "shadow" | "subgid" | "subuid" => {
             return Some(Setting::Missing);
         }
