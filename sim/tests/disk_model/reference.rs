@@ -10,7 +10,7 @@ use crate::support::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use stormglass_sim::fs::{Calm, Change, Disk, Fault, FaultRule, OpenOptions, PowerLoss, Ticket};
+use stormglass_sim::fs::{Calm, Change, Disk, Fault, FaultRule, FileSystem, OpenOptions, PowerLoss, Ticket};
 use stormglass_sim::net::Latency;
 
 const PATHS: [&str; 5] = ["/a", "/b", "/d/a", "/d/b", "/d/c"];
@@ -30,6 +30,8 @@ enum Op {
     FinishSync,
     SyncDir(usize),
     ProcessCrash,
+    /// Lets this many seconds pass since the start, unless they have.
+    Wait(u8),
     PowerLoss(u64),
 }
 
@@ -47,6 +49,8 @@ fn op(power: u32) -> impl Strategy<Value = Op> {
         3 => Just(Op::FinishSync),
         5 => (0..DIRS.len()).prop_map(Op::SyncDir),
         1 => Just(Op::ProcessCrash),
+        2 => any::<u8>().prop_map(Op::Wait),
+        2 => path().prop_map(|path| Op::SetLen(path, 0)),
         power => any::<u64>().prop_map(Op::PowerLoss),
     ]
 }
@@ -245,6 +249,7 @@ fn step(disk: &mut Disk, reference: &mut Reference, op: &Op) -> Result<(), Strin
                 reference.pasts.insert(path, vec![now]);
             }
         }
+        Op::Wait(seconds) => disk.settle(u64::from(*seconds) * 1_000_000_000, &mut Calm),
         Op::ProcessCrash => {
             disk.process_crash(0, &mut Calm);
             reference.syncing.clear();
@@ -327,6 +332,13 @@ proptest! {
     #[test]
     fn synced_data_survives_power_losses(ops in prop::collection::vec(op(3), 1..60)) {
         prop_assert_eq!(run(small(), &ops), Ok(()));
+    }
+
+    #[test]
+    fn ext4_keeps_all_guarantees(ops in prop::collection::vec(op(2), 1..200)) {
+        let mut disk = small();
+        disk.set_file_system(FileSystem::Ext4);
+        prop_assert_eq!(run(disk, &ops), Ok(()));
     }
 
     #[test]

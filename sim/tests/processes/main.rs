@@ -9,9 +9,11 @@
 mod calls;
 #[cfg(target_arch = "x86_64")]
 mod counter;
+mod failed_syncs;
 mod faults;
 mod files;
 mod life;
+mod litmus;
 mod machine;
 mod memory;
 mod network;
@@ -20,6 +22,7 @@ mod output;
 mod preemption;
 mod same_code;
 mod statics;
+mod tcp_limits;
 mod threads;
 #[cfg(target_arch = "x86_64")]
 mod trap;

@@ -1,0 +1,88 @@
+//! What a program sees after a failed sync.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::time::Duration;
+
+use stormglass_sim::fs::{Fault, FaultRule, FileSystem};
+use stormglass_sim::process::Options;
+use stormglass_sim::time;
+
+use crate::run;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Runs a program whose first sync fails. The fault is removed after a second.
+fn with_failed_sync(model: Option<FileSystem>, program: fn() -> io::Result<()>) {
+    run(1, |world| async move {
+        let node = world.process_with("node", Options::new().file("f", "old"), program);
+        model.into_iter().for_each(|model| world.set_file_system(model));
+        let fault = world.disk(node, |disk| disk.fault(FaultRule::new(Fault::SyncError).once()));
+        time::sleep(SECOND).await;
+        world.disk(node, |disk| disk.remove_fault(fault));
+        assert!(world.wait(node).await.is_success(), "{:?}", world.errors());
+    })
+    .unwrap();
+}
+
+fn overwrite() -> io::Result<File> {
+    let file = File::options().write(true).open("f")?;
+    file.write_all_at(b"new", 0)?;
+    assert!(file.sync_data().is_err());
+    file.sync_data()?;
+    assert_eq!(fs::read("f")?, b"new");
+    Ok(file)
+}
+
+#[test]
+fn eviction_brings_back_the_old_data() {
+    with_failed_sync(None, || {
+        // SAFETY: it takes only numbers.
+        let error = unsafe { libc::posix_fadvise(overwrite()?.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+        assert_eq!(error, 0);
+        assert_eq!(fs::read("f")?, b"old");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_direct_read_returns_the_old_data() {
+    #[repr(align(512))]
+    struct Sector([u8; 512]);
+    with_failed_sync(None, || {
+        overwrite()?;
+        let mut sector = Sector([0; 512]);
+        let count = File::options().read(true).custom_flags(libc::O_DIRECT).open("f")?.read(&mut sector.0)?;
+        assert_eq!(&sector.0[..count], b"old");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_failed_commit_makes_ext4_read_only_until_the_fault_ends() {
+    with_failed_sync(Some(FileSystem::Ext4), || {
+        fs::rename("f", "g")?;
+        assert!(File::open("/")?.sync_all().is_err());
+        for result in
+            [fs::remove_file("g"), fs::write("g", "x"), fs::create_dir("d"), File::open("g")?.sync_all()]
+        {
+            assert_eq!(result.unwrap_err().raw_os_error(), Some(libc::EROFS));
+        }
+        assert_eq!(fs::read("g")?, b"old");
+        fs::write("/dev/shm/f", "x")?;
+        std::thread::sleep(2 * SECOND);
+        fs::remove_file("g")
+    });
+}
+
+#[test]
+fn a_retry_succeeds_unless_the_test_has_chosen_ext4() {
+    for model in [None, Some(FileSystem::Posix)] {
+        with_failed_sync(model, || {
+            assert!(File::open("/")?.sync_all().is_err());
+            File::open("/")?.sync_all()
+        });
+    }
+}
