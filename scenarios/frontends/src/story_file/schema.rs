@@ -8,6 +8,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use stormglass_harness::internal::duration;
 use stormglass_harness::weather::Kind;
+use stormglass_sim::fs::FileSystem;
 use toml::Spanned;
 
 use crate::base::Base;
@@ -30,6 +31,11 @@ pub(super) struct File {
     /// The number of consecutive seeds that have the same run until the cluster is ready.
     pub(super) seeds_per_start: Option<std::num::NonZeroU16>,
     pub(super) date: Option<Spanned<toml::Value>>,
+    /// The file system model of all nodes: `ext4` (the default) or `posix`.
+    pub(super) file_system: Option<FileSystem>,
+    /// Whether a power loss can take what a container wrote before it first became healthy.
+    #[serde(default)]
+    pub(super) test_first_start: bool,
     /// Whether a feature of Linux that is not simulated ends the run.
     #[serde(default)]
     pub(super) strict: bool,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use stormglass_harness::internal::{date, duration, recording};
 use stormglass_harness::weather::Kind;
+use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
 use toml::Spanned;
 
@@ -37,6 +38,8 @@ pub(super) struct Setup {
     pub(super) deadline: Duration,
     pub(super) timeout: Duration,
     pub(super) seeds_per_start: Option<u64>,
+    pub(super) file_system: FileSystem,
+    pub(super) tests_first_start: bool,
     pub(super) date: Option<Duration>,
     pub(super) is_strict: bool,
     pub(super) check: Option<CheckSpec>,
@@ -104,6 +107,8 @@ impl Setup {
             date: file.date.as_ref().map(|given| parsed(given, date)).transpose()?,
             deadline: file.deadline.map_or(DEADLINE, |time| time.0),
             timeout: file.timeout.map_or(TIMEOUT, |time| time.0),
+            file_system: file.file_system.unwrap_or(FileSystem::Ext4),
+            tests_first_start: file.test_first_start,
             seeds_per_start: file.seeds_per_start.map(|seeds| seeds.get().into()),
             is_strict: file.strict,
             templates: Templates::new(file, &mut nodes, &clients)?,

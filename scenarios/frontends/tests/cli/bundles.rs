@@ -26,7 +26,7 @@ pub(crate) const TESTS: &[Test] = &[
 type Members = BTreeMap<String, Vec<u8>>;
 
 /// The story `s.toml` of each sample has a client `c` that exits with 3: `sh c.sh`, in the bundle a program of three instructions.
-fn sample(name: &str) -> PathBuf {
+pub(crate) fn sample(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/samples").join(name)
 }
 

@@ -19,7 +19,8 @@ use crate::support::terminal::print_note;
 
 /// The format of findings. In format 1 no storm had episodes, and until format 2 each seed had its own start.
 /// In format 3 consecutive seeds shared a start, and the faults of a long storm could begin late.
-const FORMAT: u32 = 4;
+/// Until format 4 all disks had the POSIX model: see [`Overrides::BEFORE_FORMAT_5`].
+const FORMAT: u32 = 5;
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -138,6 +139,9 @@ impl Finding {
         if self.format < 4 && self.profile() == Profile::Cluster {
             overrides.calm(crate::run::start::INTERLEAVED_STARTS);
             overrides.calm(EARLY_FAULTS.to_string());
+        }
+        if self.format < 5 {
+            overrides.calm(Overrides::BEFORE_FORMAT_5);
         }
         Unit { overrides, until_ns: self.until_ns, ..unit }
     }

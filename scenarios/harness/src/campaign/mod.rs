@@ -84,7 +84,7 @@ pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
 use state::State;
 pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, StoryTally};
-pub(crate) use verify::{Answer, Baseline, measure, verify};
+pub(crate) use verify::{Answer, Baseline, OnExt4, measure, verify};
 pub(crate) use worker::serve;
 #[doc(hidden)]
 pub use write::{write_atomically, write_below, write_private};

@@ -10,7 +10,7 @@ use super::CommandResult;
 use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
 use super::subject::{Named, Subject};
-use crate::campaign::{Finding, Unit, Workers, build};
+use crate::campaign::{Finding, OnExt4, Unit, Workers, build};
 use crate::cli::output::{is_stdout, output_file, output_or, write_output};
 use crate::outcome::{Identity, Outcome, Profile};
 use crate::run::catalog::Catalog;
@@ -62,6 +62,8 @@ struct Report<'a> {
     signature: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ended_by: Option<Limit>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    on_ext4: Option<OnExt4>,
 }
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
@@ -121,6 +123,15 @@ fn sequence(finding: &Finding, workers: Workers) -> Result<String, CommandError>
     ))
 }
 
+fn print_limit(ended_by: Option<Limit>) -> Result<(), CommandError> {
+    match ended_by {
+        Some(Limit::Time) => print_line("  shrinking ran out of time (--time)")?,
+        Some(Limit::Runs) => print_line("  shrinking used up its budget of runs (--budget)")?,
+        None => {}
+    }
+    Ok(())
+}
+
 impl Shrink {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
@@ -144,8 +155,9 @@ impl Shrink {
 
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
         let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
-        write_output(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline)?)
+        write_output(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)
             .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
+        let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, effort.time)?;
         if self.json {
             print_json(&Report {
                 file: &path,
@@ -158,6 +170,7 @@ impl Shrink {
                 finished_outside: shrunk.environment_finished,
                 signature: finding.signature.as_deref(),
                 ended_by: shrunk.ended_by,
+                on_ext4,
             })?;
         } else {
             let replay = if is_stdout(&path) { "FILE".to_owned() } else { path.display().to_string() };
@@ -169,6 +182,9 @@ impl Shrink {
             }
             let (_, trace) = repeat_with_trace(finding.unit(), self.workers.limits(), None)?;
             print_cause(&outcome, finding.summary.as_deref(), trace.as_deref())?;
+            if let Some(on_ext4) = on_ext4 {
+                print_line(&format!("  {on_ext4}"))?;
+            }
             let remaining = match (shrunk.finished, shrunk.environment_finished) {
                 (true, _) => "none of these can be removed",
                 (false, _) if effort.costly.is_some() && shrunk.faults_finished => {
@@ -183,11 +199,7 @@ impl Shrink {
                 (false, false) => "the budget was too small, try a larger --budget",
             };
             print_line(&format!("  {} runs; {remaining}", shrunk.runs))?;
-            match shrunk.ended_by {
-                Some(Limit::Time) => print_line("  shrinking ran out of time (--time)")?,
-                Some(Limit::Runs) => print_line("  shrinking used up its budget of runs (--budget)")?,
-                None => {}
-            }
+            print_limit(shrunk.ended_by)?;
         }
         if self.sequence {
             print_line(&sequence(&finding, self.workers)?)?;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::activity::{Activity, Phase};
+use stormglass_sim::fs::FileSystem;
 
 use super::{EventCounts, Identity, Profile, identity};
 
@@ -35,6 +36,10 @@ pub struct Tested {
     /// The number of runs that each check has examined.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, u64>,
+    /// The number of runs in which an executable or a linked process lost unsynced changes or had a
+    /// failed sync, by the name of the file system model.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub file_systems: BTreeMap<String, u64>,
     /// The exits that did not end their run, by process, status and reason.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub exits: BTreeMap<String, u64>,
@@ -76,6 +81,11 @@ impl Tested {
     /// Returns the number of runs that tested nothing.
     pub fn untested_runs(&self) -> u64 {
         self.nothing.values().sum()
+    }
+
+    /// Returns the file system model that allows the disk states of these runs, if any mattered.
+    pub(crate) fn file_system(&self) -> Option<FileSystem> {
+        [FileSystem::Posix, FileSystem::Ext4].into_iter().find(|it| self.file_systems.contains_key(it.name()))
     }
 
     pub(crate) fn of(activity: &Activity) -> Tested {
@@ -126,6 +136,7 @@ impl Tested {
             ("nothing", &self.nothing),
             ("checks", &self.checks),
             ("exits", &self.exits),
+            ("file systems", &self.file_systems),
             ("notes", &self.notes),
         ] {
             counts.iter().for_each(|(name, count)| visit(group, name, *count));
@@ -156,6 +167,7 @@ impl Tested {
             "absent" => self.absent.entry(name.to_owned()).or_default(),
             "nothing" => self.nothing.entry(name.to_owned()).or_default(),
             "checks" => self.checks.entry(name.to_owned()).or_default(),
+            "file systems" => self.file_systems.entry(name.to_owned()).or_default(),
             "exits" => self.exits.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
             "unread" => &mut self.unread_writes,

@@ -233,6 +233,7 @@ impl Page<'_> {
         let mut parts = vec![title.to_owned()];
         if let Some(outcome) = self.outcome {
             parts.extend(outcome.bug.as_ref().map(|bug| format!("planted bug {bug}")));
+            parts.extend(outcome.tested().file_system().map(|model| format!("file system {model}")));
             if outcome.schedule != stormglass_sim::Schedule::default() {
                 parts.push(format!("schedule {}", outcome.schedule));
             }

@@ -1,6 +1,7 @@
 //! The text of results: failures, campaigns, and reports for CI servers.
 
 mod event;
+mod file_system;
 mod identity;
 mod invocation;
 mod junit;
@@ -12,6 +13,7 @@ pub(crate) mod values;
 mod witness;
 
 pub(crate) use event::{event, event_at};
+pub(crate) use file_system::file_system_line;
 pub use identity::title;
 pub(crate) use identity::titles;
 pub use invocation::command;

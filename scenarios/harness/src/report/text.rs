@@ -42,7 +42,7 @@ pub fn failure(outcome: &Outcome, replay: &str) -> String {
 /// Returns the lines of the witness that the headline does not have, each indented after a line break.
 pub fn details(outcome: &Outcome) -> String {
     let lines = outcome.fall.iter().flat_map(witness).skip(event(outcome).map_or(0, |_| 1));
-    lines.map(|line| format!("\n  {}", printable(&line))).collect()
+    lines.chain(super::file_system_line(outcome)).map(|line| format!("\n  {}", printable(&line))).collect()
 }
 
 /// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would

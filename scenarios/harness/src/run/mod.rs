@@ -269,6 +269,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
     let executables = sim.executables();
     let activity = sim.activity();
+    let file_system = sim.file_system_relied_on();
     let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
     waits::add(&sim, &mut ran, is_stalled, unit.captures_stacks || unit.trace.is_some());
@@ -290,6 +291,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let mut conclusion =
         verdict::conclude(RunRecord { extent, evidence, activity, objections, inconclusive });
     conclusion.tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
+    conclusion.tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
     conclusion.tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
 
     let mut outcome = outcome_of(story.name(), course.seed, unit.bug.clone(), &ran, conclusion);

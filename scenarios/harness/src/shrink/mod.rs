@@ -258,7 +258,11 @@ impl<'a> Search<'a> {
             return Ok(true);
         }
         let mut overrides = Overrides::default();
-        for stream in [crate::run::start::SHARED_START, crate::run::start::INTERLEAVED_STARTS] {
+        for stream in [
+            crate::run::start::SHARED_START,
+            crate::run::start::INTERLEAVED_STARTS,
+            Overrides::BEFORE_FORMAT_5,
+        ] {
             overrides.calm_streams.extend(self.overrides.calm_streams.get(stream).cloned());
         }
         for decision in &self.decisions {

@@ -1,6 +1,7 @@
 //! The settings of a Rust story that say how strictly its programs are checked.
 
 use stormglass_sim::Sim;
+use stormglass_sim::fs::FileSystem;
 
 use super::Story;
 
@@ -46,6 +47,7 @@ impl Rules {
     pub(crate) fn configure(&self, sim: &mut Sim) {
         sim.watch_panics(self.is_strict(), self.supervised_panics.clone());
         if self.is_strict() {
+            sim.set_file_system(FileSystem::Ext4);
             sim.main_runtime(tokio::runtime::Builder::new_multi_thread);
         }
     }

@@ -70,6 +70,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     };
     let (shows_logs, memory) = (unit.shows_logs, unit.memory);
     let run = move |stage: Stage| {
+        stage.world().set_file_system(setup.file_system);
         let is_complete = Rc::new(Cell::new(false));
         let log = setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, is_complete.clone())));
         Rc::new(Run {

@@ -313,6 +313,7 @@ impl Node {
     pub(super) async fn ready(&self) {
         self.overcome_obstacles().await;
         self.obstacle.set(None);
+        self.persist_first_start();
         self.service.was_ready.set(!self.service.is_done.get());
         if self.member.ready.is_some() && self.run.world.is_up(self.id) {
             self.observe();

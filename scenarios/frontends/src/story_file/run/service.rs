@@ -26,6 +26,7 @@ pub(super) struct Service {
     pub(super) acts_as_client: Cell<bool>,
     /// The node for which its first start waits.
     awaited: Cell<Option<&'static str>>,
+    is_past_first_start: Cell<bool>,
     restarts: Cell<u32>,
     pause: Cell<Duration>,
 }
@@ -54,6 +55,18 @@ impl Node {
         }
         if world.starts(self.id) == 0 {
             world.restart(self.id);
+        }
+    }
+
+    /// Makes the files of a container durable when it first becomes healthy. Entrypoints rarely sync
+    /// what they initialize, and in production that is long past when a fault occurs.
+    pub(super) fn persist_first_start(&self) {
+        let world = self.run.world;
+        let is_first = !self.service.is_past_first_start.replace(true);
+        let is_tested = self.run.setup.tests_first_start || world.is_before_format_5();
+        if is_first && self.member.base.is_some() && !is_tested {
+            // No fault has been injected yet, so this cannot fail.
+            _ = world.sync_container(self.id);
         }
     }
 

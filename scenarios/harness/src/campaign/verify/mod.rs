@@ -5,6 +5,7 @@
 //! program that had the failure, and its rate says how many passing tries are enough.
 
 mod baseline;
+mod file_system;
 mod recipe;
 mod saved;
 
@@ -22,6 +23,7 @@ use super::{Finding, Pool, Unit};
 use crate::outcome::{Identity, Outcome, Verdict};
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
+pub(crate) use file_system::OnExt4;
 
 /// A measurement ends after this many failures, or after [`MAX_MEASURED`] tries.
 const ENOUGH_FAILURES: u64 = 8;

@@ -65,6 +65,10 @@ impl Recipe {
         if !overrides.is_empty() {
             overrides.set(SHIFT.to_string(), 0, draw("shift") % SHIFTS);
         }
+        // These select the simulator's rules, which the failure may need.
+        for rules in [Overrides::BEFORE_FORMAT_5, Overrides::FORCE_EXT4] {
+            overrides.calm_streams.extend(all.calm_streams.get(rules).cloned());
+        }
         let seed = draw("seed") % (1 << 32);
 
         Unit { overrides, tag: index, ..Unit::new(story, seed, bug.as_deref()).under(*schedule) }

@@ -46,6 +46,7 @@ impl Failure {
                 }
                 None => by_seed,
             };
+            lines.extend(report::file_system_line(&self.outcome));
             lines.extend(self.explain(settings, &replay)?);
             lines.push(format!("replay:  {replay}"));
             lines.extend(kept);

@@ -1,0 +1,75 @@
+//! Finds out whether a failure of the POSIX file system model also occurs on ext4.
+
+use std::fmt;
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use serde::Serialize;
+use stormglass_sim::chance::Overrides;
+use stormglass_sim::fs::FileSystem;
+
+use super::{BLIND_TRIES, Baseline, search};
+use crate::campaign::{Finding, Workers};
+use crate::outcome::Verdict;
+use crate::support::error::CommandError;
+
+/// The real time after which no further try begins.
+const MAX_TIME: Duration = Duration::from_secs(30);
+
+/// The result of trying a finding under the ext4 model.
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case", tag = "result")]
+pub(crate) enum OnExt4 {
+    Fails,
+    /// As many tries have passed as the verification of a fix needs.
+    NotSeen {
+        passed: u64,
+    },
+    Undecided {
+        passed: u64,
+    },
+}
+
+impl OnExt4 {
+    /// Runs the tries. Returns `None` if the finding does not rely on the POSIX model.
+    pub(crate) fn of(
+        finding: &Finding,
+        baseline: &Baseline,
+        workers: Workers,
+        time: Duration,
+    ) -> Result<Option<OnExt4>, CommandError> {
+        if finding.expected.as_ref().and_then(|it| it.tested().file_system()) != Some(FileSystem::Posix) {
+            return Ok(None);
+        }
+        let mut finding = finding.clone();
+        finding.overrides.calm(Overrides::FORCE_EXT4);
+        let needed = baseline.needed_tries();
+        let goal = needed.unwrap_or(0).max(BLIND_TRIES);
+        let mut passed = 0;
+        let mut fails = false;
+        search(&finding, &mut workers.one(), 2 * goal, time.min(MAX_TIME), &mut |_, outcome| {
+            fails = finding.recurs_in(&outcome) && outcome.tested().file_system() != Some(FileSystem::Posix);
+            passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested().nothing.is_empty());
+            if fails || passed >= goal { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok(Some(match needed {
+            _ if fails => OnExt4::Fails,
+            Some(needed) if passed >= needed => OnExt4::NotSeen { passed },
+            _ => OnExt4::Undecided { passed },
+        }))
+    }
+}
+
+impl fmt::Display for OnExt4 {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            OnExt4::Fails => f.write_str("the same failure occurs under the ext4 model"),
+            OnExt4::NotSeen { passed } => {
+                write!(f, "the failure appears to need the posix model: {passed} tries passed under ext4")
+            }
+            OnExt4::Undecided { passed } => {
+                write!(f, "{passed} tries passed under ext4, too few to tell whether the failure needs posix")
+            }
+        }
+    }
+}
