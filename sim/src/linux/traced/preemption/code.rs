@@ -174,9 +174,24 @@ impl Code {
         if let Some(address) = address.filter(|address| !self.has_breakpoint(*address))
             && let Ok(replaced) = tracee.patch(address, INT3)
         {
-            let replaced = self.tracepoints.remove(&address).unwrap_or(replaced);
-            self.breakpoints.insert(address, Breakpoint { replaced, owner });
+            self.record(address, replaced, owner);
         }
+    }
+
+    fn insert_all(&mut self, tracee: &Tracee, mut addresses: Vec<u64>, owner: Owner) {
+        addresses.sort_unstable();
+        addresses.dedup();
+        addresses.retain(|address| !self.has_breakpoint(*address));
+        for (address, replaced) in addresses.iter().zip(tracee.patch_all(&addresses, INT3)) {
+            if let Some(replaced) = replaced {
+                self.record(*address, replaced, owner);
+            }
+        }
+    }
+
+    fn record(&mut self, address: u64, replaced: u8, owner: Owner) {
+        let replaced = self.tracepoints.remove(&address).unwrap_or(replaced);
+        self.breakpoints.insert(address, Breakpoint { replaced, owner });
     }
 
     /// Removes the breakpoint at an address, if there is one.
@@ -195,11 +210,14 @@ impl Code {
         let sites = region.sites().owned_by(Owner::Program).all.iter();
         let sites = Vec::from_iter(sites.filter_map(|site| region.address_of(*site)));
         let end = sites.binary_search(&address).map_or(sites.len(), |index| count.max(index + count / 2));
-        for &site in sites.iter().take(end).rev().take(count) {
-            if !self.has_breakpoint(site) && !self.tracepoints.contains_key(&site) {
-                self.tracepoints.extend(tracee.patch(site, INT3).map(|replaced| (site, replaced)));
-            }
-        }
+        let end = end.min(sites.len());
+        let mut sites = sites[end.saturating_sub(count)..end].to_vec();
+        sites.sort_unstable();
+        sites.dedup();
+        sites.retain(|site| !self.has_breakpoint(*site) && !self.tracepoints.contains_key(site));
+        let replaced = tracee.patch_all(&sites, INT3);
+        self.tracepoints
+            .extend(sites.into_iter().zip(replaced).filter_map(|(site, byte)| Some((site, byte?))));
     }
 
     pub(super) fn has_tracepoints(&self) -> bool {
@@ -228,15 +246,12 @@ impl Code {
             let own = if index == 0 || region.sites().is_runtime { count } else { count / 8 };
             for (owner, count) in [(Owner::Program, own), (Owner::Runtime, count / 32)] {
                 let offsets = region.sites().owned_by(owner);
+                let mut addresses = Vec::new();
                 for sites in [&offsets.all, &offsets.updates] {
-                    for _ in 0..count.min(2 * sites.len()) {
-                        self.insert(
-                            tracee,
-                            any(sites, &mut dice).and_then(|it| region.address_of(*it)),
-                            owner,
-                        );
-                    }
+                    let draws = 0..count.min(2 * sites.len());
+                    addresses.extend(draws.filter_map(|_| region.address_of(*any(sites, &mut dice)?)));
                 }
+                self.insert_all(tracee, addresses, owner);
             }
         }
     }

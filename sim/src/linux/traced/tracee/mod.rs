@@ -4,9 +4,12 @@
 #![expect(unsafe_code, reason = "system calls")]
 
 mod handover;
+mod patches;
 
 use std::cell::Cell;
 use std::ffi::{c_int, c_long};
+use std::mem::offset_of;
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use libc::pid_t;
@@ -25,6 +28,8 @@ const XSTATE: u64 = 0x202;
 /// The flags that single steps and faults leave behind.
 const TRAP_FLAG: u64 = 0x100;
 const RESUME_FLAG: u64 = 0x1_0000;
+/// The results for which Linux would start a system call again: `ERESTARTSYS` and its relatives.
+const RESTART_ERRORS: RangeInclusive<c_int> = -516..=-512;
 /// The number of the processor's breakpoints.
 pub(super) const BREAKPOINTS: usize = 4;
 /// The debug register that enables them, with two bits for each.
@@ -42,6 +47,8 @@ pub(super) struct Tracee {
     pub(super) cpuid_faults_for: Cell<Option<u32>>,
     /// The addresses of its breakpoints; 0 for one that is not set.
     breakpoints: Cell<[u64; BREAKPOINTS]>,
+    /// The registers exactly as Linux has them, if they were read since they last changed.
+    known_registers: Cell<Option<Registers>>,
 }
 
 /// Why a real process has stopped.
@@ -95,6 +102,7 @@ impl Tracee {
             has_ended: false.into(),
             cpuid_faults_for: Cell::default(),
             breakpoints: Cell::default(),
+            known_registers: Cell::default(),
         };
         tracee.next_stop()?;
         tracee.initial = tracee.registers()?;
@@ -126,6 +134,7 @@ impl Tracee {
         let mut registers = self.initial;
         // SAFETY: room for the registers.
         unsafe { self.request(libc::PTRACE_GETREGS as u64, 0, &raw mut registers as u64) }?;
+        self.known_registers.set(Some(registers));
         registers.eflags &= !(TRAP_FLAG | RESUME_FLAG);
         if registers.orig_rax != u64::MAX {
             // The instruction `syscall` has copied the flags.
@@ -141,8 +150,26 @@ impl Tracee {
         if self.has_breakpoints() && self.breakpoints().contains(&registers.rip) {
             registers.eflags |= RESUME_FLAG;
         }
+        // Most stops change a single register, and writing one is much cheaper than writing all.
+        if let Some(known) = self.known_registers.take()
+            && !RESTART_ERRORS.contains(&(registers.rax as c_int))
+        {
+            let equals = |other| words(Registers { orig_rax: u64::MAX, ..other }) == words(registers);
+            if equals(Registers { rax: registers.rax, ..known }) {
+                return self.set_register(offset_of!(Registers, rax), registers.rax);
+            }
+            if equals(Registers { rip: registers.rip, ..known }) {
+                return self.set_register(offset_of!(Registers, rip), registers.rip);
+            }
+        }
         // SAFETY: valid registers.
         unsafe { self.request(libc::PTRACE_SETREGS as u64, 0, &raw const registers as u64) }
+    }
+
+    /// Writes the register at an offset in `struct user`.
+    fn set_register(&self, offset: usize, value: u64) -> Result<()> {
+        // SAFETY: only has numbers.
+        unsafe { self.request(libc::PTRACE_POKEUSER as u64, offset as u64, value) }
     }
 
     /// Replaces the content of `vectors` by the floating-point and vector registers.
@@ -196,9 +223,7 @@ impl Tracee {
     }
 
     fn set_debug_register(&self, index: usize, value: u64) -> Result<()> {
-        let offset = std::mem::offset_of!(libc::user, u_debugreg) + 8 * index;
-        // SAFETY: only has numbers.
-        match unsafe { self.request(libc::PTRACE_POKEUSER as u64, offset as u64, value) } {
+        match self.set_register(offset_of!(libc::user, u_debugreg) + 8 * index, value) {
             Err(Failure::Errno(_)) => refuse(
                 "several processors: this host has no hardware breakpoints; give the node one processor",
             ),
@@ -214,6 +239,7 @@ impl Tracee {
     }
 
     fn next_stop(&self) -> Result<Stop> {
+        self.known_registers.set(None);
         let Some(status) = wait(self.pid()).filter(|status| libc::WIFSTOPPED(*status)) else {
             self.has_ended.set(true);
             return lost();
@@ -281,17 +307,6 @@ impl Tracee {
             self.write(after.rsp, &(after.eflags as u16).to_le_bytes())?;
         }
         Ok(())
-    }
-
-    /// Replaces a byte of a private mapping, even one that the program may not write. Returns the old one.
-    pub(super) fn patch(&self, address: u64, byte: u8) -> Result<u8> {
-        let mut word = [0; 8];
-        // SAFETY: the first request writes one word to `word`, and the second only has numbers.
-        unsafe {
-            self.request(libc::PTRACE_PEEKTEXT as u64, address & !7, word.as_mut_ptr() as u64)?;
-            let old = std::mem::replace(&mut word[address as usize % 8], byte);
-            self.request(libc::PTRACE_POKETEXT as u64, address & !7, u64::from_le_bytes(word)).map(|()| old)
-        }
     }
 
     /// Sets a soft limit, as far as the hard one allows.

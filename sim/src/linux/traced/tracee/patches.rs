@@ -1,0 +1,58 @@
+//! Changing the code of a real process.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+
+use super::Tracee;
+use crate::linux::kernel::Result;
+use crate::linux::traced::PAGE;
+
+/// The number of bytes from which opening the process's memory file pays off.
+const MIN_BATCH: usize = 64;
+
+impl Tracee {
+    /// Replaces a byte of a private mapping, even a read-only one. Returns the old byte.
+    pub(in super::super) fn patch(&self, address: u64, byte: u8) -> Result<u8> {
+        let mut word = [0; 8];
+        // SAFETY: the first request writes one word to `word`, and the second only has numbers.
+        unsafe {
+            self.request(libc::PTRACE_PEEKTEXT as u64, address & !7, word.as_mut_ptr() as u64)?;
+            let old = std::mem::replace(&mut word[address as usize % 8], byte);
+            self.request(libc::PTRACE_POKETEXT as u64, address & !7, u64::from_le_bytes(word)).map(|()| old)
+        }
+    }
+
+    /// Patches strictly ascending addresses, with one write for each page if the host allows that.
+    /// Returns the old bytes, and `None` for each address that is not mapped.
+    pub(in super::super) fn patch_all(&self, addresses: &[u64], byte: u8) -> Vec<Option<u8>> {
+        let memory = (addresses.len() >= MIN_BATCH).then(|| self.open_memory()).flatten();
+        let mut old = Vec::with_capacity(addresses.len());
+        for page in addresses.chunk_by(|one, next| one / PAGE == next / PAGE) {
+            match memory.as_ref().and_then(|memory| patch_page(memory, page, byte)) {
+                Some(bytes) => old.extend(bytes.into_iter().map(Some)),
+                None => old.extend(page.iter().map(|address| self.patch(*address, byte).ok())),
+            }
+        }
+        old
+    }
+
+    fn open_memory(&self) -> Option<File> {
+        // In the procfs of an outer PID namespace, this pid would name an unrelated process.
+        let status = std::fs::read_to_string("/proc/self/status").ok()?;
+        let own_pids = status.lines().find_map(|line| line.strip_prefix("NSpid:"))?;
+        if own_pids.split_whitespace().count() != 1 || self.has_ended.get() {
+            return None;
+        }
+        File::options().read(true).write(true).open(format!("/proc/{}/mem", self.pid())).ok()
+    }
+}
+
+/// Patches addresses within one page, which Linux writes either completely or not at all.
+fn patch_page(memory: &File, addresses: &[u64], byte: u8) -> Option<Vec<u8>> {
+    let start = *addresses.first()?;
+    let mut code = vec![0; (addresses.last()? - start) as usize + 1];
+    memory.read_exact_at(&mut code, start).ok()?;
+    let replace = |address: &u64| std::mem::replace(&mut code[(address - start) as usize], byte);
+    let old = addresses.iter().map(replace).collect();
+    memory.write_all_at(&code, start).ok().map(|()| old)
+}
