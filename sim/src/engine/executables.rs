@@ -1,5 +1,9 @@
 //! What a world notes about its executables: the features that they have missed, and what they have cost this machine.
 
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Weak;
+use std::task::Waker;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -21,6 +25,48 @@ pub struct Report {
     /// Whether the run has ended, with a finding of the kind `Livelock`, because a thread computed for
     /// too long without a system call. It might have finished later.
     pub has_busy_thread: bool,
+    /// The nodes that were slowed noticeably because they were busy: see [`Timing::throttle`].
+    pub throttled: BTreeSet<String>,
+}
+
+/// The switches of the timing model, for [`World::set_timing`](crate::World::set_timing).
+///
+/// All are on by default. Switch one off to learn whether it has caused a timeout. The run may then
+/// take much more CPU time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Timing {
+    /// Whether the system calls of an executable that polls or never rests take more virtual time.
+    pub throttle: bool,
+    /// Whether the short sleeps of Go's monitor thread, and the timeouts of its polls, may end late.
+    pub go_workarounds: bool,
+    /// Whether the JIT compiler threads of a JVM have priority.
+    pub jvm_workarounds: bool,
+    /// Whether Python's bytecode caches are kept valid, and stalls outlast its switch interval.
+    pub python_workarounds: bool,
+}
+
+impl Timing {
+    const DEFAULT: Timing =
+        Timing { throttle: true, go_workarounds: true, jvm_workarounds: true, python_workarounds: true };
+
+    /// Switches throttling off.
+    #[must_use]
+    pub fn without_throttle(self) -> Timing {
+        Timing { throttle: false, ..self }
+    }
+
+    /// Switches the workarounds for all language runtimes off.
+    #[must_use]
+    pub fn without_workarounds(self) -> Timing {
+        Timing { go_workarounds: false, jvm_workarounds: false, python_workarounds: false, ..self }
+    }
+}
+
+impl Default for Timing {
+    fn default() -> Timing {
+        Timing::DEFAULT
+    }
 }
 
 /// A resource of this machine.
@@ -92,8 +138,12 @@ pub(crate) struct Accounts {
     pub(crate) before_turn: Option<fn()>,
     pub(crate) is_branch: bool,
     pub(crate) has_read_empty_stdin: bool,
-    /// By how much the shortest sleeps end late.
-    pub(crate) nap_delay: Duration,
+    pub(crate) timing: Timing,
+    /// Whether the short sleeps of Go's monitor thread end late in this phase of the run.
+    pub(crate) prolongs_naps: bool,
+    pub(crate) reached_breakpoints: u64,
+    /// The waits and timers that are woken when a wall clock is set, by the index of its node.
+    pub(crate) clock_watchers: BTreeMap<usize, Vec<Weak<RefCell<Waker>>>>,
     /// The schedule that takes over after the running step.
     pub(crate) next_schedule: Option<crate::Schedule>,
 }
@@ -111,6 +161,7 @@ impl Accounts {
             usage: Vec::new(),
             endless_loop: None,
             has_busy_thread: false,
+            throttled: BTreeSet::new(),
         };
         Accounts {
             containers: Containers::new(),
@@ -121,7 +172,10 @@ impl Accounts {
             before_turn: None,
             is_branch: false,
             has_read_empty_stdin: false,
-            nap_delay: Duration::ZERO,
+            timing: Timing::DEFAULT,
+            prolongs_naps: false,
+            reached_breakpoints: 0,
+            clock_watchers: BTreeMap::new(),
             next_schedule: None,
         }
     }

@@ -29,7 +29,7 @@ pub(crate) mod exec;
 pub(crate) mod options;
 mod wait;
 
-pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Usage};
+pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Timing, Usage};
 pub use exec::{Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to};
 #[doc(hidden)]
 pub use exec::{Guest, REPORTS, container};

@@ -19,6 +19,7 @@ use crate::NodeId;
 use crate::engine::activity::Activity;
 use crate::engine::candidates;
 use crate::engine::crash_point::{self, CrashPoint};
+use crate::engine::executables::Timing;
 use crate::engine::executor::{self, JoinHandle};
 use crate::engine::property::found;
 use crate::engine::stream::Stream;
@@ -67,10 +68,17 @@ impl World {
         CONTEXT.with(|context| context.candidates.borrow_mut().iter_mut().for_each(|it| it.shorten_delays()));
     }
 
-    /// Lets the shortest sleeps of executables last up to this much longer while their node waits for work.
+    /// Switches parts of the timing model of executables on or off, from now on.
+    pub fn set_timing(self, timing: Timing) {
+        with_world(|world| world.executables.timing = timing);
+    }
+
+    /// Says that the executables have started. In seven of eight seeds, the workaround for Go then
+    /// begins; the other seeds keep exact timers.
     #[doc(hidden)]
-    pub fn prolong_naps(self, delay: Duration) {
-        with_world(|world| world.executables.nap_delay = delay);
+    pub fn end_startup(self) {
+        let prolongs_naps = self.stream("naps").below(8) > 0;
+        with_world(|world| world.executables.prolongs_naps = prolongs_naps);
     }
 
     /// Spawns a task on a node, as the node's own code would. Does nothing if the node is down.

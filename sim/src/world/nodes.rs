@@ -254,7 +254,7 @@ impl World {
             ClockFault::Offset(by) | ClockFault::Drift(by) | ClockFault::Step(by) => by as u64,
             ClockFault::Freeze | ClockFault::Thaw => 0,
         };
-        with_world(|world| {
+        let watchers = with_world(|world| {
             world.record(code::CLOCK, node, number, 0, |line, _| {
                 line.text("what", &format!("{fault:?}"));
             });
@@ -267,7 +267,11 @@ impl World {
             let clock = *clock;
             world.clocks_are_exact = world.nodes.iter().all(|node| node.clock.is_exact());
             world.timers.replan(&mut world.queue, node, |deadline| clock.when(deadline));
+            world.executables.clock_watchers.get(&node.index()).cloned()
         });
+        for watcher in watchers.iter().flatten().filter_map(std::rc::Weak::upgrade) {
+            watcher.borrow().wake_by_ref();
+        }
     }
 
     /// Returns the monotonic clock of a node, since the start of the world.

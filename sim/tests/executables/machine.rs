@@ -123,9 +123,9 @@ fn threads_that_only_wait_for_each_other_get_through_time() {
         let ((ask, asked), (answer, answered)) = (mpsc::channel(), mpsc::channel());
         thread::spawn(move || asked.iter().try_for_each(|()| answer.send(())));
         let start = Instant::now();
-        let rounds = (0..3000)
+        let rounds = (0..30_000)
             .take_while(|_| ask.send(()).is_ok() && answered.recv().is_ok() && start.elapsed().as_secs() < 1);
-        assert!((500..3000).contains(&rounds.count()));
+        assert!((5000..30_000).contains(&rounds.count()));
     }));
 }
 

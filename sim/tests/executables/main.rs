@@ -21,6 +21,7 @@ mod files;
 mod machine;
 mod programs;
 mod shell;
+mod timing;
 
 use std::cell::RefCell;
 use std::io::Write;

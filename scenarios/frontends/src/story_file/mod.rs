@@ -16,6 +16,7 @@ mod services;
 mod setup;
 mod spelling;
 mod templates;
+mod timing;
 
 use std::collections::BTreeMap;
 use std::sync::{OnceLock, PoisonError};

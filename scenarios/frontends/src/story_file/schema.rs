@@ -30,6 +30,9 @@ pub(super) struct File {
     pub(super) timeout: Option<Time>,
     /// The number of consecutive seeds that have the same run until the cluster is ready.
     pub(super) seeds_per_start: Option<std::num::NonZeroU16>,
+    /// The switches of the timing model.
+    #[serde(default)]
+    pub(super) timing: super::timing::TimingTable,
     pub(super) date: Option<Spanned<toml::Value>>,
     /// The file system model of all nodes: `ext4` (the default) or `posix`.
     pub(super) file_system: Option<FileSystem>,

@@ -24,6 +24,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("branches::a_killed_snapshot_changes_no_outcome", a_killed_snapshot_changes_no_outcome),
     ("branches::no_snapshot_outlives_its_worker", no_snapshot_outlives_its_worker),
     ("branches::most_seeds_prolong_naps_while_a_node_is_idle", most_seeds_prolong_naps_while_a_node_is_idle),
+    ("branches::a_throttled_node_is_named", a_throttled_node_is_named),
 ];
 
 const STORY: &str = "seeds_per_start = 32\n[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'ready'\n\
@@ -216,4 +217,38 @@ time.sleep(99)";
     for naps in ["naps 9 10 2 13 1 0", "naps 9 0 1 9 0 0"] {
         assert!(runs.any(|ran| (ran.out + &ran.err).contains(naps)), "{naps}");
     }
+    set_timing(folder.path(), "workarounds = ['jvm', 'python']");
+    for seed in 0..3 {
+        let ran = call(folder.path(), &format!("run s.toml --seed {seed} --logs"));
+        assert!(!(ran.out + &ran.err).contains("naps 9 10"));
+    }
+}
+
+fn set_timing(folder: &Path, keys: &str) {
+    let story = STORY.replace("'sh'", "'/usr/bin/python3'");
+    fs::write(folder.join("s.toml"), format!("{story}[timing]\n{keys}\n")).unwrap();
+}
+
+fn a_throttled_node_is_named() {
+    let script = "import select, time
+began = time.monotonic()
+for _ in range(1000): select.select([], [], [], 0)
+assert time.monotonic() - began < 0.5
+print('ready', flush=True)
+time.sleep(99)";
+    let Some(folder) = python_story(script) else { return };
+    let report = |keys| {
+        set_timing(folder.path(), keys);
+        let ran = call(folder.path(), "run s.toml --seed 1");
+        ran.out + &ran.err
+    };
+    let on = report("");
+    assert!(on.contains("AssertionError") && on.contains("slowed db because it was busy"), "{on}");
+    let off = report("throttle = false\nworkarounds = false");
+    assert!(
+        !off.contains("AssertionError") && !off.contains("slowed db") && off.contains("faults:"),
+        "{off}"
+    );
+    let wrong = report("workarounds = ['ruby']");
+    assert!(wrong.contains("s.toml:13") && wrong.contains("\"jvm\""), "{wrong}");
 }

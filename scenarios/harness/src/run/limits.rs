@@ -6,6 +6,13 @@ use stormglass_sim::{Finding, FindingKind};
 use super::MAX_EVENTS;
 use crate::outcome::{Profile, Verdict, Violation, ViolationKind};
 
+/// Returns the remark on a node that the timing model has slowed.
+pub(super) fn throttle_note(node: &str) -> String {
+    format!(
+        "the simulator slowed {node} because it was busy, which can cause timeouts (see docs/reference/timing.md)"
+    )
+}
+
 /// Takes the world's finding of a limit, and returns what it means for a story of this profile.
 pub(super) fn take_violation(
     profile: Profile,

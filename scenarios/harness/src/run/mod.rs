@@ -292,6 +292,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
         verdict::conclude(RunRecord { extent, evidence, activity, objections, inconclusive });
     conclusion.tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
     conclusion.tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
+    conclusion.tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
     conclusion.tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
 
     let mut outcome = outcome_of(story.name(), course.seed, unit.bug.clone(), &ran, conclusion);

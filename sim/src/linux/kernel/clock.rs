@@ -10,10 +10,12 @@ use libc::{clockid_t, timespec};
 
 use super::abi::{Flags, Ptr, c_struct, zeroed};
 use super::caller::Caller;
+use super::deadline::Timeout;
 use super::failure::{Failure, Result, absent, ensure, errno};
 use super::memory::{duration_of, timespec_of, timeval_of};
 use super::{Kernel, on_node};
 use crate::engine::CONTEXT;
+use crate::linux::timing::{MAX_POLL_DOUBLINGS, POLL_TIME, TIMER_SLACK};
 use crate::model::random::Ratio;
 use crate::time::{self, Instant};
 use crate::{NodeId, rand, task};
@@ -33,13 +35,6 @@ c_struct! {
         of_pulses: [i64; 14],
     }
 }
-
-/// The virtual time that a non-blocking round of an event loop takes. Otherwise a program that only polls
-/// would stop the clock that it waits for.
-pub(super) const ROUND: Duration = Duration::from_micros(10);
-
-/// By how much a sleep ends late, unless the thread has set another slack.
-pub(super) const SLACK: Duration = Duration::from_micros(50);
 
 /// The number of clock readings in one step after which time advances, since such code is busy-waiting.
 const READINGS: u64 = 1000;
@@ -105,8 +100,9 @@ impl Kernel {
     /// Advances time for busy-waiting code: by more each time, up to a millisecond.
     pub(crate) async fn let_time_pass(&self) {
         let Spinning { last, times } = &self.spinning;
-        let again = if last.get() == Instant::now().0 { (times.get() + 1).min(7) } else { 0 };
-        time::sleep(ROUND * (1 << again)).await;
+        let again =
+            if last.get() == Instant::now().0 { (times.get() + 1).min(MAX_POLL_DOUBLINGS) } else { 0 };
+        time::sleep(POLL_TIME * (1 << again)).await;
         last.set(Instant::now().0);
         times.set(again);
     }
@@ -185,12 +181,16 @@ impl Caller<'_> {
         }
         let (clock, is_absolute) = (Clock::from_id(clock)?, flags.has(libc::TIMER_ABSTIME));
         let time = duration_of(self.memory.get(time)?)?;
-        let duration = if is_absolute { time.saturating_sub(clock.now()) } else { time };
-        let end = Clock::Monotonic.now() + duration;
+        let end = Clock::Monotonic.now() + time;
         // The loops in which some runtimes sleep for microseconds run as rarely as on Linux.
-        let slack =
-            if self.process.is_linked() { Duration::ZERO } else { self.thread.slack.get().unwrap_or(SLACK) };
-        let slept = self.wait(Some(duration + slack), |_| Poll::<Result<()>>::Pending).await;
+        let slack = if self.process.is_linked() {
+            Duration::ZERO
+        } else {
+            self.thread.slack.get().unwrap_or(TIMER_SLACK)
+        };
+        let timeout =
+            if is_absolute { Timeout::at(clock, time, slack) } else { Timeout::After(time + slack) };
+        let slept = self.wait_until(timeout, |_| Poll::<Result<()>>::Pending).await;
         if slept == Err(Failure::Errno(libc::EINTR)) && !is_absolute {
             self.memory.put_optional(rest, &timespec_of(end.saturating_sub(Clock::Monotonic.now())))?;
         }

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use super::abi::{Fd, Flags, Ptr, c_struct, zeroed};
 use super::caller::{Caller, note_wait_for_events};
-use super::clock::ROUND;
 use super::failure::{Result, ensure, errno};
 use super::file::{ERROR, File, HANG_UP, IN, Kind, OUT};
 use super::poll::with_aliases;
+use crate::linux::timing::POLL_TIME;
 use crate::time;
 
 c_struct! {
@@ -205,7 +205,7 @@ impl Caller<'_> {
         let found = if timeout == Some(Duration::ZERO) {
             // The calls of an executable take time anyway.
             if self.process.is_linked() {
-                time::sleep(ROUND).await;
+                time::sleep(POLL_TIME).await;
             }
             epoll.collect(room)
         } else {

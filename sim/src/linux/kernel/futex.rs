@@ -12,6 +12,7 @@ use libc::pid_t;
 use super::abi::Ptr;
 use super::caller::Caller;
 use super::clock::Clock;
+use super::deadline::Timeout;
 use super::failure::{Failure, Result, absent, ensure, errno, refuse};
 use crate::engine::CONTEXT;
 use crate::engine::executor::Wait;
@@ -129,17 +130,18 @@ impl Caller<'_> {
         let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0 || command == libc::FUTEX_LOCK_PI;
         let clock = if is_wall { Clock::Wall } else { Clock::Monotonic };
         let timeout = || -> Result<_> {
-            let left = |time: Duration| {
-                if command == libc::FUTEX_WAIT { time } else { time.saturating_sub(clock.now()) }
-            };
-            Ok(self.memory.duration(fourth)?.map(left))
+            Ok(match self.memory.duration(fourth)? {
+                None => Timeout::Never,
+                Some(time) if command == libc::FUTEX_WAIT => Timeout::After(time),
+                Some(time) => Timeout::at(clock, time, Duration::ZERO),
+            })
         };
         let wake = |key, count: c_int| futexes.wake(key, count.max(1) as usize, bits);
         match command {
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
                 let timeout = timeout()?;
                 ensure(self.memory.get(word)? == value.cast_unsigned(), libc::EAGAIN)?;
-                self.sleep_at(key, bits, timeout).await
+                if self.wakes_spuriously() { Ok(0) } else { self.sleep_at(key, bits, timeout).await }
             }
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => Ok(wake(key, value)),
             libc::FUTEX_WAKE_OP => {
@@ -209,10 +211,10 @@ impl Caller<'_> {
         }
     }
 
-    async fn sleep_at(&self, key: Key, bits: u32, timeout: Option<Duration>) -> Result {
+    async fn sleep_at(&self, key: Key, bits: u32, timeout: Timeout) -> Result {
         let futexes = &self.kernel.futexes;
         let mut own: Option<Rc<Sleeper>> = None;
-        let waited = self.wait(timeout, |cx| {
+        let waited = self.wait_until(timeout, |cx| {
             let sleeper = own.get_or_insert_with(|| {
                 let sleeper =
                     Sleeper { pid: self.process.pid, bits, waker: cx.waker().clone(), key: Cell::new(None) };

@@ -10,10 +10,12 @@ use libc::pollfd;
 
 use super::abi::{Fd, Ptr, plain};
 use super::caller::{Caller, note_wait_for_events};
-use super::clock::{Clock, ROUND};
+use super::clock::Clock;
 use super::failure::{Failure, Result, ensure, errno, refuse};
 use super::file::{ERROR, File, HANG_UP, IN, OUT};
 use super::memory::{duration_of, timespec_of, timeval_of};
+use crate::engine::with_world;
+use crate::linux::timing::{FREE_POLLS, MAX_POLL_DOUBLINGS, MAX_POLL_GAP, POLL_TIME};
 use crate::time::Instant;
 
 plain!(pollfd { fd, events, revents });
@@ -31,34 +33,46 @@ pub(super) fn milliseconds(timeout: c_int) -> Option<Duration> {
     u64::try_from(timeout).ok().map(Duration::from_millis)
 }
 
-/// The number of calls without a timeout, one right after the other, after which a thread counts as busy-waiting.
-const BUSY: u32 = 200;
-
-/// The longest time between two such calls.
-const GAP: Duration = Duration::from_micros(100);
-
 /// A thread's latest series of calls that do not wait. Each costs real time, so those of a long series wait for longer and
 /// longer: up to 1.28 ms, or until a file is ready.
 #[derive(Default)]
-pub(super) struct Series {
+pub(crate) struct Series {
     length: Cell<u32>,
     end: Cell<Option<Instant>>,
+    /// How much longer than usual the last call has waited.
+    delay: Cell<Duration>,
 }
 
 impl Series {
     /// Returns the time for which the next call waits.
     fn next_wait(&self) -> Duration {
-        let continues = self.end.get().is_some_and(|end| end.elapsed() <= GAP);
+        let continues = self.end.get().is_some_and(|end| end.elapsed() <= MAX_POLL_GAP)
+            && with_world(|world| world.executables.timing.throttle);
         let length = if continues { self.length.get().saturating_add(1) } else { 0 };
         self.length.set(length);
-        ROUND * (1 << (length.saturating_sub(BUSY) / 2).min(7))
+        self.wait()
+    }
+
+    fn wait(&self) -> Duration {
+        POLL_TIME * (1 << (self.length.get().saturating_sub(FREE_POLLS) / 2).min(MAX_POLL_DOUBLINGS))
+    }
+
+    /// Makes the waits short again, because the thread does more than poll.
+    pub(crate) fn note_work(&self) {
+        self.length.set(self.length.get().min(FREE_POLLS));
+    }
+
+    pub(crate) fn take_delay(&self) -> Duration {
+        self.delay.take()
     }
 
     /// Notes the end of a call. After an event the thread probably has work, so the waits are short again.
     fn note_end(&self, has_events: bool) {
         self.end.set(Some(Instant::now()));
         if has_events {
-            self.length.set(self.length.get().min(BUSY));
+            self.note_work();
+        } else {
+            self.delay.set(self.wait() - POLL_TIME);
         }
     }
 }
@@ -95,7 +109,7 @@ impl Caller<'_> {
     async fn wait_for_any(&self, all: &mut [Watched], timeout: Option<Duration>) -> Result<()> {
         let series =
             Some(&self.thread.polls).filter(|_| timeout == Some(Duration::ZERO) && !self.process.is_linked());
-        let least = series.map_or(ROUND, Series::next_wait);
+        let least = series.map_or(POLL_TIME, Series::next_wait);
         let waited = self.wait(timeout.map(|timeout| timeout.max(least)), |cx| {
             for watched in &mut *all {
                 if let Some(file) = &watched.file {

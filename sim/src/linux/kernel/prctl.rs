@@ -5,10 +5,10 @@ use std::ffi::c_int;
 use std::time::Duration;
 
 use super::Caller;
-use super::clock::SLACK;
 use super::credentials::{ALL_CAPABILITIES, Capability};
 use super::failure::{Result, absent, ensure, errno};
 use super::preemption::POINTS_PASSED;
+use crate::linux::timing::TIMER_SLACK;
 
 const PR_SET_VMA: c_int = 0x5356_4d41;
 const PR_GET_AUXV: c_int = 0x4155_5856;
@@ -59,7 +59,9 @@ impl Caller<'_> {
             libc::PR_SET_TIMERSLACK => {
                 self.thread.slack.set((second > 0).then(|| Duration::from_nanos(second)))
             }
-            libc::PR_GET_TIMERSLACK => return Ok(self.thread.slack.get().unwrap_or(SLACK).as_nanos() as i64),
+            libc::PR_GET_TIMERSLACK => {
+                return Ok(self.thread.slack.get().unwrap_or(TIMER_SLACK).as_nanos() as i64);
+            }
             // No filter can be installed, and Linux has only one kind of timing.
             libc::PR_GET_SECCOMP | libc::PR_GET_TIMING => {}
             libc::PR_SET_SECCOMP => return absent("prctl with PR_SET_SECCOMP", libc::EINVAL),

@@ -65,7 +65,8 @@ pub(crate) struct Thread {
     /// The address in its last call of `futex`, if it belongs to an executable.
     pub(crate) last_futex: Cell<u64>,
     pub(crate) waits: Cell<u64>,
-    pub(super) polls: super::poll::Series,
+    pub(crate) polls: super::poll::Series,
+    pub(super) spurious: super::spurious::SpuriousWakeUps,
     pub(crate) signals: ThreadSignals,
     pub(crate) pace: Pace,
     pub(crate) inspection: super::programs::inspection::Inspection,

@@ -15,6 +15,7 @@ use libc::{clockid_t, timespec, timeval};
 use super::abi::{Fd, Flags, Ptr, c_struct};
 use super::caller::Caller;
 use super::clock::{Clock, counts_use};
+use super::deadline::{StepWatch, follows_steps};
 use super::failure::{Result, ensure, errno, known_flags, refuse};
 use super::file::{File, IN, Kind};
 use super::memory::{duration_of, timespec_of, timeval_of};
@@ -42,6 +43,8 @@ pub(crate) struct Timer {
     overrun: Cell<u64>,
     /// For a timer of processor time: how much of it the process must have used at the next expiry.
     due: Cell<Option<Duration>>,
+    /// For a timer that is set to a time of the wall clock: the steps that move its deadline.
+    steps: RefCell<Option<StepWatch>>,
     sleep: RefCell<Option<Pin<Box<Sleep>>>>,
     waker: Waker,
 }
@@ -106,6 +109,7 @@ impl Timer {
             expiries: Cell::default(),
             overrun: Cell::default(),
             due: Cell::default(),
+            steps: RefCell::default(),
             sleep: RefCell::default(),
             // SAFETY: only the timers of this world get the waker.
             waker: Waker::from(Arc::new(Expires(unsafe { Shared::new(this.clone()) }))),
@@ -134,7 +138,38 @@ impl Timer {
         }
     }
 
+    /// Moves the deadline if the wall clock was set. Returns whether it has.
+    fn follow_step(&self) -> bool {
+        let step = self.steps.borrow_mut().as_mut().map_or(0, StepWatch::take_step);
+        if step == 0 {
+            return false;
+        }
+        self.advance();
+        let Some(deadline) = self.deadline.get() else { return true };
+        let distance = Duration::from_nanos(step.unsigned_abs() as u64);
+        let left = deadline.saturating_sub(Clock::Monotonic.now());
+        match distance.checked_sub(left) {
+            _ if step < 0 => self.deadline.set(Some(deadline + distance)),
+            None => self.deadline.set(Some(deadline - distance)),
+            Some(late) => self.count_missed(late),
+        }
+        true
+    }
+
+    /// Counts the expiries since a deadline that is `late` in the past, and plans the next one.
+    fn count_missed(&self, late: Duration) {
+        let interval = self.interval.get();
+        let periods = late.as_nanos().checked_div(interval.as_nanos()).unwrap_or(0) as u64 + 1;
+        self.expiries.update(|expiries| expiries.saturating_add(periods));
+        let part = late.as_nanos().checked_rem(interval.as_nanos());
+        self.deadline
+            .set(part.map(|part| Clock::Monotonic.now() + interval - Duration::from_nanos(part as u64)));
+    }
+
     fn expire(&self, process: &Process) {
+        if self.follow_step() {
+            self.sleep.take();
+        }
         if let Some(due) = self.due.get() {
             let rest = due.saturating_sub(process.family.used.get());
             if !rest.is_zero() {
@@ -182,12 +217,10 @@ impl Timer {
         self.interval.set(interval);
         self.expiries.set(0);
         self.overrun.set(0);
+        self.steps.replace((is_absolute && follows_steps(self.clock)).then(|| StepWatch::new(&self.waker)));
         let late = self.clock.now().checked_sub(value).filter(|_| is_absolute && !value.is_zero());
         if let Some(late) = late.filter(|_| !interval.is_zero()) {
-            // The periods count from the time in the past.
-            let part = Duration::from_nanos((late.as_nanos() % interval.as_nanos()) as u64);
-            self.deadline.set(Some(Clock::Monotonic.now() + interval - part));
-            self.expiries.set((late.as_nanos() / interval.as_nanos()) as u64 + 1);
+            self.count_missed(late);
             self.waker.wake_by_ref();
         } else {
             self.arm();

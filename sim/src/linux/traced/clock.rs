@@ -12,17 +12,10 @@ use super::image::SharedPage;
 use crate::NodeId;
 use crate::engine::with_world;
 pub(super) use crate::linux::kernel::pass;
+use crate::linux::timing::{CLOCK_READS_PER_STOP, MAX_CLOCK_READ_TIME, nanos};
 
-/// The nanoseconds of one reading; and the most, for a thread that does nothing else.
-pub(super) const TICK: u64 = 25;
-pub(super) const MAX_TICK: u64 = TICK << 8;
-/// Until a thread stops, each reading takes an eighth longer than the last, up to about this. A loop that doubles its work
-/// until that takes a microsecond then ends.
-pub(super) const GROWN_TICK: u64 = 1500;
 /// The uptime of a machine when its program starts, in nanoseconds. Programs take a time near 0 for "never".
 const BOOT: u64 = 1_000_000_000_000;
-/// The number of readings after which a thread stops.
-const READINGS: i64 = 1000;
 
 pub(super) struct Clock {
     node: NodeId,
@@ -57,10 +50,11 @@ impl Clock {
         });
         page.now.store(now, Relaxed);
         page.tick.store(tick, Relaxed);
-        page.readings.store(READINGS, Relaxed);
+        page.readings.store(CLOCK_READS_PER_STOP.cast_signed(), Relaxed);
         let result = run();
         // The program could have written anything to the page.
-        self.latest.set(page.now.load(Relaxed).clamp(now, now + MAX_TICK * READINGS as u64));
+        self.latest
+            .set(page.now.load(Relaxed).clamp(now, now + nanos(MAX_CLOCK_READ_TIME) * CLOCK_READS_PER_STOP));
         result
     }
 

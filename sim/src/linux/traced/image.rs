@@ -14,6 +14,7 @@ use object::elf;
 
 use super::PAGE;
 use super::loader::{HEADER, SEGMENT_HEADER};
+use crate::linux::timing;
 
 /// The first word of an ELF file.
 pub(super) const IDENT: u64 =
@@ -198,7 +199,7 @@ extern "C" fn vdso() {
         tick = const offset_of!(SharedPage, tick),
         readings = const offset_of!(SharedPage, readings),
         processor = const offset_of!(SharedPage, processor),
-        grown = const super::clock::GROWN_TICK,
+        grown = const timing::nanos(timing::REPEATED_CLOCK_READ_TIME),
         more = const MORE_READINGS,
         clock_gettime = const libc::SYS_clock_gettime,
     )

@@ -15,9 +15,8 @@ use super::cores::Cores;
 use super::describe;
 use super::jobs::{Job, NewSession};
 use super::launcher::Launcher;
+use super::load::Load;
 use super::loader::{Command, plan};
-use super::naps::Naps;
-use super::pace::Load;
 use super::preemption::{Sightings, Stalls};
 use super::space::Space;
 use super::streams::Streams;
@@ -27,6 +26,7 @@ use crate::engine::lifecycle::{self, NodeStatus, StopKind};
 use crate::engine::property::found;
 use crate::engine::{CONTEXT, with_world};
 use crate::linux::kernel::{Boot, Kernel, Process, Result, Signal};
+use crate::linux::quirks::go::Naps;
 use crate::outcome::FindingKind;
 use crate::process::exec::Handle;
 use crate::process::{AbsentFeature, Exit};
@@ -163,7 +163,7 @@ impl Machine {
             cores: Cores::new(),
             initial_vectors: RefCell::default(),
             streams: Streams::new(&first, handle.clone()),
-            load: Load::default(),
+            load: Load::new(),
             stalls: Stalls::new(node, program),
             sightings: Sightings::default(),
             naps: Naps::default(),

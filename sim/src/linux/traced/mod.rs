@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | [`launcher`], [`tracee`], [`image`], [`pinning`], [`meter`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
-//! | [`thread`], [`calls`], [`pace`], [`naps`], [`compilers`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which run one at a time in the real processes |
+//! | [`thread`], [`calls`], [`pace`], [`load`], [`workarounds`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which run one at a time in the real processes |
 //! | [`preemption`] | stalls of threads, between instructions and at calls |
 //! | [`processor`] | the instructions whose results depend on the host |
 //! | [`machine`], [`streams`], [`cores`] | one start of a node |
@@ -12,7 +12,6 @@
 
 mod calls;
 mod clock;
-mod compilers;
 mod cores;
 mod frame;
 mod image;
@@ -20,11 +19,11 @@ mod jobs;
 mod launcher;
 mod layout;
 mod life;
+mod load;
 mod loader;
 mod machine;
 mod maps;
 mod meter;
-mod naps;
 mod pace;
 mod pinning;
 mod preemption;
@@ -38,6 +37,7 @@ mod stack;
 mod streams;
 mod thread;
 mod tracee;
+mod workarounds;
 
 pub(crate) use machine::start;
 pub use snapshot::Snapshot;

@@ -102,6 +102,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
 impl Run {
     async fn phases(self: Rc<Run>) {
         self.world.shorten_delays();
+        self.world.set_timing(self.setup.timing);
         let nodes = Node::start_all(&self);
         self.wait_until_ready(&nodes, "the nodes become ready").await;
         self.wait_for_announcement(&self.setup.nodes).await;

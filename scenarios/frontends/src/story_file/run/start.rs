@@ -17,9 +17,6 @@ const STARTS: SharedStarts = SharedStarts { seeds: 32, interleaved: 8 };
 /// The time in which adapters load their runtime, before the storm and their operations begin.
 const WARM_UP: Duration = Duration::from_millis(100);
 
-/// By how much the shortest sleeps end late in most seeds: as long as Go's monitor sleeps by itself when it finds no work.
-const NAP_DELAY: Duration = Duration::from_millis(10);
-
 /// Returns which seeds share a start. A story that waits for nothing has none to share.
 pub(super) fn seeds(setup: &Setup) -> SharedStarts {
     let is_awaited = |node: &Member| {
@@ -52,9 +49,7 @@ impl Run {
             }
             self.stage.end_shared_start().await;
             self.world.shorten_delays();
-            if self.world.stream("naps").below(8) > 0 {
-                self.world.prolong_naps(NAP_DELAY);
-            }
+            self.world.end_startup();
         }
         clients.extend(members.map(start));
         clients

@@ -13,10 +13,10 @@ use super::status::Status;
 use super::{FileId, Files, Synced};
 use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::caller::Caller;
-use crate::linux::kernel::clock::ROUND;
 use crate::linux::kernel::credentials::Capability;
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::{File, Kind};
+use crate::linux::timing::POLL_TIME;
 use crate::model::disk::{Change, Done, Handle, OpenOptions};
 use crate::time;
 
@@ -184,7 +184,7 @@ impl InodeFile {
 
     async fn hold_position(&self) -> Moving<'_> {
         while self.is_moving.replace(true) {
-            time::sleep(ROUND).await;
+            time::sleep(POLL_TIME).await;
         }
         Moving(&self.is_moving)
     }

@@ -10,10 +10,11 @@ use super::etc::{self, Setting};
 use super::host::{self, Metadata};
 use super::image::Sources;
 use super::mounts::Mount;
-use super::place::{is_within, last_name, parent};
+use super::place::{is_within, parent};
 use super::status::{Status, ino_of_path};
 use crate::engine::with_world;
 use crate::linux::kernel::failure::Result;
+use crate::linux::quirks::python;
 use crate::model::disk::{Attributes, Timestamp};
 
 /// The directories of this machine that each node sees.
@@ -201,22 +202,11 @@ impl Lower {
         }
     }
 
-    /// Returns a valid bytecode cache of Python's library, with the time that its source has on the node. Otherwise Python
-    /// would compile each module at each start.
+    /// Returns a bytecode cache of Python's library, with the time that its source has on the node.
     fn python_bytecode(&self, path: &str) -> Option<Vec<u8>> {
-        /// The flags, which are 0 in a cache that is validated by time, and that time (PEP 552).
-        const VALIDATION: std::ops::Range<usize> = 4..12;
-        let validation = |time: Timestamp| [0, time.seconds as u32].map(u32::to_le_bytes).concat();
-        let package = parent(path.strip_suffix(".pyc")?).strip_suffix("/__pycache__")?;
-        if !["/lib/python", "/lib64/python"].iter().any(|library| package.contains(library)) {
-            return None;
-        }
-        let source = format!("{package}/{}.py", last_name(path).split('.').next()?);
-        let real = self.metadata(&source, self.region(&source)?)?.modified;
-        let mut bytes = host::read(path).ok()?;
-        let header = bytes.get_mut(VALIDATION).filter(|header| **header == validation(real))?;
-        header.copy_from_slice(&validation(self.status(&source)?.attributes.modified?));
-        Some(bytes)
+        let source = python::source_of_cache(path)?;
+        let on_host = self.metadata(&source, self.region(&source)?)?.modified;
+        python::redate_cache(host::read(path).ok()?, on_host, self.status(&source)?.attributes.modified?)
     }
 }
 

@@ -15,7 +15,7 @@ calls! { |sys|
     /// Reading only. The clock claims to be synchronised, also under a fault.
     Partial clock_adjtime(clock, timex);
     Full nanosleep(time, rest) => sys.clock_nanosleep(libc::CLOCK_MONOTONIC, Flags::NONE, time, rest).await;
-    /// Sleeping on a clock of processor time is absent. A step of the wall clock moves no deadline that is already set.
+    /// Sleeping on a clock of processor time is absent.
     Partial clock_nanosleep(clock, flags, time, rest).await;
     #[cfg(target_arch = "x86_64")]
     Full alarm(seconds);

@@ -26,17 +26,20 @@ use iced_x86::Instruction;
 use self::access::Access;
 use self::sites::Owner;
 use self::stalls::{Interest, Place, Visit};
-use super::compilers::is_compiler;
 use super::image;
 use super::processor::decoder;
 use super::thread::Thread;
+use super::workarounds::is_compiler;
 use crate::engine::{CONTEXT, with_world};
 use crate::linux::kernel::{Result, Switch};
+use crate::linux::quirks::python;
 use crate::model::random::mix;
 use crate::schedule::strategy::Dice;
 
 /// The calls of a thread after which it sets breakpoints less often, so that long runs stay cheap.
 const DENSE_CALLS: u64 = 1024;
+/// The number of breakpoints that a run reaches before it [saves stops](Thread::saves_stops).
+const DENSE_BREAKPOINTS: u64 = 256;
 /// How often a new thread sets more breakpoints. Its creator may have used up those of the code that they share.
 const AT_START: usize = 32;
 /// The steps that a new thread may make in generated code. It earns more with its calls.
@@ -134,13 +137,19 @@ impl Thread {
         self.registers.rip -= 1;
         let (space, address) = (self.space.clone(), self.registers.rip);
         let Some(owner) = space.code.borrow_mut().remove(&space.tracee, address) else { return Ok(()) };
-        let must_last = owner == Owner::Program && space.code.borrow().has_global_lock(address);
-        let interest = self.interest(owner == Owner::Program, must_last);
+        let must_last =
+            owner == Owner::Program && space.code.borrow().has_global_lock(address) && python::is_enabled();
+        with_world(|world| world.executables.reached_breakpoints += 1);
+        let mut interest = self.interest(owner == Owner::Program, must_last);
+        interest.is_sparse = !interest.has_rival && self.saves_stops();
         let Some(Visit { index, mut dice, .. }) = self.visit_instruction(interest).await? else {
             return Ok(());
         };
         if index == 0 {
             space.code.borrow_mut().note_reached(address, owner);
+        }
+        if interest.is_sparse {
+            return Ok(());
         }
         // Some breakpoints stay, for later rounds of a loop and for other threads.
         if owner == Owner::Program && dice.below(4) < if (1..16).contains(&index) { 3 } else { 1 } {
@@ -155,6 +164,16 @@ impl Thread {
             self.preemption.steps = dice.power(1, 6) as usize;
         }
         Ok(())
+    }
+
+    /// Returns whether a thread that runs alone neither keeps its breakpoints nor walks. In a long
+    /// run of servers, those stops would cost as much as all system calls, and few lead to a stall.
+    /// A program with `max_stall` is being searched for races, so it keeps them.
+    fn saves_stops(&self) -> bool {
+        self.machine.handle.program.max_stall.is_none()
+            && with_world(|world| {
+                world.executables.reached_breakpoints > DENSE_BREAKPOINTS && !world.is_before_format_5()
+            })
     }
 
     /// Chooses a word on the stack that looks like a return into generated code. If it is none, it is just never reached.
@@ -199,7 +218,13 @@ impl Thread {
 
     fn interest(&self, is_high: bool, must_last: bool) -> Interest {
         // The rival of an interpreter's thread waits for the lock.
-        Interest { is_high, must_last, has_rival: must_last || self.has_rival(), is_timer: false }
+        Interest {
+            is_high,
+            must_last,
+            has_rival: must_last || self.has_rival(),
+            is_timer: false,
+            is_sparse: false,
+        }
     }
 
     fn instruction_at(&self, address: u64) -> Option<Instruction> {

@@ -19,28 +19,9 @@ use object::read::elf::{FileHeader, SectionHeader, SectionTable, Sym};
 use object::{LittleEndian as LE, ReadCache, StringTable};
 
 use super::access::{Access, sets_frame};
+use crate::linux::quirks::python::INTERPRETER_SYMBOL;
+use crate::linux::quirks::symbols::{OWN_PREFIXES, RUNTIME_EXPORTS, RUNTIME_PREFIXES};
 use crate::linux::traced::processor::decoder::{instructions, is_plausible};
-
-/// Exported symbols that identify an ELF file as a language runtime, and not as the code under test:
-/// libc, its loader, libstdc++, the unwinder, the JVM, Python, Ruby, Node.
-const RUNTIME_EXPORTS: [&str; 8] = [
-    "gnu_get_libc_version",
-    "_dl_allocate_tls",
-    "__gxx_personality_v0",
-    "_Unwind_Resume",
-    "JNI_CreateJavaVM",
-    PYTHON,
-    "ruby_init",
-    "napi_create_object",
-];
-const PYTHON: &str = "_PyEval_EvalFrameDefault";
-/// How the names of functions begin that belong to a runtime or a standard library: of Go, Rust and the sanitizers.
-const RUNTIME_PREFIXES: &str = "runtime internal/ syscall. reflect. fmt. strconv. strings. bytes. unicode regexp flag. \
-    sort. math time. os. io. io/ errors. path. path/ hash/ text/ go/ testing encoding/ crypto/ compress/ vendor/ type. type: \
-    3std 4core 5alloc 4test 7getopts 5gimli 9addr2line 11miniz_oxide 14rustc_demangle \
-    11__sanitizer 6__asan 6__tsan __asan __tsan __interceptor";
-/// The same for the functions of a runtime that work directly for the program.
-const OWN_PREFIXES: [&str; 4] = ["runtime.map", "internal/runtime/maps", PYTHON, "18InterpreterRuntime"];
 
 /// Whose code a site is in. Races are rarely in the runtime, although most sites are.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -124,7 +105,7 @@ fn search(data: Data<'_>) -> Option<Sites> {
     let mut names = function_names(&sections, data, SHT_DYNSYM).unwrap_or_default();
     let exports = |wanted: &str| names.values().any(|name| *name == wanted.as_bytes());
     let is_runtime = RUNTIME_EXPORTS.into_iter().any(exports);
-    let mut sites = Sites { is_runtime, has_global_lock: exports(PYTHON), ..Sites::default() };
+    let mut sites = Sites { is_runtime, has_global_lock: exports(INTERPRETER_SYMBOL), ..Sites::default() };
     names.extend(function_names(&sections, data, SHT_SYMTAB).unwrap_or_default());
     let runtime_prefixes = Vec::from_iter(RUNTIME_PREFIXES.split(' '));
     for function in functions.into_iter().filter(|function| function.start >= start) {

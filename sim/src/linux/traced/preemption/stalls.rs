@@ -10,6 +10,8 @@ use rustc_hash::FxHashMap;
 
 use crate::NodeId;
 use crate::engine::{WorldState, with_world};
+use crate::linux::quirks::python;
+use crate::linux::timing;
 use crate::model::random::{DecisionKind, StreamId, StreamName, mix, name_hash};
 use crate::process::Program;
 use crate::schedule::strategy::{Dice, Schedule};
@@ -17,8 +19,8 @@ use crate::schedule::strategy::{Dice, Schedule};
 /// The nanoseconds from which a stall is long. Only a busy machine has these.
 const LONG: u64 = 1 << 24;
 const LONGEST_SHORT: u64 = 16_000_000;
-/// The least nanoseconds after which Python hands over its lock: its interval, and a late timer.
-const LASTING: u64 = 6_000_000;
+/// The nanoseconds of a stall that outlasts the time slice of an interpreter.
+const LASTING: u64 = timing::nanos(python::LOCK_HANDOFF_TIME);
 /// The nanoseconds of a stall for which the node has no credit. The others still run until they wait.
 const SHORTEST: u64 = 1000;
 /// The most nanoseconds that short stalls take in a row.
@@ -54,6 +56,8 @@ pub(super) struct Interest {
     pub(super) must_last: bool,
     /// Whether a sleep or a timeout has just ended.
     pub(super) is_timer: bool,
+    /// Whether this is one of few breakpoints, each of which has to stall more often.
+    pub(super) is_sparse: bool,
 }
 
 /// One arrival at a place.
@@ -231,7 +235,10 @@ impl Stalls {
                 return nanos;
             }
         }
-        if dice.below(policy.short_one_in * rarity * if interest.has_rival { 1 } else { 3 }) != 0 {
+        if dice.below(
+            policy.short_one_in * rarity * if interest.has_rival || interest.is_sparse { 1 } else { 3 },
+        ) != 0
+        {
             return 0;
         }
         // A stall that ends before those of the others lets none of them run.

@@ -1,0 +1,96 @@
+//! Timeouts that follow the wall clock when it is set, as POSIX requires of absolute times.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use super::caller::Caller;
+use super::clock::Clock;
+use super::failure::Result;
+use super::running_node;
+use crate::engine::with_world;
+
+/// When a wait ends.
+#[derive(Clone, Copy)]
+pub(super) enum Timeout {
+    Never,
+    After(Duration),
+    /// When the wall clock shows this time.
+    AtWallTime(Duration),
+}
+
+impl Timeout {
+    /// Returns the timeout that ends `slack` after a clock shows `time`.
+    pub(super) fn at(clock: Clock, time: Duration, slack: Duration) -> Timeout {
+        if follows_steps(clock) {
+            Timeout::AtWallTime(time.max(clock.now()) + slack)
+        } else {
+            Timeout::After(time.saturating_sub(clock.now()) + slack)
+        }
+    }
+}
+
+/// Returns whether the deadlines on a clock move when it is set.
+pub(super) fn follows_steps(clock: Clock) -> bool {
+    clock == Clock::Wall && !with_world(|world| world.is_before_format_5())
+}
+
+/// A subscription to the steps of the running node's wall clock.
+pub(super) struct StepWatch {
+    offset_ns: i128,
+    waker: Rc<RefCell<Waker>>,
+}
+
+fn wall_offset_ns() -> i128 {
+    Clock::Wall.now().as_nanos().cast_signed() - Clock::Monotonic.now().as_nanos().cast_signed()
+}
+
+impl StepWatch {
+    pub(super) fn new(waker: &Waker) -> StepWatch {
+        let waker = Rc::new(RefCell::new(waker.clone()));
+        let node = running_node();
+        with_world(|world| {
+            let watchers = world.executables.clock_watchers.entry(node.index()).or_default();
+            watchers.retain(|other| other.strong_count() > 0);
+            watchers.push(Rc::downgrade(&waker));
+        });
+        StepWatch { offset_ns: wall_offset_ns(), waker }
+    }
+
+    /// Returns the nanoseconds by which the clock was set forward since the last call.
+    pub(super) fn take_step(&mut self) -> i128 {
+        let before = std::mem::replace(&mut self.offset_ns, wall_offset_ns());
+        self.offset_ns - before
+    }
+}
+
+impl Caller<'_> {
+    /// Does the same as [`wait`](Self::wait), for any kind of timeout.
+    pub(super) async fn wait_until<T>(
+        &self,
+        timeout: Timeout,
+        mut poll: impl FnMut(&mut Context<'_>) -> Poll<Result<T>>,
+    ) -> Result<Option<T>> {
+        let mut watch = matches!(timeout, Timeout::AtWallTime(_)).then(|| StepWatch::new(Waker::noop()));
+        loop {
+            let left = match timeout {
+                Timeout::Never => None,
+                Timeout::After(duration) => Some(duration),
+                Timeout::AtWallTime(time) => Some(time.saturating_sub(Clock::Wall.now())),
+            };
+            let waited = self.wait(left, |cx| match (poll(cx), &mut watch) {
+                (Poll::Pending, Some(watch)) => {
+                    watch.waker.borrow_mut().clone_from(cx.waker());
+                    if watch.take_step() == 0 { Poll::Pending } else { Poll::Ready(Ok(None)) }
+                }
+                (polled, _) => polled.map_ok(Some),
+            });
+            match waited.await? {
+                // The clock was set, so the time that is left has changed.
+                Some(None) => {}
+                ended => return Ok(ended.flatten()),
+            }
+        }
+    }
+}

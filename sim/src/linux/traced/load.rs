@@ -1,0 +1,152 @@
+//! How busy a node is, and what each system call says about that. The parameters are those of the
+//! [timing model](crate::linux::timing). Times are in nanoseconds.
+
+use std::cell::Cell;
+
+use crate::engine::with_world;
+use crate::linux::kernel::{Call, Result, errno};
+use crate::linux::timing::{self, nanos};
+
+const CALL_INTERVAL_NS: u64 = nanos(timing::SUSTAINED_CALL_INTERVAL);
+
+/// The load of one start of a node.
+#[derive(Default)]
+pub(super) struct Load {
+    /// The time at which its calls so far would end at the sustained rate.
+    paid_until: Cell<u64>,
+    /// The time until which one of its threads computes.
+    busy_until: Cell<u64>,
+    handoffs: Cell<u64>,
+    /// The size of the allowance for useful work, and the part of it that is used.
+    allowance_calls: u64,
+    spent_calls: Cell<u64>,
+    /// The end of the current reporting window, and the delay by throttling within it.
+    window_end: Cell<u64>,
+    window_delay: Cell<u64>,
+    /// The number of times that a thread has run, other than round a loop in which it is parked.
+    pub(super) changes: Cell<u64>,
+}
+
+impl Load {
+    pub(super) fn new() -> Load {
+        let is_legacy = with_world(|world| world.is_before_format_5());
+        Load { allowance_calls: if is_legacy { 0 } else { timing::WORK_ALLOWANCE_CALLS }, ..Load::default() }
+    }
+
+    /// Counts the time since a thread has last run.
+    pub(super) fn note_rest(&self, now: u64) {
+        let rest = now.saturating_sub(self.busy_until.get()).saturating_sub(nanos(timing::MIN_REST));
+        self.stay_busy_until(now);
+        self.handoffs.update(|count| count.saturating_sub(rest / nanos(timing::REST_PER_HANDOFF)));
+        self.spent_calls.update(|calls| calls.saturating_sub(rest / nanos(timing::REST_PER_WORK_CALL)));
+    }
+
+    pub(super) fn stay_busy_until(&self, time: u64) {
+        self.busy_until.update(|until| until.max(time));
+    }
+
+    /// Takes calls from the allowance for useful work. Returns whether that many were left.
+    pub(super) fn spend_allowance(&self, calls: u64) -> bool {
+        let spent = self.spent_calls.get() + calls;
+        self.spent_calls.set(spent.min(self.allowance_calls));
+        spent <= self.allowance_calls
+    }
+
+    /// Counts a call against the rate limit, and returns how long the node has to wait.
+    pub(super) fn charge_call(&self, now: u64) -> u64 {
+        self.paid_until.update(|until| until.max(now) + CALL_INTERVAL_NS);
+        (self.paid_until.get() - now).saturating_sub(timing::BURST_CALLS * CALL_INTERVAL_NS)
+    }
+
+    /// Takes calls off those that count against the rate limit.
+    pub(super) fn refund(&self, calls: u64) {
+        self.paid_until.update(|until| until.saturating_sub(calls * CALL_INTERVAL_NS));
+    }
+
+    /// Counts a handoff, and returns how often its time is doubled.
+    pub(super) fn count_handoff(&self) -> u64 {
+        let doublings = || self.handoffs.get() / timing::HANDOFFS_PER_DOUBLING;
+        let is_exempt =
+            doublings() >= timing::FREE_HANDOFF_DOUBLINGS && self.spend_allowance(timing::HANDOFF_COST_CALLS);
+        if !is_exempt && doublings() < timing::MAX_DOUBLINGS {
+            self.handoffs.update(|count| count + 1);
+        }
+        doublings()
+    }
+
+    pub(super) fn forget_handoffs(&self) {
+        self.handoffs.set(0);
+    }
+
+    /// Returns how often handoffs have doubled the time of all calls and clock reads.
+    pub(super) fn doublings(&self) -> u64 {
+        (self.handoffs.get() / timing::HANDOFFS_PER_DOUBLING).saturating_sub(timing::FREE_HANDOFF_DOUBLINGS)
+    }
+
+    /// Counts a delay by throttling. Returns whether it makes the recent ones worth reporting.
+    pub(super) fn note_delay(&self, delay: u64, now: u64) -> bool {
+        if now >= self.window_end.get() {
+            self.window_end.set(now + nanos(timing::REPORT_WINDOW));
+            self.window_delay.set(0);
+        }
+        let before = self.window_delay.replace(self.window_delay.get() + delay);
+        (before..before + delay).contains(&nanos(timing::REPORTED_DELAY))
+    }
+}
+
+pub(super) fn is_write(call: Call) -> bool {
+    use libc::*;
+    [SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev, SYS_pwritev2].contains(&call.number)
+}
+
+/// Returns whether a call has moved data, used a file, changed memory or passed work between
+/// threads. Failures, empty polls, sleeps and mere queries are what a waiting loop consists of.
+pub(super) fn is_work(call: Call, result: &Result) -> bool {
+    use libc::*;
+    let Ok(value) = *result else { return false };
+    #[expect(non_upper_case_globals, reason = "the names of libc")]
+    match call.modern().number {
+        SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom | SYS_recvmsg
+        | SYS_recvmmsg | SYS_sendto | SYS_sendmsg | SYS_sendmmsg | SYS_splice | SYS_copy_file_range
+        | SYS_getrandom | SYS_getdents64 | SYS_poll | SYS_ppoll | SYS_select | SYS_pselect6
+        | SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => value > 0,
+        SYS_futex | SYS_semop | SYS_semtimedop | SYS_mmap | SYS_munmap | SYS_mremap | SYS_mprotect
+        | SYS_madvise | SYS_brk | SYS_lseek | SYS_fstat | SYS_fcntl | SYS_flock | SYS_ftruncate
+        | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat | SYS_mkdirat | SYS_renameat | SYS_renameat2
+        | SYS_epoll_ctl => true,
+        _ => is_write(call) || is_io(call, result),
+    }
+}
+
+pub(super) fn is_io(call: Call, result: &Result) -> bool {
+    use libc::*;
+    #[expect(non_upper_case_globals, reason = "the names of libc")]
+    match call.modern().number {
+        // The standard input may come from the test.
+        SYS_read if call.arguments[0] == 0 => result.is_ok(),
+        SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_write | SYS_writev | SYS_sendto
+        | SYS_sendmsg => {
+            matches!(result, Ok(timing::MIN_IO_BYTES..))
+        }
+        SYS_openat | SYS_newfstatat | SYS_statx | SYS_unlinkat | SYS_pread64 | SYS_pwrite64 | SYS_fsync
+        | SYS_fdatasync | SYS_sendfile | SYS_close | SYS_clone => result.is_ok(),
+        _ => false,
+    }
+}
+
+pub(super) fn is_fruitless(call: Call, result: &Result) -> bool {
+    match call.number {
+        libc::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 | libc::SYS_wait4 => {
+            *result == Ok(0)
+        }
+        _ => *result == errno(libc::EAGAIN),
+    }
+}
+
+pub(super) fn has_timed_out(call: Call, result: &Result) -> bool {
+    use libc::*;
+    let sleeps = [SYS_nanosleep, SYS_clock_nanosleep, SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6];
+    *result == errno(ETIMEDOUT)
+        || is_fruitless(call, result)
+        || sleeps.contains(&call.number) && *result == Ok(0)
+}
