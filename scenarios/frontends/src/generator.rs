@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use stormglass_harness::weather::Dice;
 
 /// An operation that a client is to perform.
 #[derive(Clone, Debug)]
@@ -110,23 +111,23 @@ const ACCOUNTS: u64 = 5;
 /// The number of reads with which a bank begins. They show the balances before any transfer.
 const OPENING_READS: u64 = 3;
 
-/// The random numbers of one operation (SplitMix64). They come from a single draw, so that `shrink` can leave out an
-/// operation without changing the others.
-struct Dice(u64);
+/// How operations are spread over keys.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Keys {
+    #[default]
+    Few,
+    /// All operations compete for one key at a time.
+    Hot,
+    /// Each key is replaced after a few operations.
+    Many,
+}
 
-impl Dice {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((u128::from(mixed ^ mixed >> 31) * u128::from(limit)) >> 64) as u64
-    }
-
-    /// Draws an index below `count`. Each is twice as likely as the one before it.
-    fn skewed(&mut self, count: usize) -> usize {
-        let halvings = self.below(u64::MAX).leading_zeros() as usize;
-        count - 1 - halvings % count
-    }
+/// A deviation from the even mix of a workload.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Bias {
+    /// The share of operations that only read.
+    pub(crate) read_percent: Option<u64>,
+    pub(crate) keys: Keys,
 }
 
 /// A key in use, and how much it has been used.
@@ -146,6 +147,7 @@ impl Slot {
 
 pub(crate) struct Generator {
     settings: Shape,
+    pub(crate) bias: Bias,
     /// The live keys. Each group of clients has registers of its own.
     slots: Vec<Slot>,
     next_key: u64,
@@ -167,6 +169,7 @@ impl Generator {
         Generator {
             settings,
             slots: (0..keys).map(Slot::new).collect(),
+            bias: Bias::default(),
             next_key: keys,
             next_element: 0,
             operations: 0,
@@ -189,9 +192,11 @@ impl Generator {
             Mix::OnlyAdds => Op::AddElement(self.operations),
             Mix::Bank if self.operations <= OPENING_READS => Op::Read,
             // Maelstrom draws the deltas of pn-counter, and drops the negative ones.
-            Mix::GCounter if dice.below(3) == 0 => Op::AddDelta(dice.below(5) as i64),
+            Mix::GCounter if !self.biased_read(dice).unwrap_or_else(|| dice.below(3) != 0) => {
+                Op::AddDelta(dice.below(5) as i64)
+            }
             Mix::GCounter => Op::Read,
-            _ if dice.below(2) == 0 => Op::Read,
+            _ if self.reads(dice) => Op::Read,
             Mix::PnCounter => Op::AddDelta(dice.below(10) as i64 - 5),
             Mix::Broadcast => Op::Broadcast(self.element()),
             Mix::Set => Op::AddElement(self.element()),
@@ -255,6 +260,7 @@ impl Generator {
 
     /// Uses the key of a slot, after replacing it if it has been used `limit` times.
     fn take(&mut self, slot: usize, limit: u64) -> Slot {
+        let limit = if self.bias.keys == Keys::Many { limit.isqrt() } else { limit };
         if self.slots[slot].used >= limit {
             self.slots[slot] = Slot::new(self.next_key);
             self.next_key += 1;
@@ -268,10 +274,10 @@ impl Generator {
     fn register(&mut self, worker: usize, dice: &mut Dice) -> Op {
         let nodes = self.settings.nodes;
         let group = worker / (2 * nodes);
-        let slot = group * LIVE_REGISTERS + dice.skewed(LIVE_REGISTERS);
+        let slot = group * LIVE_REGISTERS + self.one_of(LIVE_REGISTERS, dice);
         let Slot { key, expected, .. } = self.take(slot, REGISTER_WEIGHT);
         let is_whole = (group + 1) * 2 * nodes <= self.settings.clients;
-        let reads = if is_whole { worker % (2 * nodes) < nodes } else { dice.below(2) == 0 };
+        let reads = if is_whole { worker % (2 * nodes) < nodes } else { self.reads(dice) };
         if reads {
             return Op::Get { key };
         }
@@ -295,14 +301,33 @@ impl Generator {
     }
 
     fn slot(&self, dice: &mut Dice) -> usize {
-        dice.skewed(self.slots.len())
+        self.one_of(self.slots.len(), dice)
+    }
+
+    fn one_of(&self, slots: usize, dice: &mut Dice) -> usize {
+        if self.bias.keys == Keys::Hot { slots - 1 } else { dice.skewed(slots) }
+    }
+
+    /// Decides whether an operation only reads, if the bias has a say in that.
+    fn biased_read(&self, dice: &mut Dice) -> Option<bool> {
+        self.bias.read_percent.map(|percent| dice.percent(percent))
+    }
+
+    fn reads(&self, dice: &mut Dice) -> bool {
+        self.biased_read(dice).unwrap_or_else(|| dice.below(2) == 0)
     }
 
     fn transaction(&mut self, write: &str, dice: &mut Dice) -> Op {
         let length = 1 + dice.below(self.settings.max_txn_length);
-        let step = |_| {
+        let is_read_only = self.biased_read(dice);
+        let step = |index| {
             let slot = self.slot(dice);
-            if dice.below(2) == 0 {
+            let reads = match is_read_only {
+                Some(true) => true,
+                Some(false) if index + 1 == length => false,
+                _ => dice.below(2) == 0,
+            };
+            if reads {
                 return json!(["r", self.slots[slot].key, Value::Null]);
             }
             if self.settings.mix == Mix::RwRegister

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::{Decision, DecisionKind, StreamName};
 
 use crate::report::{self, values};
-use crate::support::streams::{RandomStream, WeatherFault};
+use crate::support::fault_table::{FaultName, Kind};
+use crate::support::streams::RandomStream;
 use crate::support::units::span;
 
 /// The events of a run, by their numbers.
@@ -49,10 +51,10 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
     match RandomStream::from(stream.as_str()) {
         RandomStream::Happens(fault) => format!("a {} {happened}", weather_fault(fault, decision, trace)),
         RandomStream::Timing(fault) => {
-            format!("the weather chose when, where or for how long a {} strikes", fault.noun())
+            format!("the weather chose when, where or for how long a {} strikes", fault.noun)
         }
         RandomStream::Kind(fault) => {
-            format!("the weather chose whether and how often a {} strikes", fault.noun())
+            format!("the weather chose whether and how often a {} strikes", fault.noun)
         }
         RandomStream::Weather(property) => format!("the weather chose its {property}"),
         RandomStream::Clients => format!("client number {} {took_part}", index + 1),
@@ -151,16 +153,20 @@ fn is_disk_event(decision: &Decision) -> bool {
 }
 
 /// Describes a fault of the weather, with its node if the trace names it.
-fn weather_fault(fault: WeatherFault, decision: &Decision, trace: &Trace) -> String {
+fn weather_fault(fault: FaultName, decision: &Decision, trace: &Trace) -> String {
     let event = match fault {
-        WeatherFault::Crash | WeatherFault::CrashAfterSync | WeatherFault::CrashBeforeReply => "crash",
-        WeatherFault::PowerLoss => "power off",
-        WeatherFault::Pause => "pause",
-        _ => return fault.noun().to_owned(),
+        _ if [Kind::Crashes.name(), CrashPoint::Synced.into(), CrashPoint::Replying.into()]
+            .contains(&fault) =>
+        {
+            "crash"
+        }
+        _ if fault == Kind::PowerLosses.name() => "power off",
+        _ if fault == Kind::Pauses.name() => "pause",
+        _ => return fault.noun.to_owned(),
     };
     let is_it = |line: &&Value| line["event"] == "node" && line["what"] == event;
     let node = trace.effects(decision.cause).find(is_it).and_then(|line| line["node"].as_str());
-    let (noun, place) = fault.noun().split_once(" right ").unwrap_or((fault.noun(), ""));
+    let (noun, place) = fault.noun.split_once(" right ").unwrap_or((fault.noun, ""));
     let place = if place.is_empty() { String::new() } else { format!(" right {place}") };
     node.map_or_else(|| format!("{noun}{place}"), |node| format!("{noun} of {node}{place}"))
 }

@@ -46,6 +46,9 @@ pub struct Tested {
     /// The number of runs with each remark, such as an anomaly that the check allows.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, u64>,
+    /// The number of runs whose faults each strategy has planned.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub strategies: BTreeMap<String, u64>,
     /// The acknowledged writes whose key was not read afterwards.
     #[serde(skip_serializing_if = "is_zero")]
     pub unread_writes: u64,
@@ -138,6 +141,7 @@ impl Tested {
             ("exits", &self.exits),
             ("file systems", &self.file_systems),
             ("notes", &self.notes),
+            ("strategies", &self.strategies),
         ] {
             counts.iter().for_each(|(name, count)| visit(group, name, *count));
         }
@@ -170,6 +174,7 @@ impl Tested {
             "file systems" => self.file_systems.entry(name.to_owned()).or_default(),
             "exits" => self.exits.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
+            "strategies" => self.strategies.entry(name.to_owned()).or_default(),
             "unread" => &mut self.unread_writes,
             "stall" => {
                 self.longest_stall_ns = self.longest_stall_ns.max(count);

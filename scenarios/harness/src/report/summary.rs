@@ -97,6 +97,10 @@ fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> S
             )
         }
     };
+    if let Some(runs) = failure.runs.filter(|runs| !runs.strategies.is_empty()) {
+        let counts = Vec::from_iter(runs.strategies.iter().map(|(name, count)| format!("{name} ({count})")));
+        text.push_str(&format!("      found by {}\n", printable(&counts.join(", "))));
+    }
     text.extend(failure.known.map(|reason| format!("      known: {}\n", printable(reason))));
     text
 }

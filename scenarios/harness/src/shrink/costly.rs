@@ -14,7 +14,8 @@ use super::part::{Part, Size, is_fault};
 use super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Search, Shrunk, ddmin};
 use crate::support::error::CommandError;
-use crate::support::streams::{RandomStream, WeatherFault};
+use crate::support::fault_table::FaultName;
+use crate::support::streams::{REACTIONS, RandomStream};
 
 /// The number of attempts at each removal of faults, the first without other changes.
 const CONTINUATIONS: usize = 3;
@@ -82,7 +83,15 @@ impl Search<'_> {
     /// Calms the kinds of faults that the run has not reached, which leaves the run as it is. A
     /// candidate that fails later would otherwise meet them.
     fn forbid_new_faults(&mut self) {
-        for stream in WeatherFault::ALL.map(|fault| RandomStream::Happens(fault).to_string()) {
+        let reactions = REACTIONS.to_string();
+        if self.decisions.iter().any(|decision| decision.stream == reactions) {
+            let struck =
+                self.select(|it| matches!(RandomStream::from(&*it.stream), RandomStream::Happens(_)));
+            self.overrides = keep_only(&self.overrides, &struck, &struck);
+            self.overrides.points.remove(&reactions);
+            self.overrides.calm(reactions);
+        }
+        for stream in FaultName::all().map(|fault| RandomStream::Happens(fault).to_string()) {
             if self.decisions.iter().all(|decision| decision.stream != stream) {
                 self.overrides.calm(stream);
             }

@@ -136,7 +136,7 @@ impl Size {
             RandomStream::Servers => self.extra_servers += 1,
             RandomStream::Step(_) => self.operations += 1,
             RandomStream::StoryFault(fault) => self.add_fault(fault),
-            RandomStream::Happens(fault) => self.add_fault(fault.noun()),
+            RandomStream::Happens(fault) => self.add_fault(fault.noun),
             RandomStream::Lie { .. } => self.add_fault("lie"),
             RandomStream::Switches(_) => self.switches += 1,
             RandomStream::Kind(_) | RandomStream::Timing(_) => {}

@@ -7,7 +7,9 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::Phase;
 
 use super::stage::Stage;
-use crate::weather::{FaultPlan, Kind, Shared, Strike, Weather};
+use crate::outcome::Tested;
+use crate::verdict::Gap;
+use crate::weather::{FaultPlan, Kind, Missed, Shared, Strike, Target, Weather};
 
 impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
@@ -38,7 +40,17 @@ impl Stage {
             world.note("the storm begins");
             world.activity(|activity| activity.phase = Phase::Storm);
             self.record.borrow_mut().weather.extend(plan.lines());
+            let strategies = plan.strategy.iter().map(|it| (it.name().to_owned(), 1)).collect();
+            Tested { strategies, ..Tested::default() }.store(&mut self.record.borrow_mut().seen);
             plan.run(world, &shared, servers, clients).await;
+            for missed in self.shared(|storm| std::mem::take(&mut storm.missed)) {
+                let gap = match missed {
+                    Missed::Line(text) => Gap::TriggerUnmatched { text },
+                    Missed::Role(Target::Printer) => Gap::RoleVacant { role: "printer" },
+                    Missed::Role(_) => Gap::RoleVacant { role: "former-leader" },
+                };
+                self.evidence(|evidence| evidence.add_gap(gap));
+            }
             world.note("the storm ends");
             world.activity(|activity| activity.phase = Phase::Calm);
             self.mark_calm();
@@ -83,6 +95,17 @@ impl Stage {
                 .or(stall)
                 .or(storm.slow.contains(&server).then_some(Kind::SlowNodes))
         })
+    }
+
+    /// Completes when a strike next begins or ends.
+    #[doc(hidden)]
+    pub fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
+        let (listener, changed) = futures::channel::oneshot::channel();
+        self.shared(|storm| {
+            storm.listeners.retain(|it| !it.is_canceled());
+            storm.listeners.push(listener)
+        });
+        changed.map(drop)
     }
 
     /// Returns whether the storm has destroyed synced data of a server. It may then refuse to start.

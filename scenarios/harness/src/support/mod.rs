@@ -1,7 +1,9 @@
 //! Small parts that all other modules may use: errors, the terminal, units, real time.
 
 pub(crate) mod claims;
+pub(crate) mod dice;
 pub(crate) mod error;
+pub(crate) mod fault_table;
 pub(crate) mod file_kind;
 pub(crate) mod hash;
 pub(crate) mod inputs;

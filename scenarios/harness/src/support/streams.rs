@@ -2,122 +2,27 @@
 
 use std::fmt;
 
-use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::StreamName;
 
-/// A fault that the weather injects several times during a storm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum WeatherFault {
-    Partition,
-    Crash,
-    PowerLoss,
-    Pause,
-    WrongClock,
-    CrashAfterSync,
-    CrashBeforeReply,
-    FailingDisk,
-    Stall,
-    BitRot,
-    Truncation,
-    Wipe,
-    FullDisk,
-    Reset,
-    Restart,
-    SlowNode,
-    ClientPause,
-    Upgrade,
-    Command,
-}
-
-impl WeatherFault {
-    pub(crate) const ALL: [WeatherFault; 19] = [
-        WeatherFault::Partition,
-        WeatherFault::Crash,
-        WeatherFault::PowerLoss,
-        WeatherFault::Pause,
-        WeatherFault::WrongClock,
-        WeatherFault::CrashAfterSync,
-        WeatherFault::CrashBeforeReply,
-        WeatherFault::FailingDisk,
-        WeatherFault::Stall,
-        WeatherFault::BitRot,
-        WeatherFault::Truncation,
-        WeatherFault::Wipe,
-        WeatherFault::FullDisk,
-        WeatherFault::Reset,
-        WeatherFault::Restart,
-        WeatherFault::SlowNode,
-        WeatherFault::ClientPause,
-        WeatherFault::Upgrade,
-        WeatherFault::Command,
-    ];
-
-    /// Returns the name in stream names. Findings contain it, so it never changes.
-    fn name(self) -> &'static str {
-        match self {
-            WeatherFault::Partition => "partitions",
-            WeatherFault::Crash => "crashes",
-            WeatherFault::PowerLoss => "power",
-            WeatherFault::Pause => "pauses",
-            WeatherFault::WrongClock => "clocks",
-            WeatherFault::CrashAfterSync => "ambush/synced",
-            WeatherFault::CrashBeforeReply => "ambush/replying",
-            WeatherFault::FailingDisk => "failing-disks",
-            WeatherFault::Stall => "stalls",
-            WeatherFault::BitRot => "bit-rot",
-            WeatherFault::Truncation => "truncations",
-            WeatherFault::Wipe => "wipes",
-            WeatherFault::FullDisk => "full-disks",
-            WeatherFault::Reset => "resets",
-            WeatherFault::Restart => "restarts",
-            WeatherFault::SlowNode => "slow-nodes",
-            WeatherFault::ClientPause => "client-pauses",
-            WeatherFault::Upgrade => "upgrades",
-            WeatherFault::Command => "commands",
-        }
-    }
-
-    /// Returns the name in texts: "power loss".
-    pub(crate) fn noun(self) -> &'static str {
-        match self {
-            WeatherFault::Partition => "partition",
-            WeatherFault::Crash => "crash",
-            WeatherFault::PowerLoss => "power loss",
-            WeatherFault::Pause => "pause",
-            WeatherFault::WrongClock => "wrong clock",
-            WeatherFault::CrashAfterSync => "crash right after an fsync",
-            WeatherFault::CrashBeforeReply => "crash right before a reply",
-            WeatherFault::FailingDisk => "failing disk",
-            WeatherFault::Stall => "stalled disk",
-            WeatherFault::BitRot => "flipped bit",
-            WeatherFault::Truncation => "truncated file",
-            WeatherFault::Wipe => "wiped disk",
-            WeatherFault::FullDisk => "full disk",
-            WeatherFault::Reset => "connection reset",
-            WeatherFault::Restart => "graceful restart",
-            WeatherFault::SlowNode => "slow node",
-            WeatherFault::ClientPause => "paused client",
-            WeatherFault::Upgrade => "upgrade",
-            WeatherFault::Command => "command",
-        }
-    }
-}
-
-impl From<CrashPoint> for WeatherFault {
-    fn from(point: CrashPoint) -> WeatherFault {
-        match point {
-            CrashPoint::Synced => WeatherFault::CrashAfterSync,
-            CrashPoint::Replying => WeatherFault::CrashBeforeReply,
-        }
-    }
-}
+use super::fault_table::FaultName;
 
 /// The stream that decides between rhythms and episodes. If it is calm, a seed has the faults that it has in findings of format 1.
 pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 
-/// The stream that brings the faults of a long storm forward. If it is calm, they are spread as in
-/// findings up to format 3.
+/// The stream that makes the faults of a long storm begin early, in case the clients finish soon.
+/// Findings up to format 3 replay with this stream calm, which turns that off.
 pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("early faults");
+
+/// The stream that chooses the strategy of a seed of executables. If it is calm, as in findings up
+/// to format 4, the seed has only episodes.
+pub(crate) const STRATEGY: RandomStream<'static> = RandomStream::Weather("strategy");
+
+/// If this stream is calm, the only faults at events are those that overrides name.
+pub(crate) const REACTIONS: RandomStream<'static> = RandomStream::Weather("reactions");
+
+/// The stream that varies a generated workload. If it is calm, as in findings up to format 4, the
+/// workload is steady.
+pub const WORKLOAD_PHASES: &str = "workload phases";
 
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
@@ -137,11 +42,12 @@ pub(crate) enum RandomStream<'a> {
     /// `story/NAME`: whether each other step of the story takes place.
     Step(&'a str),
     /// `weather/FAULT`: whether this fault exists in a run, and how often it strikes.
-    Kind(WeatherFault),
-    /// `weather/FAULT/happens`: whether the fault takes place, each time.
-    Happens(WeatherFault),
+    Kind(FaultName),
+    /// `weather/FAULT/happens`: whether the fault takes place, each time. For a fault at an event
+    /// the name continues with the shape of the event.
+    Happens(FaultName),
     /// `weather/FAULT/when`: the time, place and duration of the fault, each time.
-    Timing(WeatherFault),
+    Timing(FaultName),
     /// `weather/NAME`: any other property of the weather, such as the latency of links.
     Weather(&'a str),
     /// `lies/FROM>TO`: what a Byzantine node tells another, message by message.
@@ -170,8 +76,9 @@ impl<'a> From<&'a str> for RandomStream<'a> {
             return RandomStream::Lie { from, to };
         }
         let Some(name) = name.strip_prefix("weather/") else { return RandomStream::Other(name.into()) };
-        let fault = |name: &str| WeatherFault::ALL.into_iter().find(|fault| fault.name() == name);
-        let happens = || name.strip_suffix("/happens").and_then(fault).map(RandomStream::Happens);
+        let fault = |name: &str| FaultName::all().find(|fault| fault.stream == name);
+        let happens =
+            || name.split_once("/happens").and_then(|(name, _)| fault(name)).map(RandomStream::Happens);
         let timing = || name.strip_suffix("/when").and_then(fault).map(RandomStream::Timing);
         let kind = || fault(name).map(RandomStream::Kind);
         happens().or_else(timing).or_else(kind).unwrap_or(RandomStream::Weather(name))
@@ -185,9 +92,9 @@ impl fmt::Display for RandomStream<'_> {
             RandomStream::Servers => f.write_str("story/servers"),
             RandomStream::StoryFault(fault) => write!(f, "story/faults/{fault}"),
             RandomStream::Step(step) => write!(f, "story/{step}"),
-            RandomStream::Kind(fault) => write!(f, "weather/{}", fault.name()),
-            RandomStream::Happens(fault) => write!(f, "weather/{}/happens", fault.name()),
-            RandomStream::Timing(fault) => write!(f, "weather/{}/when", fault.name()),
+            RandomStream::Kind(fault) => write!(f, "weather/{}", fault.stream),
+            RandomStream::Happens(fault) => write!(f, "weather/{}/happens", fault.stream),
+            RandomStream::Timing(fault) => write!(f, "weather/{}/when", fault.stream),
             RandomStream::Weather(name) => write!(f, "weather/{name}"),
             RandomStream::Lie { from, to } => write!(f, "lies/{from}>{to}"),
             RandomStream::Switches(thread) => write!(f, "switches/{thread}"),
@@ -198,7 +105,10 @@ impl fmt::Display for RandomStream<'_> {
 
 #[cfg(test)]
 mod tests {
+    use stormglass_sim::CrashPoint;
+
     use super::*;
+    use crate::support::fault_table::Kind;
 
     #[test]
     fn text_form_parses_back() {
@@ -207,10 +117,10 @@ mod tests {
             ("story/servers", RandomStream::Servers),
             ("story/faults/disk", RandomStream::StoryFault("disk")),
             ("story/c1", RandomStream::Step("c1")),
-            ("weather/power", RandomStream::Kind(WeatherFault::PowerLoss)),
-            ("weather/ambush/synced", RandomStream::Kind(WeatherFault::CrashAfterSync)),
-            ("weather/crashes/happens", RandomStream::Happens(WeatherFault::Crash)),
-            ("weather/ambush/replying/when", RandomStream::Timing(WeatherFault::CrashBeforeReply)),
+            ("weather/power", RandomStream::Kind(Kind::PowerLosses.name())),
+            ("weather/ambush/synced", RandomStream::Kind(CrashPoint::Synced.into())),
+            ("weather/crashes/happens", RandomStream::Happens(Kind::Crashes.name())),
+            ("weather/ambush/replying/when", RandomStream::Timing(CrashPoint::Replying.into())),
             ("weather/disks/sync", RandomStream::Weather("disks/sync")),
             ("weather/floods/happens", RandomStream::Weather("floods/happens")),
             ("lies/a>b", RandomStream::Lie { from: "a", to: "b" }),

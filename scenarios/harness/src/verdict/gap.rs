@@ -56,6 +56,12 @@ pub enum Gap {
     CheckSkipped { check: String },
     /// Too many nodes of a role stopped working after faults had destroyed their data.
     LostToDamage { role: String },
+    /// A fault of a sequence waited for a log line that no node printed.
+    TriggerUnmatched { text: String },
+    /// A fault of a sequence named a role that no server had.
+    RoleVacant { role: &'static str },
+    /// No line has matched the pattern of an invariant.
+    InvariantUnmatched { name: String },
     /// The run ended early without a failure.
     StoryUnfinished,
     /// Every start of a node ended soon.
@@ -116,6 +122,9 @@ impl Gap {
             | Gap::FinallySkipped
             | Gap::CheckSkipped { .. }
             | Gap::LostToDamage { .. }
+            | Gap::TriggerUnmatched { .. }
+            | Gap::RoleVacant { .. }
+            | Gap::InvariantUnmatched { .. }
             | Gap::StoryUnfinished => Weight::Untested,
             Gap::NeverStayedUp { .. }
             | Gap::NoReplyAfterRecovery
@@ -248,6 +257,21 @@ impl Gap {
                 "enough nodes keep their data",
                 &format!("{role} stopped working after faults had destroyed its data"),
                 "that is allowed, but it leaves nothing to check: add replicas, or leave out these kinds of faults",
+            ),
+            Gap::TriggerUnmatched { text: line } => text(
+                "each fault of the sequence strikes",
+                &format!("no node printed {line:?}, which a fault waited for"),
+                "compare the text with the output of --logs",
+            ),
+            Gap::RoleVacant { role } => text(
+                "each fault of the sequence strikes",
+                &format!("no server had the role `{role}`"),
+                "let the fault strike later, or name a node",
+            ),
+            Gap::InvariantUnmatched { name } => text(
+                "each invariant matches a line",
+                &format!("no line matched the invariant {name:?}"),
+                "compare its pattern with the output of --logs, or give it `rare = true`",
             ),
             Gap::StoryUnfinished => text(
                 "the story reaches its end",

@@ -10,7 +10,7 @@ use stormglass_sim::chance::{Ratio, Stream};
 use super::fault_plan::draw_duration;
 use super::partition::Shape;
 use super::storm::stream;
-use super::strike::{Drawn, Roles};
+use super::strike::{Drawn, Moment, Roles};
 use super::{Kind, Strike, Target, Weather};
 use crate::support::streams::{EARLY_FAULTS, EPISODES};
 
@@ -67,7 +67,7 @@ struct Planner {
 pub(super) fn draw(weather: &Weather, world: World, storm: Duration, servers: usize) -> Vec<Strike> {
     let scale = Scale::draw(weather, world, storm);
     let stream = stream(world, EPISODES);
-    let mut kinds = [&Kind::RHYTHMIC[..], &Kind::OF_DISKS, &Kind::EPISODIC].concat();
+    let mut kinds = Vec::from_iter(Kind::all().filter(|kind| kind.can_strike()));
     let has_target = |kind: Kind| servers > 0 && weather.max_down > 0 || !kind.is_outage();
     kinds.retain(|kind| weather.has(*kind) && *kind != Kind::Upgrades && has_target(*kind));
     stream.shuffle(&mut kinds);
@@ -117,7 +117,7 @@ impl Planner {
     }
 
     fn roles(&self) -> Roles {
-        Roles { random: self.stream.next_u64(), is_aimed: self.percent(60) }
+        Roles { random: self.stream.next_u64(), is_aimed: self.percent(60), prefers_connected: false }
     }
 
     fn episode(&mut self, at: Duration) {
@@ -175,11 +175,11 @@ impl Planner {
     /// fault destroys its data, the others act after it is back instead, which may get the damaged server elected.
     fn absence(&mut self, at: Duration) -> Option<()> {
         use Kind::*;
-        let restarts = |kind| matches!(kind, Crashes | PowerLosses | Restarts);
-        let stir = self.pick(|kind| restarts(kind) || kind == Commands)?;
+
+        let stir = self.pick(|kind| kind.restarts() || kind == Commands)?;
         let may_be_down = self.max_down > 1 || stir == Commands;
         let can_be_away = |kind: Kind| {
-            kind == Partitions || kind.destroys_data() || may_be_down && (restarts(kind) || kind == Pauses)
+            kind == Partitions || kind.destroys_data() || may_be_down && (kind.restarts() || kind == Pauses)
         };
         let away = self.pick(|kind| can_be_away(kind) && kind != stir).or_else(|| self.pick(can_be_away))?;
         self.unused.retain(|kind| ![away, stir].contains(kind));
@@ -204,7 +204,7 @@ impl Planner {
     }
 
     fn push(&mut self, kind: Kind, at: Duration, lasts: Duration, rank: usize, drawn: Drawn) {
-        self.strikes.push(Strike { drawn: Some(drawn), ..Strike::new(kind, at, lasts, [self.target(rank)]) });
+        self.strikes.push(Strike::new(kind, at, lasts, [self.target(rank)]).drawn(drawn));
     }
 
     /// Adds a fault of the server with this rank, and perhaps of the next ones. Returns it, unless there is no room for it.
@@ -228,22 +228,22 @@ impl Planner {
             _ => room,
         };
         self.unused.pop();
-        let restarts =
-            kind.destroys_data() || matches!(kind, Kind::Crashes | Kind::PowerLosses | Kind::Restarts);
+        let restarts = kind.destroys_data() || kind.restarts();
         let blinks = match (restarts, self.servers) {
             (true, 1) => 90,
             (true, _) => 50,
             (false, _) => 15,
         };
-        let is_blink = self.percent(blinks) || matches!(kind, Kind::Resets | Kind::Commands);
+        let is_blink = self.percent(blinks) || kind.is_instant();
         let typical = if is_blink { draw_duration(self.stream, BLINK, self.pace / 2) } else { self.pace };
         for nth in 0..count {
             let lasts = self.share(typical, 60, 140).min(self.storm - at);
             let drawn = Drawn {
                 roles,
-                waits_for_sync: nth == 0
+                awaits: (nth == 0
                     && matches!(kind, Kind::Crashes | Kind::PowerLosses | Kind::Pauses)
-                    && self.percent(40),
+                    && self.percent(40))
+                .then_some(Moment::Sync),
                 shape: *self.stream.pick(&SHAPES)?,
                 divides_clients: self.percent(25),
             };

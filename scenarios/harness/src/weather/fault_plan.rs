@@ -10,9 +10,13 @@ use stormglass_sim::{CrashPoint, NodeId, World};
 
 use super::crash_points::PointCrashes;
 use super::partition::Shape;
+use super::reactions::Rule;
 use super::storm::stream;
-use super::{Kind, Strike, Weather, episodes};
-use crate::support::streams::{RandomStream, STYLE, WeatherFault};
+use super::strategy::Strategy;
+use super::strike::{Drawn, Roles};
+use super::{Kind, Strike, Target, Weather, episodes};
+use crate::support::fault_table::{FaultName, Occurs};
+use crate::support::streams::{RandomStream, STYLE};
 use crate::support::units::span;
 
 /// The mean interval between two faults of one kind, and their mean duration.
@@ -37,6 +41,12 @@ pub struct FaultPlan {
     pub(crate) crash_points: Vec<PointCrashes>,
     /// The faults with a time of their own, in that order.
     pub(crate) strikes: Vec<Strike>,
+    /// The rules for faults at events.
+    pub(crate) rules: Vec<Rule>,
+    /// The strategy that has made the plan, if the servers are executables.
+    pub(crate) strategy: Option<Strategy>,
+    /// A crash that follows all other faults.
+    pub(crate) final_outage: Option<Strike>,
     pub(crate) max_down: usize,
 }
 
@@ -54,10 +64,28 @@ pub(crate) struct Clocks {
 impl FaultPlan {
     /// Draws the plan of a storm on these servers. It has at least one fault, if the weather has any kind.
     pub(crate) fn for_servers(weather: &Weather, world: World, servers: &[NodeId]) -> FaultPlan {
+        let mut plan = FaultPlan::draw_style(weather, world, servers);
+        if servers.iter().any(|server| world.is_executable(*server)) {
+            plan.apply_strategy(weather, world, servers.len());
+        }
+        if let Some(lasts) = weather.final_outage {
+            let stream = stream(world, RandomStream::Weather("final outage"));
+            let roles =
+                Roles { random: stream.next_u64(), is_aimed: stream.below(2) == 0, prefers_connected: false };
+            let ranks = [Target::Leader].into_iter().chain((0..).map(Target::Follower));
+            let minority = ranks.take(servers.len().saturating_sub(1) / 2);
+            plan.final_outage =
+                Some(Strike::new(Kind::Crashes, Duration::ZERO, lasts, minority).drawn(Drawn::plain(roles)));
+        }
+        plan
+    }
+
+    /// Draws a plan with either rhythms or episodes.
+    fn draw_style(weather: &Weather, world: World, servers: &[NodeId]) -> FaultPlan {
         let mut plan = FaultPlan::draw(weather, world);
         let Some(style) = stream(world, STYLE).rarely_below(Ratio::ONE, 4) else { return plan };
         let has_executables = servers.iter().any(|server| world.is_executable(*server));
-        let needs_episodes = has_executables || Kind::EPISODIC.into_iter().any(|kind| weather.has(kind));
+        let needs_episodes = has_executables || Kind::that(Occurs::Episode).any(|kind| weather.has(kind));
         let is_mild = plan.is_mild();
         if needs_episodes || is_mild || style == 0 && !weather.every_kind {
             plan.strikes = episodes::draw(weather, world, plan.lasts, servers.len());
@@ -115,6 +143,9 @@ impl FaultPlan {
             disks: Vec::new(),
             crash_points: Vec::new(),
             strikes,
+            rules: Vec::new(),
+            strategy: None,
+            final_outage: None,
             max_down: usize::MAX,
         }
     }
@@ -142,7 +173,7 @@ impl FaultPlan {
         let lasts =
             draw_duration(stream(world, RandomStream::Weather("length")), weather.lasts.0, weather.lasts.1);
         let kinds = Kinds::draw(weather, world);
-        let rhythm = |fault: WeatherFault, allowed: bool, longest: Duration| {
+        let rhythm = |fault: FaultName, allowed: bool, longest: Duration| {
             let kind = RandomStream::Kind(fault);
             let stream = if weather.every_kind && allowed {
                 stream(world, kind)
@@ -154,12 +185,12 @@ impl FaultPlan {
             Some((Rhythm { every, lasts: draw_duration(stream, Duration::from_millis(10), longest) }, stream))
         };
         let partitions = rhythm(
-            WeatherFault::Partition,
+            Kind::Partitions.name(),
             weather.has(Kind::Partitions),
             Duration::from_secs(5),
         )
         .map(|(rhythm, stream)| (rhythm, Shape::ALL.into_iter().filter(|_| stream.below(2) == 0).collect()));
-        let clocks = rhythm(WeatherFault::WrongClock, weather.has(Kind::Clocks), Duration::from_secs(5)).map(
+        let clocks = rhythm(Kind::Clocks.name(), weather.has(Kind::Clocks), Duration::from_secs(5)).map(
             |(rhythm, stream)| Clocks {
                 rhythm,
                 jump: stream.log_uniform(1e6, 6e10) as i64,
@@ -171,15 +202,15 @@ impl FaultPlan {
             lasts,
             link: weather.has(Kind::Links).then(|| draw_link(&kinds)),
             partitions,
-            crashes: rhythm(WeatherFault::Crash, weather.has(Kind::Crashes), Duration::from_secs(3))
+            crashes: rhythm(Kind::Crashes.name(), weather.has(Kind::Crashes), Duration::from_secs(3))
                 .map(|drawn| drawn.0),
             power_losses: rhythm(
-                WeatherFault::PowerLoss,
+                Kind::PowerLosses.name(),
                 weather.has(Kind::PowerLosses),
                 Duration::from_secs(3),
             )
             .map(|drawn| drawn.0),
-            pauses: rhythm(WeatherFault::Pause, weather.has(Kind::Pauses), Duration::from_secs(20))
+            pauses: rhythm(Kind::Pauses.name(), weather.has(Kind::Pauses), Duration::from_secs(20))
                 .map(|drawn| drawn.0),
             clocks,
             disks: draw_disks(&kinds, weather),
@@ -189,6 +220,9 @@ impl FaultPlan {
                 Vec::new()
             },
             strikes: Vec::new(),
+            rules: Vec::new(),
+            strategy: None,
+            final_outage: None,
             max_down: weather.max_down,
         }
     }
@@ -223,6 +257,7 @@ impl FaultPlan {
             let probability = Ratio::from_f64(*probability);
             lines.push(format!("{outage} {place}: {probability} at first, for {}", span(*lasts)));
         }
+        lines.extend(self.rules.iter().map(Rule::to_string));
         lines.extend(self.disks.iter().map(|(fault, rate)| format!("disks: {rate} {}", fault.name())));
         lines
     }

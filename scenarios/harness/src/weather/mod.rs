@@ -7,6 +7,9 @@
 //!   of the storm, and prefer the leader. Executables always get them, since each of their seeds costs seconds.
 //! - In *rhythms* each kind recurs by itself, at a rate that is drawn log-uniformly. Most seeds of other nodes have them.
 //!
+//! Most seeds of executables add faults at events, such as a log line or a change of the disk. Some replace the episodes by a
+//! *rotation*, in which a changing minority is always away.
+//!
 //! A list of [`Strike`]s spells out the faults instead.
 
 mod aim;
@@ -14,24 +17,30 @@ mod crash_points;
 mod episodes;
 mod fault_plan;
 mod inject;
-mod kind;
 mod partition;
 mod profile;
 mod rare_syncs;
+mod reactions;
+mod rotation;
 mod shift;
 mod storm;
+mod strategy;
 mod strike;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
+pub use crate::support::fault_table::Kind;
+use crate::support::fault_table::Occurs;
 pub use fault_plan::FaultPlan;
-pub(crate) use inject::Shared;
-pub use kind::Kind;
+pub(crate) use inject::{Missed, Shared};
 pub use profile::Profile;
 pub(crate) use shift::SHIFTS;
 pub use strike::{Strike, Target};
+
+#[doc(hidden)]
+pub use crate::support::{dice::Dice, streams::WORKLOAD_PHASES};
 
 /// See [`FaultPlan`].
 #[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]
@@ -47,6 +56,7 @@ pub struct Weather {
     pub(crate) every_kind: bool,
     pub(crate) max_down: usize,
     pub(crate) may_outlast_clients: bool,
+    final_outage: Option<Duration>,
 }
 
 impl Weather {
@@ -59,6 +69,7 @@ impl Weather {
             every_kind: false,
             max_down: 1,
             may_outlast_clients: false,
+            final_outage: None,
         }
     }
 
@@ -68,10 +79,16 @@ impl Weather {
         Weather { may_outlast_clients, ..self }
     }
 
+    /// Keeps a minority of the servers down for this long after all other faults have ended, so that
+    /// a story can check that the others make progress alone. It respects [`max_down`](Weather::max_down).
+    pub fn minority_stays_down(self, duration: Duration) -> Weather {
+        Weather { final_outage: Some(duration), ..self }
+    }
+
     /// Adds a kind of fault. The common kinds also have methods of their own.
     pub fn with(self, kind: Kind) -> Weather {
         match kind {
-            Kind::Disks => Kind::OF_DISKS.into_iter().fold(self, Weather::with),
+            Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::with),
             _ => Weather {
                 kinds: self.kinds | 1 << kind as u32,
                 freezes: self.freezes || kind == Kind::Clocks,
@@ -82,6 +99,21 @@ impl Weather {
 
     pub(crate) fn has(&self, kind: Kind) -> bool {
         self.kinds & 1 << kind as u32 != 0
+    }
+
+    /// Returns whether a strategy may strike with this kind: it was added, or another one includes it.
+    fn allows(&self, kind: Kind) -> bool {
+        let is_included = match kind {
+            Kind::Crashes => self.has(Kind::CrashPoints),
+            Kind::Holds => self.has(Kind::CrashPoints) || self.has(Kind::Stalls),
+            Kind::Delays => self.has(Kind::SlowNodes),
+            _ => false,
+        };
+        (self.has(kind) || is_included) && (self.max_down > 0 || !kind.is_outage())
+    }
+
+    fn allowed(&self, kinds: &[Kind]) -> Vec<Kind> {
+        kinds.iter().copied().filter(|kind| self.allows(*kind)).collect()
     }
 
     /// Adds loss, duplication, reordering and delay of messages.
@@ -147,9 +179,12 @@ impl Weather {
 
     /// Returns the number of kinds of faults of which a seed has some and others not.
     pub(crate) fn optional_kinds(&self) -> u64 {
-        let count = |kinds: &[Kind]| kinds.iter().filter(|kind| self.has(**kind)).count() as u64;
-        let recurring = if self.every_kind { 0 } else { count(&Kind::RHYTHMIC) };
-        recurring + 3 * count(&[Kind::Links]) + count(&Kind::OF_DISKS) + 2 * count(&[Kind::CrashPoints])
+        let count = |occurs| Kind::that(occurs).filter(|kind| self.has(*kind)).count() as u64;
+        let recurring = if self.every_kind { 0 } else { count(Occurs::Rhythm) };
+        recurring
+            + 3 * u64::from(self.has(Kind::Links))
+            + count(Occurs::DiskRate)
+            + 2 * u64::from(self.has(Kind::CrashPoints))
     }
 }
 

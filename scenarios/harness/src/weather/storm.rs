@@ -15,7 +15,8 @@ use super::crash_points::crash_at_points;
 use super::fault_plan::{Clocks, Rhythm};
 use super::partition::Shape;
 use super::{FaultPlan, Shared, inject};
-use crate::support::streams::{RandomStream, WeatherFault};
+use crate::support::fault_table::{FaultName, Kind};
+use crate::support::streams::RandomStream;
 
 /// The nodes of a storm, and the number of servers that are down.
 #[derive(Clone)]
@@ -32,14 +33,6 @@ impl Targets {
     pub(super) fn clients(&self) -> &[NodeId] {
         &self.all[self.servers.len()..]
     }
-}
-
-/// A way in which a server stops for a while.
-#[derive(Clone, Copy)]
-enum Outage {
-    Crash,
-    PowerLoss,
-    Pause,
 }
 
 impl FaultPlan {
@@ -71,13 +64,13 @@ impl FaultPlan {
         if let Some((rhythm, shapes)) = &self.partitions {
             faults.push(Box::pin(partitions(&targets, *rhythm, shapes)));
         }
-        for (fault, rhythm, outage) in [
-            (WeatherFault::Crash, self.crashes, Outage::Crash),
-            (WeatherFault::PowerLoss, self.power_losses, Outage::PowerLoss),
-            (WeatherFault::Pause, self.pauses, Outage::Pause),
+        for (kind, rhythm) in [
+            (Kind::Crashes, self.crashes),
+            (Kind::PowerLosses, self.power_losses),
+            (Kind::Pauses, self.pauses),
         ] {
             if let Some(rhythm) = rhythm {
-                faults.push(Box::pin(outages(&targets, fault, rhythm, outage)));
+                faults.push(Box::pin(outages(&targets, kind, rhythm)));
             }
         }
         if let Some(clocks) = self.clocks {
@@ -89,10 +82,12 @@ impl FaultPlan {
         // A storm without faults still lasts as long.
         faults.push(Box::pin(pending()));
         // A server that shuts down slowly prolongs it.
-        let storm =
-            join(inject::sleep_in_storm(shared, self.lasts), inject::run(&targets, shared, &self.strikes));
+        let storm = join(inject::sleep_in_storm(shared, self.lasts), inject::run(&targets, shared, self));
         select(Box::pin(storm), join_all(faults)).await;
         end_faults(&targets);
+        if let Some(outage) = &self.final_outage {
+            inject::run(&targets, shared, &FaultPlan::of(vec![outage.clone()])).await;
+        }
     }
 }
 
@@ -124,7 +119,7 @@ pub(super) fn stream(world: World, stream: RandomStream<'_>) -> Stream {
 /// Decides whether one fault takes place. It always does, except when `shrink` tests whether the failure
 /// occurs without it. The decision has its own stream, so that it does not change the times of the other
 /// faults.
-pub(super) fn happens(world: World, fault: WeatherFault) -> bool {
+pub(super) fn happens(world: World, fault: FaultName) -> bool {
     stream(world, RandomStream::Happens(fault)).happens()
 }
 
@@ -134,12 +129,12 @@ pub(super) fn about(stream: Stream, mean: Duration) -> Duration {
 }
 
 async fn partitions(targets: &Targets, rhythm: Rhythm, shapes: &[Shape]) {
-    let stream = stream(targets.world, RandomStream::Timing(WeatherFault::Partition));
+    let stream = stream(targets.world, RandomStream::Timing(Kind::Partitions.name()));
     loop {
         sleep(about(stream, rhythm.every)).await;
         let shape = stream.pick(shapes).copied().unwrap_or(Shape::DEFAULT);
         let cuts = shape.draw(&targets.all, stream);
-        if happens(targets.world, WeatherFault::Partition) {
+        if happens(targets.world, Kind::Partitions.name()) {
             cuts.iter().for_each(|cut| cut.apply(targets.world));
         }
         sleep(about(stream, rhythm.lasts)).await;
@@ -147,7 +142,8 @@ async fn partitions(targets: &Targets, rhythm: Rhythm, shapes: &[Shape]) {
     }
 }
 
-async fn outages(targets: &Targets, fault: WeatherFault, rhythm: Rhythm, outage: Outage) {
+async fn outages(targets: &Targets, kind: Kind, rhythm: Rhythm) {
+    let fault = kind.name();
     let world = targets.world;
     let stream = stream(world, RandomStream::Timing(fault));
     loop {
@@ -162,15 +158,16 @@ async fn outages(targets: &Targets, fault: WeatherFault, rhythm: Rhythm, outage:
             continue;
         }
         targets.down.set(targets.down.get() + 1);
-        match outage {
-            Outage::Crash => world.crash(server),
-            Outage::PowerLoss => world.power_off(server),
-            Outage::Pause => world.pause(server),
+        match kind {
+            Kind::Pauses => world.pause(server),
+            Kind::PowerLosses => world.power_off(server),
+            _ => world.crash(server),
         }
         sleep(about(stream, rhythm.lasts)).await;
-        match outage {
-            Outage::Crash | Outage::PowerLoss => world.restart(server),
-            Outage::Pause => world.resume(server),
+        if kind.restarts() {
+            world.restart(server)
+        } else {
+            world.resume(server)
         }
         targets.down.set(targets.down.get() - 1);
     }
@@ -178,7 +175,7 @@ async fn outages(targets: &Targets, fault: WeatherFault, rhythm: Rhythm, outage:
 
 async fn skew_clocks(targets: &Targets, clocks: Clocks) {
     let world = targets.world;
-    let stream = stream(world, RandomStream::Timing(WeatherFault::WrongClock));
+    let stream = stream(world, RandomStream::Timing(Kind::Clocks.name()));
     let signed = |max: i64| {
         let size = stream.below(max.unsigned_abs().max(1)) as i64;
         if stream.below(2) == 0 { size } else { -size }
@@ -193,7 +190,7 @@ async fn skew_clocks(targets: &Targets, clocks: Clocks) {
             _ => ClockFault::Offset(signed(clocks.jump)),
         };
         let freezes = matches!(fault, ClockFault::Freeze);
-        if happens(world, WeatherFault::WrongClock) {
+        if happens(world, Kind::Clocks.name()) {
             world.skew(node, fault);
         }
         if freezes {

@@ -17,6 +17,10 @@ pub enum Target {
     Leader,
     /// The server with this number, from 0, among the others. Those that are up come first.
     Follower(usize),
+    /// The latest server, other than the present leader, that led at an earlier strike or at the beginning.
+    FormerLeader,
+    /// The server that printed the latest line that a strike has [waited for](Strike::after_line).
+    Printer,
 }
 
 /// One fault of a fixed sequence, for [`Stage::inject`](crate::Stage::inject).
@@ -30,16 +34,32 @@ pub struct Strike {
     /// The other side of a partition; if it is empty, all other servers.
     pub(super) others: Vec<Target>,
     pub(super) command: Option<String>,
+    pub(super) trigger: Option<Trigger>,
     /// What the weather has drawn; `None` in a fixed sequence.
     pub(super) drawn: Option<Drawn>,
 }
 
-/// The details of a strike in an episode.
+/// A log line for which a strike waits.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Trigger {
+    pub(super) text: String,
+    /// The time from the line to the strike.
+    pub(super) delay: Duration,
+}
+
+/// An action of its target for which a strike waits briefly.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Moment {
+    Sync,
+    /// A message to another server, which is then in flight.
+    Send,
+}
+
+/// The details of a random strike.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Drawn {
     pub(super) roles: Roles,
-    /// Whether it waits a moment for its target to begin a sync.
-    pub(super) waits_for_sync: bool,
+    pub(super) awaits: Option<Moment>,
     pub(super) shape: Shape,
     /// Whether each client reaches only one side of a partition.
     pub(super) divides_clients: bool,
@@ -48,7 +68,7 @@ pub(super) struct Drawn {
 impl Drawn {
     /// Returns the details of a fault that strikes at once, and as a partition isolates its target.
     pub(super) fn plain(roles: Roles) -> Drawn {
-        Drawn { roles, waits_for_sync: false, shape: Shape::IsolateOne, divides_clients: false }
+        Drawn { roles, awaits: None, shape: Shape::IsolateOne, divides_clients: false }
     }
 }
 
@@ -59,6 +79,8 @@ pub(super) struct Roles {
     pub(super) random: u64,
     /// Whether the leader comes first. If not, [`Target::Leader`] is any server.
     pub(super) is_aimed: bool,
+    /// Whether servers that are cut off from the majority come last.
+    pub(super) prefers_connected: bool,
 }
 
 impl Strike {
@@ -82,11 +104,13 @@ impl Strike {
             targets: targets.into_iter().collect(),
             others: Vec::new(),
             command: None,
+            trigger: None,
             drawn: None,
         }
     }
 
-    /// Makes a partition separate the targets from these nodes only.
+    /// Makes a partition separate the targets from these nodes only, or a delay affect only the
+    /// messages that the targets get from them.
     pub fn from(self, others: impl IntoIterator<Item = Target>) -> Strike {
         Strike { others: others.into_iter().collect(), ..self }
     }
@@ -94,6 +118,17 @@ impl Strike {
     /// Names the command of [`Kind::Commands`]. Without a name the seed chooses one.
     pub fn command(self, name: &str) -> Strike {
         Strike { command: Some(name.to_owned()), ..self }
+    }
+
+    /// Makes the fault wait, from its time on, until an executable prints a line that contains `text`,
+    /// and then for `delay`. Later strikes are postponed by the wait. If no such line comes within a
+    /// minute of virtual time, the fault is left out and the run is undecided.
+    pub fn after_line(self, text: &str, delay: Duration) -> Strike {
+        Strike { trigger: Some(Trigger { text: text.to_owned(), delay }), ..self }
+    }
+
+    pub(super) fn drawn(self, drawn: Drawn) -> Strike {
+        Strike { drawn: Some(drawn), ..self }
     }
 
     pub(super) fn end(&self) -> Duration {

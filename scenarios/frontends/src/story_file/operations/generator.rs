@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::check::CheckSpec;
-use crate::generator::{self, Op, Shape};
+use crate::generator::{self, Bias, Op, Shape};
 use crate::workloads::{Generated, Verbs, WORKLOADS};
 
 /// The most keys that one final transaction reads.
@@ -32,7 +32,8 @@ impl Generator {
         Ok(Generator { drawn: generator::Generator::new(shape), verbs })
     }
 
-    pub(crate) fn next(&mut self, random: u64) -> Value {
+    pub(crate) fn next(&mut self, random: u64, bias: Bias) -> Value {
+        self.drawn.bias = bias;
         let op = self.drawn.next(0, random);
         self.encode(op)
     }

@@ -14,6 +14,7 @@
 mod ending;
 mod generator;
 mod line;
+pub(super) mod phases;
 mod recorded;
 
 use std::cell::{Cell, OnceCell, RefCell};

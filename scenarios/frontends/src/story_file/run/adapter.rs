@@ -2,7 +2,7 @@
 //!
 //! An adapter that ends, or does not answer in time, is started again, and the outcome of its operation is unknown.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,7 +14,9 @@ use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use stormglass_sim::time::{sleep, timeout};
 
 use super::Run;
+use crate::story_file::faults::STORM;
 use crate::story_file::member::{Member, Pace};
+use crate::story_file::operations::phases::{BURST, Load, Phases};
 use crate::story_file::operations::{Generator, Line, Log, Role, object_of};
 use crate::story_file::setup::Setup;
 
@@ -22,7 +24,7 @@ use crate::story_file::setup::Setup;
 const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_secs(1);
 
-/// The least pause after an adapter has ended. Each start costs processor time.
+/// The least pause after an adapter has ended. Each start costs CPU time.
 const RESTART: Duration = Duration::from_millis(300);
 
 /// How long a final read is repeated when its server may have refused to work with damaged data.
@@ -43,6 +45,8 @@ pub(super) enum Damage {
 /// What the adapters of a run share.
 pub(super) struct Workload {
     generator: RefCell<Generator>,
+    /// Drawn when the first adapter begins, which is after the shared start.
+    phases: OnceCell<Option<Phases>>,
     is_paused: Cell<bool>,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
@@ -62,6 +66,7 @@ impl Workload {
         let generator = Generator::new(setup.check.as_ref()?).ok()?.into();
         Some(Rc::new(Workload {
             generator,
+            phases: OnceCell::new(),
             is_paused: Cell::default(),
             busy: Cell::default(),
             gate: Semaphore::new(0),
@@ -69,6 +74,15 @@ impl Workload {
             final_reads: Cell::default(),
             has_final_reads: Cell::default(),
         }))
+    }
+
+    fn load(&self, run: &Run) -> Load {
+        let duration = run.setup.storm.as_ref().map_or(STORM, |storm| storm.after + storm.lasts);
+        let phases = self.phases.get_or_init(|| Phases::draw(run.world, duration));
+        let load = phases.as_ref().map(|phases| phases.at(run.world.now())).unwrap_or_default();
+        // The check `progress` relies on clients that keep writing.
+        let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
+        if lacks_writes && run.setup.progress.is_some() { Load::default() } else { load }
     }
 
     /// Ends the ordinary operations.
@@ -121,11 +135,15 @@ impl Adapter {
         }
         loop {
             let pause = pace.pause.mul_f64(0.1 + stream.below(1_800_000) as f64 / 1e6);
-            sleep(if self.has_ended { pause.max(RESTART) } else { pause }).await;
+            let is_prompted = self.wait(pause, workload.load(&self.run)).await;
             if workload.is_paused.get() {
                 break;
             }
-            let operation = workload.generator.borrow_mut().next(stream.next_u64());
+            let load = workload.load(&self.run);
+            if load.is_silent && !is_prompted {
+                continue;
+            }
+            let operation = workload.generator.borrow_mut().next(stream.next_u64(), load.bias);
             if self.run.stage.step_enabled(&format!("operations/{name}"))
                 && self.perform(&operation, pace.timeout).await == Role::Unknown
             {
@@ -160,6 +178,16 @@ impl Adapter {
             workload.final_reads.update(|count| count + 1);
         }
         workload.has_final_reads.set(true);
+    }
+
+    /// Waits before the next operation. Returns whether the beginning or end of a fault has cut that short.
+    async fn wait(&self, pause: Duration, load: Load) -> bool {
+        let pause = if load.is_burst { pause / BURST } else { pause };
+        if self.has_ended || !load.follows_faults {
+            sleep(if self.has_ended { pause.max(RESTART) } else { pause }).await;
+            return false;
+        }
+        timeout(pause, self.run.stage.next_fault_change()).await.is_ok()
     }
 
     /// Returns whether its latest final read has reached a replica that may still catch up.

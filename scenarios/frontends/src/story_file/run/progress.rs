@@ -16,7 +16,8 @@ const INTERVAL: Duration = Duration::from_millis(20);
 pub(super) async fn watch(nodes: Vec<Rc<Node>>, clients: Vec<Client>, limit: Duration) {
     let run = nodes[0].run.clone();
     let (world, Some(log)) = (run.world, &run.log) else { return };
-    let are_connected = |one, other| !world.is_cut(one, other) && !world.is_cut(other, one);
+    let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
+    let are_connected = |one, other| reaches(one, other) && reaches(other, one);
     let (mut since, mut known) = (world.now(), Vec::new());
     loop {
         sleep(INTERVAL).await;

@@ -27,6 +27,9 @@ pub(crate) struct Failure {
     /// The number of them under each schedule.
     #[serde(deserialize_with = "read_counts")]
     pub(crate) schedules: BTreeMap<Schedule, u64>,
+    /// The number of them under each strategy for faults.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) strategies: BTreeMap<String, u64>,
     /// The lowest seeds that failed.
     pub(crate) seeds: Vec<u64>,
     /// The run with the lowest seed.
@@ -77,6 +80,7 @@ impl Failure {
     pub(super) fn merge(&mut self, other: &Failure) {
         self.count += other.count;
         add(&mut self.schedules, &other.schedules);
+        add(&mut self.strategies, &other.strategies);
         self.seeds.extend(&other.seeds);
         self.seeds.sort_unstable();
         self.seeds.truncate(SEEDS_PER_FAILURE);
@@ -103,6 +107,7 @@ impl StoryTally {
         let run = Failure {
             count: 1,
             schedules: BTreeMap::from([(schedule, 1)]),
+            strategies: outcome.tested().strategies,
             seeds: vec![seed],
             first: outcome.clone(),
             findings: vec![Sample { others, faults, events, seed, file }],

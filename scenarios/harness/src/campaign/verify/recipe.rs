@@ -3,7 +3,7 @@
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
 use crate::campaign::{Unit, seed_of};
-use crate::support::streams::{RandomStream, SHIFT};
+use crate::support::streams::{REACTIONS, RandomStream, SHIFT};
 use crate::weather::SHIFTS;
 
 /// What a try takes over from the finding. Everything else comes from a new seed. In particular
@@ -26,6 +26,7 @@ impl Keeps {
     fn stream(self, name: &str) -> bool {
         use RandomStream::*;
         match RandomStream::from(name) {
+            REACTIONS => matches!(self, Keeps::Everything | Keeps::Faults),
             Kind(_) | Weather(_) => self != Keeps::Nothing,
             Happens(_) | StoryFault(_) | Servers => matches!(self, Keeps::Everything | Keeps::Faults),
             Timing(_) | Clients | Step(_) => self == Keeps::Everything,

@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use stormglass_sim::activity::{Action, DiskOperation, Event, next_event};
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_sim::{Damage, NodeId};
 
-use super::{Due, Injector, POLL};
+use super::{Cause, Due, Injector, POLL};
 use crate::support::units::span;
 use crate::weather::Kind;
 use crate::weather::partition::{Cut, Shape};
@@ -19,7 +20,7 @@ const GRACE: Duration = Duration::from_secs(1);
 const GRACE_OF_EXECUTABLES: Duration = Duration::from_secs(10);
 
 impl Injector<'_> {
-    pub(super) async fn partition(&self, due: &Due<'_>) {
+    pub(super) async fn partition(&self, due: &Due) {
         let cuts = self.cuts_of(due);
         let links: Vec<[NodeId; 2]> = cuts.iter().flat_map(Cut::links).collect();
         if links.is_empty() {
@@ -37,7 +38,7 @@ impl Injector<'_> {
         }
     }
 
-    fn cuts_of(&self, due: &Due<'_>) -> Vec<Cut> {
+    fn cuts_of(&self, due: &Due) -> Vec<Cut> {
         let (mut nodes, clients) = (due.nodes(&due.strike.targets), self.targets.clients());
         let mut others =
             if due.strike.others.is_empty() { due.ranking.clone() } else { due.nodes(&due.strike.others) };
@@ -65,10 +66,13 @@ impl Injector<'_> {
     }
 
     /// Applies any fault but a partition to a node, and returns when it has ended.
-    pub(super) async fn affect(&self, due: &Due<'_>, node: NodeId) {
+    pub(super) async fn affect(&self, due: &Due, node: NodeId) {
         let (world, kind) = (self.world, due.strike.kind);
-        if kind == Kind::Commands {
-            return self.command(due, node);
+        match kind {
+            Kind::Commands => return self.command(due, node),
+            Kind::Delays => return self.delay(due, node).await,
+            Kind::Holds => return self.hold(due, node).await,
+            _ => {}
         }
         self.report(due, &world.name(node));
         self.list_fault(due, node, None);
@@ -90,15 +94,14 @@ impl Injector<'_> {
             Kind::ReadErrors => self.fail_disk(due, node, Fault::ReadError).await,
             Kind::WriteErrors => self.fail_disk(due, node, Fault::WriteError).await,
             Kind::Stalls => {
-                let (now, left) = (world.now().as_nanos() as u64, self.left(due.strike));
+                let (now, left) = (world.now().as_nanos() as u64, self.left(&due.strike));
                 self.record(due, node, &format!("its disk stalls for {}", span(left)));
                 world.disk(node, |disk| disk.stall(now, left));
-                let until = self.shared.borrow().stalls.get(&node).copied().unwrap_or_default();
-                self.shared.borrow_mut().stalls.insert(node, until.max(world.now() + left));
+                self.mark_stalled(due, node);
                 end.await;
             }
             Kind::FullDisks => {
-                self.record(due, node, &format!("its disk is full for {}", span(self.left(due.strike))));
+                self.record(due, node, &format!("its disk is full for {}", span(self.left(&due.strike))));
                 let capacity = world.disk(node, |disk| disk.config().capacity);
                 world.disk(node, |disk| disk.leave_room(due.random % 256));
                 end.await;
@@ -110,6 +113,7 @@ impl Injector<'_> {
             }
             Kind::SlowNodes => self.slow_down(due, node).await,
             _ => {
+                assert!(kind.is_outage(), "{kind:?} has no effect");
                 self.stop(due, node).await;
                 end.await;
                 world.restart(node);
@@ -118,15 +122,13 @@ impl Injector<'_> {
     }
 
     /// Counts and traces a fault that is no event of the world.
-    fn record(&self, due: &Due<'_>, node: NodeId, text: &str) {
-        if let Some(fault) = due.strike.kind.fault() {
-            self.world.activity(|activity| activity.add_fault(fault.noun()));
-        }
+    fn record(&self, due: &Due, node: NodeId, text: &str) {
+        self.world.activity(|activity| activity.add_fault(due.strike.kind.name().noun));
         self.world.note_on(node, &format!("fault: {text}"));
     }
 
     /// Takes a node down, for the kinds that end with a restart.
-    async fn stop(&self, due: &Due<'_>, node: NodeId) {
+    async fn stop(&self, due: &Due, node: NodeId) {
         let (world, kind) = (self.world, due.strike.kind);
         if matches!(kind, Kind::Restarts | Kind::Upgrades) {
             world.terminate(node);
@@ -186,7 +188,7 @@ impl Injector<'_> {
         move |path| !is_cache(path) && installed.iter().all(|file| file != path)
     }
 
-    fn damage(&self, due: &Due<'_>, node: NodeId, damage: Damage) {
+    fn damage(&self, due: &Due, node: NodeId, damage: Damage) {
         let path = self.world.damage_file(node, damage, due.random, &self.is_data(node));
         if path.is_some() {
             self.mark_damaged(node);
@@ -198,7 +200,7 @@ impl Injector<'_> {
         }
     }
 
-    async fn fail_disk(&self, due: &Due<'_>, node: NodeId, fault: Fault) {
+    async fn fail_disk(&self, due: &Due, node: NodeId, fault: Fault) {
         let always = FaultRule::new(fault);
         let rule = match due.strike.drawn.map(|_| due.random % 3) {
             Some(0) => always.once(),
@@ -211,11 +213,11 @@ impl Injector<'_> {
     }
 
     /// Delays each message and each sync of a node by 25 ms to 1.6 s.
-    async fn slow_down(&self, due: &Due<'_>, node: NodeId) {
+    async fn slow_down(&self, due: &Due, node: NodeId) {
         let world = self.world;
         // Two slow nodes share a link, whose configuration the second would take for the normal one.
         while !self.shared.borrow().slow.is_empty() {
-            if self.left(due.strike).is_zero() {
+            if self.left(&due.strike).is_zero() {
                 return;
             }
             sleep(POLL).await;
@@ -224,7 +226,7 @@ impl Injector<'_> {
         self.record(
             due,
             node,
-            &format!("its messages and syncs take {} for {}", span(delay), span(self.left(due.strike))),
+            &format!("its messages and syncs take {} for {}", span(delay), span(self.left(&due.strike))),
         );
         self.shared.borrow_mut().slow.push(node);
         let others = self.targets.all.iter().filter(|other| **other != node);
@@ -241,7 +243,71 @@ impl Injector<'_> {
         self.shared.borrow_mut().slow.clear();
     }
 
-    fn command(&self, due: &Due<'_>, node: NodeId) {
+    /// Holds back the messages to a node: in a sequence those of all named senders, otherwise those of one.
+    async fn delay(&self, due: &Due, node: NodeId) {
+        let mut senders = match &due.strike.others[..] {
+            [] if due.ranking.len() > 1 => due.ranking.clone(),
+            [] => self.targets.clients().to_vec(),
+            named => due.nodes(named),
+        };
+        senders.retain(|sender| *sender != node && !self.world.is_held(*sender, node));
+        if due.strike.drawn.is_some() {
+            senders = Vec::from_iter(due.pick(&senders));
+        }
+        if senders.is_empty() {
+            return;
+        }
+        let names = Vec::from_iter(senders.iter().map(|sender| self.world.name(*sender).to_string()));
+        self.report(due, &format!("{} to {}", names.join(", "), self.world.name(node)));
+        self.list_delay(due, node, &names);
+        self.record(
+            due,
+            node,
+            &format!("messages from {} are delayed for {}", names.join(", "), span(self.left(&due.strike))),
+        );
+        senders.iter().for_each(|sender| self.world.hold(*sender, node));
+        self.until(due.strike.end()).await;
+        senders.iter().for_each(|sender| self.world.release(*sender, node));
+    }
+
+    /// Holds the thread whose disk change has caused the strike, or else the next one that makes a change.
+    async fn hold(&self, due: &Due, node: NodeId) {
+        let is_held = matches!(
+            due.cause,
+            Some(Cause::Event { event: Event { action: Action::Changes { .. }, .. }, .. })
+        );
+        let mut whom = self.world.name(node).to_string();
+        let _occurrence = if is_held {
+            None
+        } else {
+            // The next change is nearly always a write, so half of the random holds wait for a sync.
+            let takes_any = due.strike.drawn.is_none() || due.random.is_multiple_of(2);
+            let change = next_event(Box::new(move |event| {
+                event.node == node
+                    && matches!(event.action, Action::Changes { operation, .. } if takes_any || operation == DiskOperation::Sync)
+            }));
+            let Some(occurrence) = self.before(due.strike.end(), change).await else { return };
+            whom += &self.describe(&Cause::Event { event: occurrence.event.clone(), at: self.now() });
+            Some(occurrence)
+        };
+        self.report(due, &whom);
+        self.list_fault(due, node, None);
+        self.record(
+            due,
+            node,
+            &format!("a thread waits for {} before it changes the disk", span(self.left(&due.strike))),
+        );
+        self.mark_stalled(due, node);
+        self.until(due.strike.end()).await;
+    }
+
+    fn mark_stalled(&self, due: &Due, node: NodeId) {
+        let stalls = &mut self.shared.borrow_mut().stalls;
+        let until = stalls.entry(node).or_default();
+        *until = (*until).max(self.began + due.strike.end());
+    }
+
+    fn command(&self, due: &Due, node: NodeId) {
         let commands = self.shared.borrow().commands.clone();
         let name = due
             .strike

@@ -1,6 +1,8 @@
 //! Injects the strikes of a plan. This file decides when and where; `effects` has what each kind does.
 
 mod effects;
+mod events;
+mod roles;
 mod sequence;
 
 use std::cell::{Cell, RefCell};
@@ -9,20 +11,20 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::channel::oneshot;
 use futures::future::{self, LocalBoxFuture, join_all, select};
 use futures::stream::{self, StreamExt};
+use stormglass_sim::activity::Event;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
+use self::roles::Leader;
 use super::aim::Traffic;
 use super::storm::{Targets, happens, stream};
 use super::strike::Roles;
-use super::{Kind, Strike, Target};
+use super::{FaultPlan, Kind, Strike, Target};
 use crate::support::streams::RandomStream;
 use crate::support::units::span;
-
-/// The longest wait of a strike for its target to begin a sync.
-const SYNC_WAIT: Duration = Duration::from_millis(400);
 
 /// The interval at which a strike tests a condition that it waits for.
 const POLL: Duration = Duration::from_millis(10);
@@ -48,8 +50,20 @@ pub(crate) struct Shared {
     /// The same strikes in the syntax of a story file, if they are wanted.
     pub(crate) sequence: Option<Vec<String>>,
     pub(crate) has_run_command: bool,
+    /// The strikes of a sequence that could not take place.
+    pub(crate) missed: Vec<Missed>,
+    /// Those that wait for the next beginning or end of a strike.
+    pub(crate) listeners: Vec<oneshot::Sender<()>>,
     /// Resolves when the story wants the storm to end before its time.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
+}
+
+/// The reason why a strike of a sequence was left out.
+pub(crate) enum Missed {
+    /// No node printed this text.
+    Line(String),
+    /// No server had this role.
+    Role(Target),
 }
 
 /// Sleeps, unless the storm ends early.
@@ -62,21 +76,23 @@ pub(super) async fn sleep_in_storm(shared: &RefCell<Shared>, duration: Duration)
 }
 
 /// A strike whose time has come.
-struct Due<'a> {
-    strike: &'a Strike,
+struct Due {
+    strike: Strike,
     /// The servers by their ranks.
     ranking: Vec<NodeId>,
     /// The source of its details, such as the bit that flips.
     random: u64,
-    /// Whether its target has just begun a sync.
-    meets_sync: bool,
+    cause: Option<Cause>,
 }
 
-/// An answer of the story to the question who leads.
-#[derive(Clone, Copy)]
-struct Leader {
-    node: NodeId,
-    at: Duration,
+/// The event that a strike has waited for.
+enum Cause {
+    /// Its target has begun a sync.
+    Sync,
+    Event {
+        event: Event,
+        at: Duration,
+    },
 }
 
 struct Injector<'a> {
@@ -89,13 +105,20 @@ struct Injector<'a> {
     rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
     /// The latest leader that the story has named. A guess from the traffic is not reported.
     leader: Cell<Option<Leader>>,
+    /// All leaders that strikes have looked for, the latest last.
+    leaders: RefCell<Vec<NodeId>>,
+    /// The node that printed the latest line that a strike has waited for.
+    printer: Cell<Option<NodeId>>,
+    /// The total time for which the sequence has waited for lines.
+    postponed: Cell<Duration>,
     /// The number of partitions that cut each link.
     cuts: RefCell<BTreeMap<[NodeId; 2], usize>>,
 }
 
 /// Injects the strikes, and returns when all have ended.
-pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, strikes: &[Strike]) {
-    if strikes.is_empty() {
+pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &FaultPlan) {
+    let strikes = &plan.strikes;
+    if strikes.is_empty() && plan.rules.is_empty() {
         return;
     }
     let world = targets.world;
@@ -107,20 +130,31 @@ pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, strikes: &[
         began: world.now(),
         rankings: RefCell::default(),
         leader: Cell::default(),
+        leaders: RefCell::default(),
+        printer: Cell::default(),
+        postponed: Cell::default(),
         cuts: RefCell::default(),
     };
+    if strikes
+        .iter()
+        .any(|it| it.targets.contains(&Target::FormerLeader) || it.others.contains(&Target::FormerLeader))
+    {
+        injector.ranking(Roles { random: u64::MAX, is_aimed: true, prefers_connected: false }).await;
+    }
     // One after the other, so that the decisions about them keep their order whichever `shrink` removes.
     let due = stream::iter(strikes).filter_map(|strike| injector.wait_for(strike, strikes));
-    select(pin!(due.for_each_concurrent(None, |due| injector.strike(due))), pin!(injector.traffic.watch()))
-        .await;
+    let planned = due.for_each_concurrent(None, |due| injector.strike(due));
+    let reactive = join_all(plan.rules.iter().map(|rule| injector.follow(rule, plan.lasts)));
+    select(pin!(future::join(planned, reactive)), pin!(injector.traffic.watch())).await;
 }
 
-impl Due<'_> {
+impl Due {
     fn nodes(&self, targets: &[Target]) -> Vec<NodeId> {
         let find = |target: &Target| match *target {
             Target::Node(node) => Some(node),
             Target::Leader => self.ranking.first().copied(),
             Target::Follower(nth) => self.ranking.get(1..)?.get(nth).copied(),
+            Target::FormerLeader | Target::Printer => None,
         };
         targets.iter().filter_map(find).collect()
     }
@@ -139,69 +173,70 @@ impl Injector<'_> {
         }
     }
 
-    async fn wait_for<'s>(&self, strike: &'s Strike, all: &[Strike]) -> Option<Due<'s>> {
-        self.until(strike.at).await;
-        if self.shared.borrow().early_end.as_ref().is_some_and(|end| end.peek().is_some()) {
+    /// Returns the time since the storm began.
+    fn now(&self) -> Duration {
+        self.world.now() - self.began
+    }
+
+    fn has_ended_early(&self) -> bool {
+        self.shared.borrow().early_end.as_ref().is_some_and(|end| end.peek().is_some())
+    }
+
+    async fn wait_for(&self, planned: &Strike, all: &[Strike]) -> Option<Due> {
+        self.until(planned.at + self.postponed.get()).await;
+        let mut cause = None;
+        if let Some(trigger) = &planned.trigger {
+            cause = self.wait_for_trigger(trigger).await;
+            if cause.is_none() {
+                self.shared.borrow_mut().missed.push(Missed::Line(trigger.text.clone()));
+                return None;
+            }
+        }
+        if self.has_ended_early() {
             return None;
         }
-        let fault = strike.kind.fault()?;
-        let is_named =
-            strike.targets.iter().chain(&strike.others).all(|target| matches!(target, Target::Node(_)));
+        let mut strike = Strike { at: planned.at + self.postponed.get(), ..planned.clone() };
+        let is_named = strike
+            .targets
+            .iter()
+            .chain(&strike.others)
+            .all(|target| matches!(target, Target::Node(_) | Target::Printer));
         let ranking = match strike.drawn {
             Some(drawn) => self.ranking(drawn.roles).await,
             None if is_named => self.targets.servers.to_vec(),
-            None => self.ranking(Roles { random: strike.at.as_nanos() as u64, is_aimed: true }).await,
+            None => {
+                self.ranking(Roles {
+                    random: strike.at.as_nanos() as u64,
+                    is_aimed: true,
+                    prefers_connected: false,
+                })
+                .await
+            }
         };
-        let mut due = Due {
-            strike,
-            meets_sync: false,
-            ranking,
-            random: stream(self.world, RandomStream::Weather("details")).next_u64(),
-        };
-        if strike.drawn.is_some_and(|drawn| drawn.waits_for_sync)
-            && let [node] = due.nodes(&strike.targets)[..]
-        {
-            // It delays neither a later strike nor the end of the storm, and leaves a pause half of its length.
-            let next = all.iter().map(|other| other.at).find(|at| *at > strike.at).unwrap_or(strike.end());
-            let most = if strike.kind == Kind::Pauses { SYNC_WAIT.min(strike.lasts / 2) } else { SYNC_WAIT };
-            let sync = pin!(self.world.next_sync(node));
-            let timeout = pin!(self.until(next.min(strike.at + most)));
-            due.meets_sync =
-                matches!(select(sync, timeout).await, future::Either::Left(_)) && self.world.is_up(node);
+        for target in strike.targets.iter_mut().chain(&mut strike.others) {
+            let Some(resolved) = self.resolve(*target) else {
+                self.shared.borrow_mut().missed.push(Missed::Role(*target));
+                return None;
+            };
+            *target = resolved;
         }
-        happens(self.world, fault).then_some(due)
+        let random = stream(self.world, RandomStream::Weather("details")).next_u64();
+        let mut due = Due { strike, ranking, random, cause };
+        due.cause = self.wait_for_moment(&due, all).await.or(due.cause);
+        happens(self.world, planned.kind.name()).then_some(due)
     }
 
-    async fn ranking(&self, roles: Roles) -> Vec<NodeId> {
-        if let Some(known) = self.rankings.borrow().get(&roles.random) {
-            return known.clone();
-        }
-        let mut servers = self.targets.servers.to_vec();
-        let mut random = roles.random;
-        for count in (2..=servers.len()).rev() {
-            servers.swap(count - 1, (random % count as u64) as usize);
-            random = random.rotate_right(7);
-        }
-        servers.sort_by_key(|server| !self.is_available(*server));
-        if roles.is_aimed {
-            let find = self.shared.borrow().find_leader.clone();
-            let told = futures::future::OptionFuture::from(find.map(|find| find())).await.flatten();
-            let available =
-                Vec::from_iter(servers.iter().copied().filter(|server| self.is_available(*server)));
-            let told = told.filter(|leader| available.contains(leader));
-            self.leader.set(told.map(|node| Leader { node, at: self.world.now() }));
-            let leader = told.or_else(|| self.traffic.busiest(&available));
-            servers.sort_by_key(|server| Some(*server) != leader);
-        }
-        self.rankings.borrow_mut().insert(roles.random, servers.clone());
-        servers
+    async fn strike(&self, due: Due) {
+        self.strike_targets(due).await;
+        self.announce_change();
     }
 
-    fn is_available(&self, node: NodeId) -> bool {
-        self.world.is_up(node) && !self.shared.borrow().outages.contains_key(&node)
+    fn announce_change(&self) {
+        let listeners = std::mem::take(&mut self.shared.borrow_mut().listeners);
+        listeners.into_iter().for_each(|listener| _ = listener.send(()));
     }
 
-    async fn strike(&self, due: Due<'_>) {
+    async fn strike_targets(&self, due: Due) {
         let is_drawn = due.strike.drawn.is_some();
         let nodes = match due.strike.kind {
             Kind::Partitions => return self.partition(&due).await,
@@ -225,7 +260,7 @@ impl Injector<'_> {
         (self.targets.servers.len().saturating_sub(1) / 2).min(self.targets.max_down).max(1)
     }
 
-    async fn strike_node(&self, due: &Due<'_>, node: NodeId) {
+    async fn strike_node(&self, due: &Due, node: NodeId) {
         let (kind, down) = (due.strike.kind, &self.targets.down);
         if !kind.is_outage() {
             return self.affect(due, node).await;
@@ -253,19 +288,21 @@ impl Injector<'_> {
     }
 
     /// Adds a line about a strike to the outcome.
-    fn report(&self, due: &Due<'_>, whom: &str) {
-        let strike = due.strike;
-        let event = if due.meets_sync { ", as it began a sync" } else { "" };
+    fn report(&self, due: &Due, whom: &str) {
+        self.announce_change();
+        let strike = &due.strike;
+        let event = due.cause.as_ref().map(|cause| self.describe(cause)).unwrap_or_default();
         let role =
             self.leader.get().map_or_else(String::new, |Leader { node, at }| match at == self.world.now() {
                 true => format!(" ({} is the leader)", self.world.name(node)),
                 false => format!(" ({} was the leader at {})", self.world.name(node), span(at)),
             });
-        let noun = strike.kind.fault().map_or("fault", |fault| fault.noun());
-        let lasts = match strike.kind {
-            Kind::Resets | Kind::Commands => String::new(),
-            _ if self.left(strike).is_zero() => String::new(),
-            _ => format!(" for {}", span(self.left(strike))),
+        let noun = strike.kind.name().noun;
+        let left = self.left(strike);
+        let lasts = if strike.kind.is_instant() || left.is_zero() {
+            String::new()
+        } else {
+            format!(" for {}", span(left))
         };
         self.shared
             .borrow_mut()

@@ -6,12 +6,11 @@ use serde_json::json;
 use stormglass_sim::NodeId;
 
 use super::{Due, Injector};
-use crate::weather::Kind;
 use crate::weather::partition::Cut;
 
 impl Injector<'_> {
     /// Adds a fault of one node.
-    pub(super) fn list_fault(&self, due: &Due<'_>, node: NodeId, command: Option<&str>) {
+    pub(super) fn list_fault(&self, due: &Due, node: NodeId, command: Option<&str>) {
         self.list(due, || {
             let name = if self.is_leader(node) { "leader".into() } else { self.world.name(node) };
             let command = command.map(|command| format!(", command = {}", json!(command)));
@@ -19,8 +18,13 @@ impl Injector<'_> {
         });
     }
 
+    /// Adds a delay of the messages from `senders` to `node`.
+    pub(super) fn list_delay(&self, due: &Due, node: NodeId, senders: &[String]) {
+        self.list(due, || format!("nodes = [{}], from = {}", json!(self.world.name(node)), json!(senders)));
+    }
+
     /// Adds a partition. A sequence always cuts both directions.
-    pub(super) fn list_cut(&self, due: &Due<'_>, cut: &Cut) {
+    pub(super) fn list_cut(&self, due: &Due, cut: &Cut) {
         let names = |nodes: &[NodeId]| json!(Vec::from_iter(nodes.iter().map(|node| self.world.name(*node))));
         let servers = &self.targets.servers;
         let isolates_leader = |one: &[NodeId], rest: &[NodeId]| {
@@ -43,12 +47,12 @@ impl Injector<'_> {
         self.leader.get().is_some_and(|leader| leader.node == node && leader.at == self.world.now())
     }
 
-    fn list(&self, due: &Due<'_>, targets: impl FnOnce() -> String) {
+    fn list(&self, due: &Due, targets: impl FnOnce() -> String) {
         let Some(entries) = &mut self.shared.borrow_mut().sequence else { return };
         let time = |time: Duration| format!("\"{}ms\"", time.as_micros() as f64 / 1e3);
         let lasts = match due.strike.kind {
-            Kind::Resets | Kind::Commands => String::new(),
-            _ => format!(", for = {}", time(self.left(due.strike))),
+            kind if kind.is_instant() => String::new(),
+            _ => format!(", for = {}", time(self.left(&due.strike))),
         };
         let at = time(self.world.now() - self.began);
         entries.push(format!("{{ at = {at}, kind = {}, {}{lasts} }}", json!(due.strike.kind), targets()));

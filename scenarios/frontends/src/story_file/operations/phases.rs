@@ -1,0 +1,74 @@
+//! Varies a generated workload from seed to seed, and over the course of a storm.
+//!
+//! A steady mix hides bugs. Writes repair a stale replica before anyone reads it, and a server that
+//! is never idle or never flooded does not take the paths for either case.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use stormglass_harness::weather::{Dice, WORKLOAD_PHASES};
+use stormglass_sim::World;
+use stormglass_sim::chance::Ratio;
+
+use crate::generator::{Bias, Keys};
+
+/// The factor by which a burst raises the rate of operations.
+pub(crate) const BURST: u32 = 5;
+
+/// What the clients do at one time. The default is the story's own rate with an even mix.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Load {
+    pub(crate) is_silent: bool,
+    pub(crate) is_burst: bool,
+    /// Whether the clients send requests as soon as a fault begins or ends. These reach a server
+    /// that does not know yet that it is cut off, or that it was paused.
+    pub(crate) follows_faults: bool,
+    pub(crate) bias: Bias,
+}
+
+/// The loads of one seed.
+pub(crate) struct Phases {
+    /// The virtual time in which the load varies.
+    during: Range<Duration>,
+    /// The load outside of the special phases.
+    usual: Load,
+    /// The length of a phase; `None` if this seed has only the usual load.
+    length: Option<Duration>,
+    salt: u64,
+}
+
+impl Phases {
+    /// Draws the phases from now on. Returns `None` for a seed with a steady workload.
+    pub(crate) fn draw(world: World, duration: Duration) -> Option<Phases> {
+        let dice = &mut Dice(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(70), 1 << 52)?);
+        let bias = Bias {
+            read_percent: dice.pick(&[None, None, Some(20), Some(60), Some(80)])?,
+            keys: dice.pick(&[Keys::Few, Keys::Few, Keys::Hot, Keys::Many])?,
+        };
+        Some(Phases {
+            during: world.now()..world.now() + duration,
+            usual: Load { bias, follows_faults: dice.percent(50), ..Load::default() },
+            length: Some(dice.duration(duration / 4, 2)).filter(|_| dice.percent(60)),
+            salt: dice.below(u64::MAX),
+        })
+    }
+
+    pub(crate) fn at(&self, now: Duration) -> Load {
+        if !self.during.contains(&now) {
+            return Load::default();
+        }
+        let usual = self.usual;
+        let phase = self
+            .length
+            .and_then(|length| (now - self.during.start).as_nanos().checked_div(length.as_nanos()));
+        let reading = |percent| Load { bias: Bias { read_percent: Some(percent), ..usual.bias }, ..usual };
+        // Every third phase has the usual load, so that a seed always has reads and writes.
+        match phase.filter(|phase| phase % 3 != 0).map(|phase| Dice(self.salt ^ phase as u64).below(6)) {
+            Some(0) => Load { is_burst: true, ..usual },
+            Some(1) => Load { is_silent: true, ..usual },
+            Some(2) => reading(0),
+            Some(3) => reading(100),
+            _ => usual,
+        }
+    }
+}

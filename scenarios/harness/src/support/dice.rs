@@ -1,0 +1,39 @@
+//! Many random numbers from a single decision.
+
+use std::time::Duration;
+
+/// A SplitMix64 generator. The details of an operation or a fault come from one of these, so that
+/// `shrink` can remove it without changing the others.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Dice(pub u64);
+
+impl Dice {
+    /// Draws a number below `limit`, or 0 if that is 0.
+    pub fn below(&mut self, limit: u64) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        ((u128::from(mixed ^ mixed >> 31) * u128::from(limit)) >> 64) as u64
+    }
+
+    /// Returns true with a probability of this many percent.
+    pub fn percent(&mut self, percent: u64) -> bool {
+        self.below(100) < percent
+    }
+
+    /// Draws one of the items.
+    pub fn pick<T: Copy>(&mut self, items: &[T]) -> Option<T> {
+        items.get(self.below(items.len() as u64) as usize).copied()
+    }
+
+    /// Draws an index below `count`. Each is twice as likely as the one before it.
+    pub fn skewed(&mut self, count: usize) -> usize {
+        let halvings = self.below(u64::MAX).leading_zeros() as usize;
+        count - 1 - halvings % count
+    }
+
+    /// Draws a duration from `max / 2^octaves` to `max`. Each octave is equally likely.
+    pub fn duration(&mut self, max: Duration, octaves: u64) -> Duration {
+        max / (2000 << self.below(octaves)) * (1000 + self.below(1000) as u32)
+    }
+}

@@ -1,0 +1,172 @@
+//! Waits for the events at which strikes begin.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::future::{Either, join, join_all, select};
+use futures::stream::{self, StreamExt};
+use stormglass_sim::NodeId;
+use stormglass_sim::activity::{Action, DiskOperation, Event, Occurrence, next_event};
+use stormglass_sim::chance::Ratio;
+
+use super::{Cause, Due, Injector};
+use crate::support::streams::{REACTIONS, RandomStream};
+use crate::support::terminal::printable;
+use crate::support::units::span;
+use crate::weather::reactions::Rule;
+use crate::weather::strike::{Moment, Trigger};
+use crate::weather::{Kind, Strike, storm};
+
+/// The longest wait of a planned strike for a sync or a message of its target.
+const MOMENT_TIMEOUT: Duration = Duration::from_millis(400);
+
+/// The longest wait of a sequence for a log line.
+const TRIGGER_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The most responses of one rule.
+const MAX_RESPONSES: usize = 20;
+
+/// The responses of a rule to one shape so far.
+#[derive(Default)]
+struct Responses {
+    count: u64,
+    /// The servers whose latest response, or the rest after it, has not ended.
+    busy: Vec<NodeId>,
+}
+
+impl Injector<'_> {
+    /// Returns the result of a future, unless this time of the storm comes first.
+    pub(super) async fn before<T>(&self, time: Duration, future: impl Future<Output = T>) -> Option<T> {
+        match select(pin!(future), pin!(self.until(time))).await {
+            Either::Left((value, _)) => Some(value),
+            Either::Right(_) => None,
+        }
+    }
+
+    /// Lets a planned strike wait briefly for a moment of its target. It delays neither a later strike
+    /// nor the end of the storm, and leaves a pause half of its length.
+    pub(super) async fn wait_for_moment(&self, due: &Due, all: &[Strike]) -> Option<Cause> {
+        let strike = &due.strike;
+        let moment = strike.drawn?.awaits?;
+        let node = *due.nodes(&strike.targets).first()?;
+        let next = all.iter().map(|other| other.at).find(|at| *at > strike.at).unwrap_or(strike.end());
+        let is_halved = strike.kind == Kind::Pauses || moment == Moment::Send;
+        let timeout = if is_halved { MOMENT_TIMEOUT.min(strike.lasts / 2) } else { MOMENT_TIMEOUT };
+        let latest = next.min(strike.at + timeout);
+        if moment == Moment::Sync {
+            self.before(latest, self.world.next_sync(node)).await?;
+            return self.world.is_up(node).then_some(Cause::Sync);
+        }
+        let servers = self.targets.servers.clone();
+        let sends = move |it: &Event| {
+            it.node == node && matches!(it.action, Action::Sent { to, .. } if servers.contains(&to))
+        };
+        let event = self.before(latest, next_event(Box::new(sends))).await?.event;
+        let at = self.now();
+        // Half of the strikes let it finish a broadcast, and the others interrupt it.
+        self.until(at + Duration::from_micros(300) * (due.random % 2) as u32).await;
+        Some(Cause::Event { event, at })
+    }
+
+    /// Waits for the log line of a sequence, and postpones the rest of the sequence by the wait.
+    pub(super) async fn wait_for_trigger(&self, trigger: &Trigger) -> Option<Cause> {
+        let began = self.now();
+        let text = trigger.text.clone();
+        let has_text = move |it: &Event| matches!(&it.action, Action::Printed(line) if line.contains(&text));
+        let event =
+            self.before(began + TRIGGER_TIMEOUT, next_event(Box::new(has_text))).await.map(|it| it.event);
+        let at = self.now();
+        self.printer.set(event.as_ref().map(|event| event.node));
+        self.until(at + trigger.delay).await;
+        self.postponed.update(|earlier| earlier + self.now() - began);
+        Some(Cause::Event { event: event?, at })
+    }
+
+    /// Responds to the events that a rule selects, until `end`.
+    pub(super) async fn follow(&self, rule: &Rule, end: Duration) {
+        let is_enabled = storm::stream(self.world, REACTIONS).chance(Ratio::ONE);
+        self.until(rule.from.min(end)).await;
+        let history = Rc::new(RefCell::new(BTreeMap::<u64, Responses>::new()));
+        let next = |_| {
+            let (rule, history, servers) = (rule.clone(), history.clone(), self.targets.servers.clone());
+            next_event(Box::new(move |event| {
+                let has_room = |it: &Responses| it.count < rule.repeats && !it.busy.contains(&event.node);
+                rule.selects(event)
+                    && servers.contains(&event.node)
+                    && history.borrow().get(&event.shape).is_none_or(has_room)
+            }))
+        };
+        let respond = |occurrence: Occurrence| {
+            let Event { node, shape, .. } = occurrence.event;
+            let history = &history;
+            let mut all = history.borrow_mut();
+            let responses = all.entry(shape).or_default();
+            responses.count += 1;
+            responses.busy.push(node);
+            let nth = responses.count;
+            async move {
+                self.respond(rule, occurrence, nth, end, is_enabled).await;
+                history.borrow_mut().entry(shape).or_default().busy.retain(|other| *other != node);
+            }
+        };
+        stream::iter(0..MAX_RESPONSES)
+            .then(next)
+            .take_until(self.until(end))
+            .for_each_concurrent(None, respond)
+            .await;
+    }
+
+    async fn respond(&self, rule: &Rule, occurrence: Occurrence, nth: u64, end: Duration, is_enabled: bool) {
+        let (event, at) = (occurrence.event.clone(), self.now());
+        let Some(response) = rule.respond(&event, nth, &self.targets.servers) else { return };
+        let inject = async |strike: &Strike| {
+            let (drawn, fault) = (strike.drawn?, strike.kind.name());
+            let ranking = self.ranking(drawn.roles).await;
+            let left =
+                end.checked_sub(self.now()).filter(|left| !left.is_zero() && !self.has_ended_early())?;
+            // Each shape has its own decisions, so that `shrink` can remove one without shifting the others.
+            let decisions =
+                self.world.stream(&format!("{}/{:08x}", RandomStream::Happens(fault), event.shape as u32));
+            if decisions.chance(if is_enabled { Ratio::ONE } else { Ratio::ZERO }) {
+                let strike = Strike { at: self.now(), lasts: strike.lasts.min(left), ..strike.clone() };
+                let cause = Some(Cause::Event { event: event.clone(), at });
+                self.strike(Due { strike, ranking, random: drawn.roles.random, cause }).await;
+            }
+            Some(())
+        };
+        self.until(end.min(at + response.delay)).await;
+        let (holds, others): (Vec<_>, Vec<_>) =
+            response.hold.iter().chain(&response.strikes).partition(|it| it.kind == Kind::Holds);
+        join_all(holds.into_iter().map(&inject)).await;
+        // The held thread continues only after the strikes have begun.
+        join(join_all(others.into_iter().map(&inject)), async { drop(occurrence) }).await;
+        self.until(end.min(self.now() + response.rest)).await;
+    }
+
+    /// Returns the phrase that relates a strike to its event.
+    pub(super) fn describe(&self, cause: &Cause) -> String {
+        let Cause::Event { event, at } = cause else { return ", as it began a sync".to_owned() };
+        let action = match &event.action {
+            Action::Printed(line) => format!("printed \"{line:.160}\""),
+            Action::Connects(to) => format!("connected to {}", self.world.name(*to)),
+            Action::Sent { to, bytes } => format!("sent {bytes} bytes to {}", self.world.name(*to)),
+            Action::Changes { operation, path } => {
+                let verb = match operation {
+                    DiskOperation::Create => "create",
+                    DiskOperation::Write => "write",
+                    DiskOperation::Truncate => "truncate",
+                    DiskOperation::Sync => "sync",
+                    DiskOperation::Rename => "rename",
+                    DiskOperation::Remove => "remove",
+                };
+                return printable(&format!(", before {} could {verb} {path}", self.world.name(event.node)));
+            }
+        };
+        let delay = self.now() - *at;
+        let when = if delay.is_zero() { "right".to_owned() } else { span(delay) };
+        printable(&format!(", {when} after {} {action}", self.world.name(event.node)))
+    }
+}

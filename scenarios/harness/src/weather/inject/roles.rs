@@ -1,0 +1,68 @@
+//! Decides which servers have the roles that strikes name.
+
+use std::time::Duration;
+
+use futures::future::OptionFuture;
+use stormglass_sim::NodeId;
+
+use super::Injector;
+use crate::weather::Target;
+use crate::weather::strike::Roles;
+
+/// An answer of the story to the question who leads.
+#[derive(Clone, Copy)]
+pub(super) struct Leader {
+    pub(super) node: NodeId,
+    pub(super) at: Duration,
+}
+
+impl Injector<'_> {
+    /// Returns the servers in the order of these roles.
+    pub(super) async fn ranking(&self, roles: Roles) -> Vec<NodeId> {
+        if let Some(known) = self.rankings.borrow().get(&roles.random) {
+            return known.clone();
+        }
+        let mut servers = self.targets.servers.to_vec();
+        let mut random = roles.random;
+        for count in (2..=servers.len()).rev() {
+            servers.swap(count - 1, (random % count as u64) as usize);
+            random = random.rotate_right(7);
+        }
+        let is_available = |server: &NodeId| {
+            self.world.is_up(*server)
+                && !self.shared.borrow().outages.contains_key(server)
+                && !(roles.prefers_connected && self.is_in_minority(*server))
+        };
+        servers.sort_by_key(|server| !is_available(server));
+        if roles.is_aimed {
+            let find = self.shared.borrow().find_leader.clone();
+            let told = OptionFuture::from(find.map(|find| find())).await.flatten().filter(is_available);
+            let available = Vec::from_iter(servers.iter().copied().filter(is_available));
+            self.leader.set(told.map(|node| Leader { node, at: self.world.now() }));
+            let leader = told.or_else(|| self.traffic.busiest(&available));
+            servers.sort_by_key(|server| Some(*server) != leader);
+            self.leaders.borrow_mut().extend(leader);
+        }
+        self.rankings.borrow_mut().insert(roles.random, servers.clone());
+        servers
+    }
+
+    fn is_in_minority(&self, server: NodeId) -> bool {
+        let servers = &self.targets.servers;
+        2 * servers.iter().filter(|other| self.world.is_cut(server, **other)).count() > servers.len()
+    }
+
+    /// Replaces a role that depends on the past by its node. Returns `None` if no node has it.
+    pub(super) fn resolve(&self, target: Target) -> Option<Target> {
+        match target {
+            Target::Printer => {
+                self.printer.get().filter(|node| self.targets.servers.contains(node)).map(Target::Node)
+            }
+            Target::FormerLeader => {
+                let leaders = self.leaders.borrow();
+                leaders.iter().rfind(|node| Some(*node) != leaders.last()).copied().map(Target::Node)
+            }
+            other => Some(other),
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Plans faults that strike right after an event of a server.
+//!
+//! A rule selects a random share of the *shapes* of events, and gives each selected shape one
+//! response. A shape that occurs once, such as the rename of a received snapshot, is therefore as
+//! likely to be struck as the routine sync of a log. The choice depends only on the rule and the
+//! shape, so it also holds for another schedule or build.
+
+use std::fmt;
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::activity::{Action, Event};
+
+use super::partition::Shape;
+use super::strike::{Drawn, Roles};
+use super::{Kind, Strike, Target, Weather};
+use crate::support::dice::Dice;
+use crate::support::units::span;
+
+const MAX_DELAY: Duration = Duration::from_millis(64);
+const MAX_HOLD: Duration = Duration::from_millis(400);
+
+/// A class of events.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Source {
+    Disk,
+    Log,
+    Network,
+}
+
+impl Source {
+    /// Returns the kinds of responses, each as often as it is likely.
+    fn responses(self) -> &'static [Kind] {
+        use Kind::*;
+        match self {
+            Source::Disk => &[
+                Crashes,
+                Crashes,
+                Crashes,
+                PowerLosses,
+                PowerLosses,
+                PowerLosses,
+                Holds,
+                WriteErrors,
+                SyncErrors,
+                FullDisks,
+            ],
+            Source::Log => &[
+                Crashes,
+                Crashes,
+                PowerLosses,
+                PowerLosses,
+                Partitions,
+                Partitions,
+                Partitions,
+                Pauses,
+                Delays,
+                Stalls,
+                Restarts,
+                Commands,
+            ],
+            Source::Network => {
+                &[Pauses, Pauses, Partitions, Partitions, Partitions, Delays, Crashes, PowerLosses, Resets]
+            }
+        }
+    }
+}
+
+/// The events at which faults strike in one seed.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Rule {
+    source: Source,
+    salt: u64,
+    /// The percentage of shapes that it selects.
+    share: u64,
+    /// The time of the storm at which it begins.
+    pub(super) from: Duration,
+    /// The most responses to one shape.
+    pub(super) repeats: u64,
+    /// The duration of which the lengths of faults are shares.
+    scale: Duration,
+    weather: Weather,
+}
+
+/// The faults that follow one event. The times of the strikes are set when they begin.
+pub(super) struct Response {
+    /// The time before the first strike, in which the server runs normally.
+    pub(super) delay: Duration,
+    /// A hold that must end before the other strikes begin.
+    pub(super) hold: Option<Strike>,
+    pub(super) strikes: Vec<Strike>,
+    /// The time after the strikes in which this server's events of this shape are ignored.
+    pub(super) rest: Duration,
+}
+
+impl Rule {
+    /// Draws one or two rules, or none if the weather has no kind with which to respond.
+    pub(super) fn draw_some(
+        weather: &Weather,
+        dice: &mut Dice,
+        onset: Duration,
+        scale: Duration,
+    ) -> Vec<Rule> {
+        let mut sources = vec![Source::Disk, Source::Disk, Source::Log, Source::Network];
+        sources.retain(|source| !weather.allowed(source.responses()).is_empty());
+        let count = 1 + dice.below(2);
+        let draw = |_| {
+            let source = dice.pick(&sources)?;
+            sources.retain(|other| *other != source);
+            Some(Rule {
+                source,
+                salt: dice.below(u64::MAX),
+                share: if source == Source::Disk { 6 } else { 10 } << dice.below(3),
+                from: onset + dice.duration(scale / 2, 4),
+                repeats: dice.pick(&[1, 1, 3, 6])?,
+                scale,
+                weather: *weather,
+            })
+        };
+        (0..count).filter_map(draw).collect()
+    }
+
+    pub(super) fn selects(&self, event: &Event) -> bool {
+        let source = match event.action {
+            Action::Changes { .. } => Source::Disk,
+            Action::Printed(_) => Source::Log,
+            Action::Connects(_) | Action::Sent { .. } => Source::Network,
+        };
+        source == self.source && Dice(self.salt ^ event.shape).percent(self.share)
+    }
+
+    /// Returns the response to the `nth` occurrence of a selected shape.
+    pub(super) fn respond(&self, event: &Event, nth: u64, servers: &[NodeId]) -> Option<Response> {
+        // All occurrences get the same kind of response, with different times.
+        let choices = &mut Dice(!(self.salt ^ event.shape));
+        let times = &mut Dice(choices.below(u64::MAX) ^ nth);
+        let kind = choices.pick(&self.weather.allowed(self.source.responses()))?;
+        let roles = Roles { random: times.below(u64::MAX), is_aimed: false, prefers_connected: true };
+        let plain = Drawn::plain(roles);
+        let strike =
+            |kind, lasts, targets: &[Target]| Strike::new(kind, Duration::ZERO, lasts, targets.to_vec());
+
+        let own = Target::Node(event.node);
+        let targets = match event.action {
+            _ if kind.restarts() && choices.percent(15) => {
+                let others = servers.iter().filter(|server| **server != event.node);
+                Vec::from_iter([own].into_iter().chain(others.copied().map(Target::Node)))
+            }
+            Action::Sent { to, .. } | Action::Connects(to)
+                if servers.contains(&to) && choices.percent(35) =>
+            {
+                vec![Target::Node(to)]
+            }
+            _ => vec![own],
+        };
+        let is_brief = choices.percent(if kind.restarts() || self.source == Source::Disk { 85 } else { 15 });
+        let lasts = match kind {
+            Kind::Holds => times.duration(MAX_HOLD, 4),
+            _ if is_brief => times.duration(self.scale / 50, 6),
+            _ => times.duration(self.scale * 2 / 5, 2),
+        };
+        let shape = choices.pick(&[
+            Shape::IsolateOne,
+            Shape::IsolateOne,
+            Shape::IsolateOne,
+            Shape::Bridge,
+            Shape::OneWay,
+        ])?;
+        let mut strikes = vec![strike(kind, lasts, &targets).drawn(Drawn { shape, ..plain })];
+        if kind.restarts() && servers.len() > 2 && self.weather.has(Kind::Partitions) && choices.percent(20) {
+            // The leader would otherwise repair what the restarted server has lost.
+            let aimed = Drawn::plain(Roles { is_aimed: true, random: !roles.random, ..roles });
+            strikes.push(
+                strike(Kind::Partitions, times.duration(self.scale / 3, 1), &[Target::Leader]).drawn(aimed),
+            );
+        }
+        let is_held = self.source == Source::Disk
+            && kind.restarts()
+            && self.weather.allows(Kind::Holds)
+            && choices.percent(65);
+        let is_delayed = self.source == Source::Log || self.source == Source::Network && choices.percent(50);
+        Some(Response {
+            delay: if is_delayed { times.duration(MAX_DELAY, 7) } else { Duration::ZERO },
+            hold: is_held.then(|| strike(Kind::Holds, times.duration(MAX_HOLD, 5), &[own]).drawn(plain)),
+            strikes,
+            rest: times.duration(self.scale / 4, 3),
+        })
+    }
+}
+
+impl fmt::Display for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let events = match self.source {
+            Source::Disk => "disk changes",
+            Source::Log => "log lines",
+            Source::Network => "messages",
+        };
+        write!(f, "faults at {} % of the kinds of {events}, after {}", self.share, span(self.from))
+    }
+}

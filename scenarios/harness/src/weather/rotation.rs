@@ -1,0 +1,100 @@
+//! Plans a storm in which a minority of the servers is always away, and changes several times.
+//!
+//! A full cluster repairs one member's mistake before a client notices it. Here every write has a
+//! bare quorum. At each turn the leader leaves and those that missed its writes return, so the
+//! writes survive only on the *pivot*, which belongs to both quorums. Faults aim at that server.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::partition::Shape;
+use super::strike::{Drawn, Moment, Roles};
+use super::{Kind, Strike, Target, Weather};
+use crate::support::dice::Dice;
+
+const PIVOT: Target = Target::Follower(0);
+const MAX_TURNS: usize = 30;
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// The choices that all turns of a seed share.
+struct Rotation {
+    /// The fault that takes the minority away.
+    away: Kind,
+    /// The servers that leave besides the leader.
+    companions: usize,
+    /// The fault that restarts the pivot.
+    restart: Option<Kind>,
+    /// The fault of the pivot's disk that precedes its restart.
+    prelude: Option<Kind>,
+    scale: Duration,
+}
+
+/// Returns the strikes, or none if the weather cannot take a minority away.
+pub(super) fn draw(
+    weather: &Weather,
+    dice: &mut Dice,
+    time: Range<Duration>,
+    scale: Duration,
+    servers: usize,
+) -> Vec<Strike> {
+    use Kind::*;
+    let mut pick = |kinds: &[Kind]| dice.pick(&weather.allowed(kinds));
+    let away = pick(&[Partitions, Partitions, Partitions, Partitions, Pauses, Pauses, Crashes]);
+    let Some(away) = away.filter(|_| servers >= 3) else { return Vec::new() };
+    let rotation = Rotation {
+        away,
+        companions: (servers - 3) / 2,
+        prelude: pick(&[Holds, Holds, Holds, WriteErrors, SyncErrors]),
+        restart: pick(&[Crashes, PowerLosses, PowerLosses, Restarts])
+            .filter(|_| dice.percent(if away == Pauses { 20 } else { 75 })),
+        scale,
+    };
+    let pace = dice.duration(scale * 2 / 5, 2);
+    let mut strikes = Vec::new();
+    let mut at = time.start;
+    for turn in 0..MAX_TURNS {
+        // A short turn interrupts the election or the catch-up that the previous one has caused.
+        let lasts = if turn > 0 && dice.percent(20) {
+            dice.duration(pace / 2, 4)
+        } else {
+            dice.duration(pace * 4 / 3, 1)
+        };
+        strikes.extend(rotation.turn(dice, at, lasts));
+        // A paused leader must resume before it can do harm, and its successor must then be running.
+        at += lasts + if away == Pauses { dice.duration(pace / 2, 2) } else { Duration::ZERO };
+        if at >= time.end {
+            break;
+        }
+    }
+    strikes
+}
+
+impl Rotation {
+    fn turn(&self, dice: &mut Dice, at: Duration, lasts: Duration) -> Vec<Strike> {
+        let roles =
+            Roles { random: dice.below(u64::MAX), is_aimed: dice.percent(85), prefers_connected: true };
+        let plain = Drawn::plain(roles);
+        let mut strikes = Vec::new();
+        if let Some(restart) = self.restart.filter(|_| dice.percent(75)) {
+            if let Some(kind) = self.prelude.filter(|_| dice.percent(75)) {
+                let lead = dice.duration(self.scale / 20, 2).min(at);
+                // An outage must end before the next begins. A held change must never happen.
+                let lasts = if kind.is_outage() { lead * 9 / 10 } else { lead + MILLISECOND };
+                strikes.push(Strike::new(kind, at - lead, lasts, [PIVOT]).drawn(plain));
+            }
+            strikes.push(Strike::new(restart, at, dice.duration(self.scale / 50, 5), [PIVOT]).drawn(plain));
+        }
+        let drawn = Drawn {
+            awaits: (self.away == Kind::Pauses || strikes.is_empty() && dice.percent(50))
+                .then_some(Moment::Send),
+            shape: if self.companions > 0 { Shape::Halves } else { Shape::IsolateOne },
+            ..plain
+        };
+        let minority = [Target::Leader].into_iter().chain((1..=self.companions).map(Target::Follower));
+        // A partition overlaps the next one, so that the leader never reaches those that return.
+        let lasts =
+            if self.away.is_outage() { lasts.saturating_sub(MILLISECOND) } else { lasts + MILLISECOND };
+        strikes.push(Strike::new(self.away, at, lasts, minority).drawn(drawn));
+        strikes
+    }
+}

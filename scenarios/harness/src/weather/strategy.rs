@@ -1,0 +1,77 @@
+//! Chooses how a seed of executables plans its faults. No strategy is best for all bugs, so a
+//! campaign mixes them.
+
+use std::time::Duration;
+
+use stormglass_sim::World;
+use stormglass_sim::chance::Ratio;
+
+use super::reactions::Rule;
+use super::storm::stream;
+use super::{FaultPlan, Kind, Weather, rotation};
+use crate::support::dice::Dice;
+use crate::support::streams::STRATEGY;
+
+/// The length of a storm beyond which it no longer says how slow the system is.
+const MAX_SCALE: Duration = Duration::from_secs(40);
+
+/// A way to plan the faults of a seed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Strategy {
+    /// Episodes, with random faults of messages, disks and clocks.
+    Episodes,
+    /// Episodes, and faults right after events.
+    Events,
+    /// A changing minority is always away, and faults follow events.
+    Rotation,
+}
+
+impl Strategy {
+    /// Returns the name in reports and in JSON.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Strategy::Episodes => "episodes",
+            Strategy::Events => "events",
+            Strategy::Rotation => "rotation",
+        }
+    }
+}
+
+impl FaultPlan {
+    /// Draws a strategy, and adapts this plan of episodes to it.
+    pub(super) fn apply_strategy(&mut self, weather: &Weather, world: World, servers: usize) {
+        self.strategy = Some(Strategy::Episodes);
+        let Some(random) = stream(world, STRATEGY).rarely_below(Ratio::percent(75), 1 << 52) else { return };
+        let dice = &mut Dice(random);
+        let scale = self.lasts.min(MAX_SCALE);
+        let onset = self.strikes.first().map_or(scale / 10, |first| first.at);
+        self.rules = Rule::draw_some(weather, dice, onset, scale);
+        if self.rules.is_empty() {
+            return;
+        }
+        self.strategy = Some(Strategy::Events);
+        if self.strikes.is_empty() {
+            return;
+        }
+        // The planned faults end early, so that the rules can also strike the recovery from them.
+        let healed = onset + (self.lasts - onset) * 9 / 10;
+        let rotating = rotation::draw(weather, dice, onset..healed, scale, servers);
+        if dice.percent(50) && !rotating.is_empty() && !weather.every_kind {
+            self.strategy = Some(Strategy::Rotation);
+            self.strikes
+                .retain(|it| matches!(it.kind, Kind::Upgrades | Kind::Commands) || it.kind.destroys_data());
+            self.strikes.extend(rotating);
+            self.strikes.sort_by_key(|strike| strike.at);
+        }
+        for strike in self.strikes.iter_mut().filter(|strike| strike.at < healed) {
+            strike.lasts = strike.lasts.min(healed - strike.at);
+        }
+        // A cluster that makes little progress has few events.
+        self.crash_points.clear();
+        if dice.percent(70) {
+            self.link = None;
+            self.disks.clear();
+            self.clocks.take_if(|_| !weather.every_kind);
+        }
+    }
+}
