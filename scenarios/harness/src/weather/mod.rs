@@ -97,6 +97,10 @@ impl Weather {
         }
     }
 
+    fn without(self, kind: Kind) -> Weather {
+        Weather { kinds: self.kinds & !(1 << kind as u32), ..self }
+    }
+
     pub(crate) fn has(&self, kind: Kind) -> bool {
         self.kinds & 1 << kind as u32 != 0
     }

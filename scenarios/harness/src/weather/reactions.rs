@@ -20,12 +20,41 @@ use crate::support::units::span;
 const MAX_DELAY: Duration = Duration::from_millis(64);
 const MAX_HOLD: Duration = Duration::from_millis(400);
 
+/// A message is large if it has this many times the mean size.
+const LARGE: usize = 4;
+
 /// A class of events.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Source {
     Disk,
+    /// The changes to its disk that a restarted server makes before it sends anything.
+    Recovery,
     Log,
     Network,
+    /// Unusually large messages between servers, such as those of a snapshot.
+    CatchUp,
+}
+
+/// What a rule must know about earlier events.
+#[derive(Default)]
+pub(super) struct Past {
+    /// The servers that a strike has restarted, and that have sent nothing since.
+    pub(super) recovering: Vec<NodeId>,
+    /// The messages between servers that rules have seen, and their total size.
+    messages: usize,
+    bytes: usize,
+}
+
+impl Past {
+    pub(super) fn add(&mut self, event: &Event, servers: &[NodeId]) {
+        if let Action::Sent { to, bytes } = event.action {
+            self.recovering.retain(|node| *node != event.node);
+            if servers.contains(&to) {
+                self.messages += 1;
+                self.bytes += bytes;
+            }
+        }
+    }
 }
 
 impl Source {
@@ -45,6 +74,8 @@ impl Source {
                 SyncErrors,
                 FullDisks,
             ],
+            Source::Recovery => &[Crashes, PowerLosses],
+            Source::CatchUp => &[Partitions, Partitions, Partitions, Pauses, Crashes, PowerLosses, Resets],
             Source::Log => &[
                 Crashes,
                 Crashes,
@@ -84,6 +115,8 @@ pub(crate) struct Rule {
 
 /// The faults that follow one event. The times of the strikes are set when they begin.
 pub(super) struct Response {
+    /// The receiver of the message, if the strikes wait for its answer.
+    pub(super) awaits: Option<NodeId>,
     /// The time before the first strike, in which the server runs normally.
     pub(super) delay: Duration,
     /// A hold that must end before the other strikes begin.
@@ -94,23 +127,29 @@ pub(super) struct Response {
 }
 
 impl Rule {
-    /// Draws one or two rules, or none if the weather has no kind with which to respond.
+    /// Draws up to three rules, or none if the weather has no kind with which to respond.
     pub(super) fn draw_some(
         weather: &Weather,
         dice: &mut Dice,
         onset: Duration,
         scale: Duration,
     ) -> Vec<Rule> {
-        let mut sources = vec![Source::Disk, Source::Disk, Source::Log, Source::Network];
+        let mut sources =
+            vec![Source::Disk, Source::Disk, Source::Recovery, Source::Log, Source::Network, Source::CatchUp];
         sources.retain(|source| !weather.allowed(source.responses()).is_empty());
-        let count = 1 + dice.below(2);
+        let count = 1 + dice.below(3);
         let draw = |_| {
             let source = dice.pick(&sources)?;
             sources.retain(|other| *other != source);
             Some(Rule {
                 source,
                 salt: dice.below(u64::MAX),
-                share: if source == Source::Disk { 6 } else { 10 } << dice.below(3),
+                share: match source {
+                    Source::Disk => 6 << dice.below(3),
+                    Source::Log | Source::Network => 10 << dice.below(3),
+                    Source::Recovery => 25 << dice.below(2),
+                    Source::CatchUp => 50 << dice.below(2),
+                },
                 from: onset + dice.duration(scale / 2, 4),
                 repeats: dice.pick(&[1, 1, 3, 6])?,
                 scale,
@@ -120,13 +159,18 @@ impl Rule {
         (0..count).filter_map(draw).collect()
     }
 
-    pub(super) fn selects(&self, event: &Event) -> bool {
-        let source = match event.action {
-            Action::Changes { .. } => Source::Disk,
-            Action::Printed(_) => Source::Log,
-            Action::Connects(_) | Action::Sent { .. } => Source::Network,
+    pub(super) fn selects(&self, event: &Event, past: &Past, servers: &[NodeId]) -> bool {
+        let is_of_source = match (self.source, &event.action) {
+            (Source::Disk, Action::Changes { .. })
+            | (Source::Log, Action::Printed(_))
+            | (Source::Network, Action::Connects(_) | Action::Sent { .. }) => true,
+            (Source::Recovery, Action::Changes { .. }) => past.recovering.contains(&event.node),
+            (Source::CatchUp, Action::Sent { to, bytes }) => {
+                servers.contains(to) && bytes * past.messages >= LARGE * past.bytes
+            }
+            _ => false,
         };
-        source == self.source && Dice(self.salt ^ event.shape).percent(self.share)
+        is_of_source && Dice(self.salt ^ event.shape).percent(self.share)
     }
 
     /// Returns the response to the `nth` occurrence of a selected shape.
@@ -141,21 +185,22 @@ impl Rule {
             |kind, lasts, targets: &[Target]| Strike::new(kind, Duration::ZERO, lasts, targets.to_vec());
 
         let own = Target::Node(event.node);
-        let targets = match event.action {
-            _ if kind.restarts() && choices.percent(15) => {
+        let peer = match event.action {
+            Action::Sent { to, .. } | Action::Connects(to) => Some(to).filter(|to| servers.contains(to)),
+            _ => None,
+        };
+        let targets = match peer {
+            _ if kind.restarts() && self.source != Source::Recovery && choices.percent(15) => {
                 let others = servers.iter().filter(|server| **server != event.node);
                 Vec::from_iter([own].into_iter().chain(others.copied().map(Target::Node)))
             }
-            Action::Sent { to, .. } | Action::Connects(to)
-                if servers.contains(&to) && choices.percent(35) =>
-            {
-                vec![Target::Node(to)]
-            }
+            Some(peer) if choices.percent(50) => vec![Target::Node(peer)],
             _ => vec![own],
         };
         let is_brief = choices.percent(if kind.restarts() || self.source == Source::Disk { 85 } else { 15 });
         let lasts = match kind {
             Kind::Holds => times.duration(MAX_HOLD, 4),
+            _ if self.source == Source::Recovery => times.duration(self.scale / 400, 3),
             _ if is_brief => times.duration(self.scale / 50, 6),
             _ => times.duration(self.scale * 2 / 5, 2),
         };
@@ -180,6 +225,9 @@ impl Rule {
             && choices.percent(65);
         let is_delayed = self.source == Source::Log || self.source == Source::Network && choices.percent(50);
         Some(Response {
+            awaits: peer.filter(|_| {
+                !is_delayed && choices.percent(if self.source == Source::CatchUp { 75 } else { 30 })
+            }),
             delay: if is_delayed { times.duration(MAX_DELAY, 7) } else { Duration::ZERO },
             hold: is_held.then(|| strike(Kind::Holds, times.duration(MAX_HOLD, 5), &[own]).drawn(plain)),
             strikes,
@@ -192,6 +240,8 @@ impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let events = match self.source {
             Source::Disk => "disk changes",
+            Source::Recovery => "disk changes in a recovery",
+            Source::CatchUp => "large messages",
             Source::Log => "log lines",
             Source::Network => "messages",
         };

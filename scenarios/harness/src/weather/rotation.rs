@@ -39,7 +39,8 @@ pub(super) fn draw(
 ) -> Vec<Strike> {
     use Kind::*;
     let mut pick = |kinds: &[Kind]| dice.pick(&weather.allowed(kinds));
-    let away = pick(&[Partitions, Partitions, Partitions, Partitions, Pauses, Pauses, Crashes]);
+    let away =
+        pick(&[Partitions, Partitions, Partitions, Partitions, Partitions, Pauses, Pauses, Pauses, Crashes]);
     let Some(away) = away.filter(|_| servers >= 3) else { return Vec::new() };
     let rotation = Rotation {
         away,
@@ -49,7 +50,7 @@ pub(super) fn draw(
             .filter(|_| dice.percent(if away == Pauses { 20 } else { 75 })),
         scale,
     };
-    let pace = dice.duration(scale * 2 / 5, 2);
+    let pace = dice.duration(scale * 2 / 5, 2).min(if away == Pauses { scale / 5 } else { scale });
     let mut strikes = Vec::new();
     let mut at = time.start;
     for turn in 0..MAX_TURNS {

@@ -45,6 +45,19 @@ impl FaultPlan {
         let dice = &mut Dice(random);
         let scale = self.lasts.min(MAX_SCALE);
         let onset = self.strikes.first().map_or(scale / 10, |first| first.at);
+        // A restart repairs whatever is wrong in a server's memory, so some seeds have none.
+        let keeps_memory = |kind: Kind| {
+            !kind.is_outage() && kind != Kind::CrashPoints || matches!(kind, Kind::Pauses | Kind::Upgrades)
+        };
+        let mut weather = *weather;
+        if dice.percent(35)
+            && !weather.every_kind
+            && self.strikes.iter().any(|it| matches!(it.kind, Kind::Partitions | Kind::Pauses))
+        {
+            weather = Kind::all().filter(|kind| !keeps_memory(*kind)).fold(weather, Weather::without);
+            self.strikes.retain(|strike| keeps_memory(strike.kind));
+        }
+        let weather = &weather;
         self.rules = Rule::draw_some(weather, dice, onset, scale);
         if self.rules.is_empty() {
             return;

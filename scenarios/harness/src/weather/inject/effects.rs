@@ -116,6 +116,7 @@ impl Injector<'_> {
                 assert!(kind.is_outage(), "{kind:?} has no effect");
                 self.stop(due, node).await;
                 end.await;
+                self.past.borrow_mut().recovering.push(node);
                 world.restart(node);
             }
         }

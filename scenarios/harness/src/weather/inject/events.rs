@@ -66,8 +66,8 @@ impl Injector<'_> {
         };
         let event = self.before(latest, next_event(Box::new(sends))).await?.event;
         let at = self.now();
-        // Half of the strikes let it finish a broadcast, and the others interrupt it.
-        self.until(at + Duration::from_micros(300) * (due.random % 2) as u32).await;
+        // Most strikes let it finish a broadcast, and the others interrupt it.
+        self.until(at + Duration::from_micros(300) * u32::from(!due.random.is_multiple_of(5))).await;
         Some(Cause::Event { event, at })
     }
 
@@ -89,13 +89,18 @@ impl Injector<'_> {
     pub(super) async fn follow(&self, rule: &Rule, end: Duration) {
         let is_enabled = storm::stream(self.world, REACTIONS).chance(Ratio::ONE);
         self.until(rule.from.min(end)).await;
+        self.past.borrow_mut().recovering.clear();
         let history = Rc::new(RefCell::new(BTreeMap::<u64, Responses>::new()));
         let next = |_| {
             let (rule, history, servers) = (rule.clone(), history.clone(), self.targets.servers.clone());
+            let past = self.past.clone();
             next_event(Box::new(move |event| {
                 let has_room = |it: &Responses| it.count < rule.repeats && !it.busy.contains(&event.node);
-                rule.selects(event)
-                    && servers.contains(&event.node)
+                if !servers.contains(&event.node) {
+                    return false;
+                }
+                past.borrow_mut().add(event, &servers);
+                rule.selects(event, &past.borrow(), &servers)
                     && history.borrow().get(&event.shape).is_none_or(has_room)
             }))
         };
@@ -137,6 +142,13 @@ impl Injector<'_> {
             }
             Some(())
         };
+        if let Some(peer) = response.awaits {
+            let sender = event.node;
+            let answers = move |it: &Event| {
+                it.node == peer && matches!(it.action, Action::Sent { to, .. } if to == sender)
+            };
+            self.before(end.min(at + MOMENT_TIMEOUT), next_event(Box::new(answers))).await;
+        }
         self.until(end.min(at + response.delay)).await;
         let (holds, others): (Vec<_>, Vec<_>) =
             response.hold.iter().chain(&response.strikes).partition(|it| it.kind == Kind::Holds);

@@ -20,6 +20,7 @@ use stormglass_sim::{NodeId, World};
 
 use self::roles::Leader;
 use super::aim::Traffic;
+use super::reactions::Past;
 use super::storm::{Targets, happens, stream};
 use super::strike::Roles;
 use super::{FaultPlan, Kind, Strike, Target};
@@ -111,6 +112,7 @@ struct Injector<'a> {
     printer: Cell<Option<NodeId>>,
     /// The total time for which the sequence has waited for lines.
     postponed: Cell<Duration>,
+    past: Rc<RefCell<Past>>,
     /// The number of partitions that cut each link.
     cuts: RefCell<BTreeMap<[NodeId; 2], usize>>,
 }
@@ -133,6 +135,7 @@ pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &Faul
         leaders: RefCell::default(),
         printer: Cell::default(),
         postponed: Cell::default(),
+        past: Rc::default(),
         cuts: RefCell::default(),
     };
     if strikes
