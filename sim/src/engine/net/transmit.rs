@@ -146,15 +146,16 @@ impl WorldState {
             Content::Segment(_) => payload.get(tcp::HEADER..).unwrap_or_default(),
             _ => &[],
         };
-        let data = match content {
+        let preview = match content {
             Content::Reply { status: Status::NoListener, .. } => {
                 Some("refused: nothing listens on the port".to_owned())
             }
             _ => (!data.is_empty()).then(|| text::preview(data)),
         };
+        let readable = preview.as_ref().and_then(|preview| crate::engine::trace::readable(data, preview));
         let size = payload.len() as u64;
-        if let (Some(trace), Some(data)) = (&mut self.trace, data) {
-            trace.describe_bytes(data);
+        if let (Some(trace), Some(preview)) = (&mut self.trace, preview) {
+            trace.describe_bytes(preview, readable);
         }
         self.write_event(code::SEND, from, |line, world| {
             line.text("to", world.node_name(to));

@@ -18,6 +18,8 @@ pub(super) struct Memory {
     stops: BTreeMap<NodeId, u64>,
     /// The payload of the message that is being sent.
     pub(super) payload: Option<String>,
+    /// The text in that payload, if its preview does not have all of it.
+    pub(super) readable: Option<String>,
 }
 
 /// Returns whether the running world writes a trace. If not, callers can skip formatting.
@@ -64,8 +66,11 @@ impl Trace {
     }
 
     /// Keeps the text of bytes for the send event, unless the value that they encode is described.
-    pub(crate) fn describe_bytes(&mut self, text: String) {
-        self.memory.payload.get_or_insert(text);
+    pub(crate) fn describe_bytes(&mut self, preview: String, readable: Option<String>) {
+        if self.memory.payload.is_none() {
+            self.memory.payload = Some(preview);
+            self.memory.readable = readable;
+        }
     }
 
     /// Remembers the event that cut a link.

@@ -10,9 +10,11 @@ pub(crate) mod logs;
 pub(crate) mod output;
 mod packets;
 mod payload;
+mod readable;
 
 pub use annotate::{is_written, operation, state};
 pub(crate) use line::Line;
+pub(crate) use readable::readable;
 
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState};
@@ -111,6 +113,9 @@ impl WorldState {
         detail(&mut line, self);
         if let (Some(payload), code::SEND) = (trace.memory.payload.take(), code) {
             line.text("payload", &payload);
+        }
+        if let (Some(readable), code::SEND) = (trace.memory.readable.take(), code) {
+            line.text("text", &readable);
         }
         line.close();
         self.trace = Some(trace);
