@@ -11,6 +11,7 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, guard};
 
 use crate::output::{Recent, shown};
+use crate::stack::python::{self, Interrupt};
 use crate::stack::{self, Frame};
 
 const FIRST_LOOK: Duration = Duration::from_millis(10);
@@ -74,7 +75,10 @@ impl Watch {
     /// Sends the processes of some threads the first signal that they handle, and returns what they print.
     async fn ask(&self, world: World, node: NodeId, threads: &[ThreadState], signals: &[i32]) -> Vec<String> {
         let mut pids = BTreeSet::from_iter(threads.iter().map(|thread| thread.pid));
-        pids.retain(|pid| signals.iter().any(|signal| world.call_handler(node, *pid, *signal)));
+        let pythons = python::ask_for_stacks(world, node, threads, Interrupt::Allowed);
+        pids.retain(|pid| {
+            pythons.contains(pid) || signals.iter().any(|signal| world.call_handler(node, *pid, *signal))
+        });
         if !pids.is_empty() {
             self.answer.replace(Some(Vec::new()));
             sleep(ANSWER).await;

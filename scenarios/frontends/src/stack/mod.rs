@@ -1,6 +1,7 @@
 //! The stacks of the threads of an executable, with functions and source lines.
 
 mod module;
+pub(crate) mod python;
 
 use std::cell::RefCell;
 use std::fmt;

@@ -10,6 +10,7 @@ pub(crate) mod processes;
 mod programs;
 pub(crate) mod servers;
 pub(crate) mod stage;
+mod stalls;
 pub(crate) mod starts;
 
 use std::fmt;

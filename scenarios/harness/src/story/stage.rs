@@ -14,6 +14,7 @@ use stormglass_sim::{NodeId, Schedule, Seed, World};
 use crate::outcome::{EventCounts, Verdict, Violation};
 use crate::story::history::History;
 use crate::story::programs::Roles;
+use crate::story::stalls::Stalls;
 use crate::support::streams::RandomStream;
 use crate::support::units::span;
 use crate::verdict::Evidence;
@@ -54,6 +55,7 @@ pub(crate) struct Record {
     pub(crate) storm: Rc<RefCell<Shared>>,
     pub(crate) evidence: Evidence,
     pub(super) roles: Roles,
+    pub(super) stalls: Stalls,
     /// The first lies, and the number of all.
     pub(crate) lies: (Vec<String>, usize),
     pub(crate) final_checks: Vec<FinalCheck>,
@@ -330,8 +332,7 @@ impl Stage {
                 let mut parts = vec![describe()];
                 parts.extend(self.world.errors());
                 let witness = format!("{} after the calm began: {}", span(waited()), parts.join("; "));
-                self.end(Verdict::Liveness, Violation::new("converges", claim, witness));
-                pending::<()>().await;
+                self.stall(claim, witness).await;
             }
             stormglass_sim::time::sleep(POLL_INTERVAL).await;
         }
@@ -383,6 +384,9 @@ impl Stage {
     /// Ends the run with a violation.
     #[doc(hidden)]
     pub fn end(&self, verdict: Verdict, violation: Violation) {
+        if self.record.borrow().stalls.is_inquiring {
+            return;
+        }
         let message = format!("{}: {}", violation.claim, violation.witness);
         self.record.borrow_mut().violation.get_or_insert((verdict, violation));
         self.world.fail(message);

@@ -11,6 +11,7 @@ use stormglass_sim::{NodeId, World, task};
 
 use super::Run;
 use super::adapter::{Adapter, Workload};
+use super::hung_client::HungClient;
 use super::nodes::Node;
 use crate::output;
 use crate::story_file::member::Member;
@@ -66,6 +67,7 @@ impl Client {
                 }
             });
         }
+        let (program, hung) = HungClient::listen(run, member, server, program);
         // Only during the storm may a client go down with the node on which it runs.
         let may_be_stopped = member.is_workload || server.is_some() && member.phase == Phase::Storm;
         let expectation = if may_be_stopped { Expectation::Workload } else { Expectation::Job };
@@ -84,7 +86,7 @@ impl Client {
             stopped.set(end.exit == Exit::Stopped);
             log.ended(End { output: end.output + run.advice(), ..end });
         });
-        match server {
+        let client = match server {
             Some(server) => {
                 let job = world.run_on(server, program);
                 Client { job: Some(job.clone()), ..client(server, job.wait().map(drop).boxed_local()) }
@@ -93,7 +95,9 @@ impl Client {
                 let host = world.exec(&member.host.name, program);
                 client(host, world.wait(host).map(drop).boxed_local())
             }
-        }
+        };
+        hung.ask_on_stall(client.host);
+        client
     }
 
     /// Kills a workload at the end of the storm.

@@ -9,6 +9,7 @@ mod announcement;
 mod clients;
 mod composer;
 mod evidence;
+mod hung_client;
 mod nodes;
 mod progress;
 mod recovery;
@@ -17,7 +18,6 @@ mod start;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::future::pending;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::{Either, join_all, select};
 use stormglass_harness::internal::{Profile, Unit, span};
-use stormglass_harness::{Stage, Story, Verdict, Violation};
+use stormglass_harness::{Stage, Story};
 use stormglass_sim::process::Program;
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, World, activity};
@@ -239,8 +239,7 @@ impl Run {
         while timeout(self.setup.deadline, &mut work).await.is_err() {
             if !self.stage.use_fair_schedule() {
                 let witness = format!("after {}: {}", span(self.setup.deadline), describe());
-                self.stage.end(Verdict::Liveness, Violation::new("converges", claim, witness));
-                pending::<()>().await;
+                self.stage.stall(claim, witness).await;
             }
         }
     }

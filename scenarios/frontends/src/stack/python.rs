@@ -1,0 +1,100 @@
+//! The stacks of Python programs. The interpreter prints them when it gets a signal, and then ends.
+
+use std::collections::BTreeSet;
+
+use stormglass_sim::process::ThreadState;
+use stormglass_sim::{NodeId, World, guard};
+
+/// The environment variable that makes Python print the stacks of all threads at SIGABRT.
+pub(crate) const FAULT_HANDLER: &str = "PYTHONFAULTHANDLER";
+
+const SIGINT: i32 = 2;
+const SIGABRT: i32 = 6;
+
+/// The maximum numbers of stacks, and of frames of each, that are shown.
+const MAX_STACKS: usize = 4;
+const MAX_FRAMES: usize = 8;
+
+/// Whether a program may get SIGINT, which runs its exception handlers.
+#[derive(Clone, Copy)]
+pub(crate) enum Interrupt {
+    Allowed,
+    Forbidden,
+}
+
+/// Makes the Python processes among these threads print their stacks, and returns their ids.
+pub(crate) fn ask_for_stacks(
+    world: World,
+    node: NodeId,
+    threads: &[ThreadState],
+    interrupt: Interrupt,
+) -> BTreeSet<i32> {
+    let ask = |main: &&ThreadState| {
+        let signals: &[i32] = match interrupt {
+            Interrupt::Forbidden => &[SIGABRT],
+            // A waiting coroutine is on no thread's stack, but asyncio prints it when it is cancelled.
+            _ if main.call.is_some_and(|call| call.starts_with("epoll_")) => &[SIGINT, SIGABRT],
+            Interrupt::Allowed => &[SIGABRT, SIGINT],
+        };
+        signals.iter().any(|signal| world.call_handler(node, main.pid, *signal))
+    };
+    threads.iter().filter(|it| it.tid == it.pid && is_python(it)).filter(ask).map(|main| main.pid).collect()
+}
+
+fn is_python(thread: &ThreadState) -> bool {
+    let is_interpreter = |frame: &super::Frame| frame.function.starts_with("_PyEval_");
+    thread.name.starts_with("python") || guard::suspend(|| super::frames(thread)).iter().any(is_interpreter)
+}
+
+#[derive(PartialEq)]
+struct Frame {
+    /// The function with its file and line.
+    place: String,
+    is_own: bool,
+}
+
+impl Frame {
+    /// Reads `File "PATH", line N in FUNCTION`. A traceback has a comma after the number.
+    fn parse(line: &str) -> Option<Frame> {
+        let (path, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
+        let (number, function) = rest.split_once(" in ")?;
+        let file = path.rsplit('/').next()?;
+        Some(Frame {
+            place: format!("{function} ({file}:{})", number.trim_end_matches(',')),
+            is_own: !["/lib/python", "/lib64/python", "<frozen "].iter().any(|part| path.contains(part)),
+        })
+    }
+}
+
+/// Returns the distinct stacks in a program's output, each with its innermost frame first.
+fn stacks(output: &[String]) -> Vec<Vec<Frame>> {
+    let mut stacks = Vec::new();
+    for lines in output.chunk_by(|_, next| !next.contains("(most recent call ")) {
+        let mut frames = Vec::from_iter(lines.iter().filter_map(|line| Frame::parse(line)));
+        if lines[0].contains("call last") {
+            frames.reverse();
+        }
+        if !frames.is_empty() && !stacks.contains(&frames) {
+            stacks.push(frames);
+        }
+    }
+    stacks.sort_by_key(|frames| !frames.iter().any(|frame| frame.is_own));
+    stacks
+}
+
+/// Describes the stacks that a program has printed. Each line follows a line break.
+pub(crate) fn describe(name: &str, output: &[String]) -> String {
+    let mut text = String::new();
+    for frames in stacks(output).iter().take(MAX_STACKS) {
+        let own = frames.iter().position(|frame| frame.is_own).unwrap_or(0);
+        if text.is_empty() {
+            let place = &frames[own].place;
+            text += &format!("\n{name} was in {place} when it was stopped to get its Python stack");
+        }
+        text += &format!("\n| thread of {name}, innermost call first:");
+        // Of the libraries, only the place of the wait and the function that the program called matter.
+        let shown = frames.iter().enumerate().filter(|(at, it)| it.is_own || *at == 0 || at + 1 == own);
+        text.extend(shown.take(MAX_FRAMES).map(|(_, frame)| format!("\n|     {}", frame.place)));
+    }
+    text
+}

@@ -1,0 +1,82 @@
+//! Adds the stack of a Python client to the witness of a stalled run.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use stormglass_harness::Stage;
+use stormglass_sim::NodeId;
+use stormglass_sim::process::Program;
+use stormglass_sim::time::sleep;
+
+use super::Run;
+use crate::output::shown;
+use crate::stack::python::{self, Interrupt};
+use crate::story_file::member::Member;
+
+/// The virtual time that a client gets to print its stacks, and the number of lines that are read.
+const ANSWER_TIME: Duration = Duration::from_millis(200);
+const MAX_LINES: usize = 5000;
+
+pub(super) struct HungClient {
+    stage: Stage,
+    name: &'static str,
+    interrupt: Interrupt,
+    /// Processes up to this id belong to the server on whose node the client runs.
+    last_foreign_pid: Option<i32>,
+    output: Rc<Output>,
+}
+
+#[derive(Default)]
+struct Output {
+    has_ended: Cell<bool>,
+    /// The lines since the client was asked for its stacks.
+    answer: RefCell<Option<Vec<String>>>,
+}
+
+impl HungClient {
+    /// Prepares the program of a client that is about to start.
+    pub(super) fn listen(
+        run: &Run,
+        member: &'static Member,
+        server: Option<NodeId>,
+        program: Program,
+    ) -> (Program, HungClient) {
+        let program = program.env(python::FAULT_HANDLER, "1");
+        let output = Rc::<Output>::default();
+        let of_lines = output.clone();
+        let of_exit = output.clone();
+        let program = program.on_exit(move |_| of_exit.has_ended.set(true)).on_line(move |_, line| {
+            if let Some(lines) = of_lines.answer.borrow_mut().as_mut().filter(|it| it.len() < MAX_LINES) {
+                lines.push(shown(line));
+            }
+        });
+        let foreign = server.map(|server| run.world.threads_of(server)).unwrap_or_default();
+        let client = HungClient {
+            stage: run.stage.clone(),
+            name: &member.host.name,
+            // An exception handler might report an operation as failed, and so falsify the history.
+            interrupt: if run.log.is_some() { Interrupt::Forbidden } else { Interrupt::Allowed },
+            last_foreign_pid: foreign.iter().map(|thread| thread.pid).max(),
+            output,
+        };
+        (program, client)
+    }
+
+    pub(super) fn ask_on_stall(self, host: NodeId) {
+        let HungClient { stage, name, interrupt, last_foreign_pid, output } = self;
+        let world = stage.world();
+        let inquiry = async move {
+            let mut threads = if output.has_ended.get() { Vec::new() } else { world.threads_of(host) };
+            threads.retain(|thread| Some(thread.pid) > last_foreign_pid);
+            if python::ask_for_stacks(world, host, &threads, interrupt).is_empty() {
+                return String::new();
+            }
+            output.answer.replace(Some(Vec::new()));
+            sleep(ANSWER_TIME).await;
+            python::describe(name, &output.answer.take().unwrap_or_default())
+        };
+        stage.on_stall(inquiry.boxed_local());
+    }
+}
