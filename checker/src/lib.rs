@@ -77,7 +77,7 @@ pub use explain::{Clock, Explainer, draw, explain};
 pub use fault::Fault;
 pub use history::{Called, History, Operation, Returned};
 #[doc(hidden)]
-pub use lost::lost_writes;
+pub use lost::{describe_lost_writes, lost_writes};
 pub use model::{Model, Next, Phrase, Seen};
 pub use path::Path;
 #[doc(hidden)]

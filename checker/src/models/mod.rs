@@ -25,7 +25,7 @@ pub type Text = smol_str::SmolStr;
 
 /// Formats a key or a value: bare if it is a plain word, else quoted and escaped; a long one without its
 /// middle.
-fn shown<T: AsRef<str> + ?Sized>(value: Option<&T>) -> String {
+pub(crate) fn shown<T: AsRef<str> + ?Sized>(value: Option<&T>) -> String {
     const LONGEST: usize = 32;
     const END: usize = 12;
     let Some(value) = value.map(AsRef::as_ref) else { return "null".to_owned() };
@@ -40,20 +40,22 @@ fn shown<T: AsRef<str> + ?Sized>(value: Option<&T>) -> String {
     if plain { value.to_string() } else { format!("{value:?}") }
 }
 
+/// The length of the longest list that is shown in full.
+pub(crate) const MAX_SHOWN: usize = 8;
+
 /// Formats a list, without the elements in the middle if there are many.
 fn shown_list<'a>(elements: impl IntoIterator<Item = &'a Text, IntoIter: ExactSizeIterator>) -> String {
-    const MOST: usize = 8;
     const END: usize = 3;
     let elements = elements.into_iter();
     let count = elements.len();
     let mut words: Vec<String> = Vec::new();
     for (at, element) in elements.enumerate() {
         match at {
-            _ if count <= MOST || at < END || at >= count - END => words.push(shown(Some(element))),
+            _ if count <= MAX_SHOWN || at < END || at >= count - END => words.push(shown(Some(element))),
             END => words.push("…".to_owned()),
             _ => {}
         }
     }
-    let count = if count > MOST { format!(" ({count} elements)") } else { String::new() };
+    let count = if count > MAX_SHOWN { format!(" ({count} elements)") } else { String::new() };
     format!("[{}]{count}", words.join(", "))
 }

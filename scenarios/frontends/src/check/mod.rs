@@ -9,6 +9,7 @@
 //! which also says whether its final reads have all acknowledged writes (`read_back`).
 
 mod any_model;
+mod class;
 mod convergence;
 mod earlier_state;
 mod earlier_values;
@@ -46,13 +47,14 @@ use stormglass_harness::internal::{
 };
 
 use self::any_model::AnyModel;
+pub(crate) use self::class::AnomalyClass;
 pub(crate) use self::error::{CheckError, SpecError, Spelling};
 pub(crate) use self::level::Level;
 pub(crate) use self::models::Against;
 pub(crate) use self::read_back::{
     Coverage, Ledger, READ_BACK_CLAIM, Replicas, changes, is_refusal, observes,
 };
-pub(crate) use self::report::{AnomalyClass, Conclusion, Report, edn};
+pub(crate) use self::report::{Conclusion, Report, edn};
 use self::result::{FileResult, Outcome};
 use self::source::Source;
 pub(crate) use self::spec::CheckSpec;

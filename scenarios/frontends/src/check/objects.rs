@@ -166,7 +166,7 @@ impl CheckSpec {
                 FileResult {
                     drawing: Some(explainer.draw(&counterexample, WIDTH)),
                     remarks: self.hints(model, imported, &counterexample),
-                    lost_writes: checker::lost_writes(model, history, counterexample.culprit),
+                    lost_writes: checker::describe_lost_writes(model, history, counterexample.culprit),
                     counterexample: Some(counterexample.clone()),
                     key: counterexample.key,
                     minimal: Some(counterexample.minimal),

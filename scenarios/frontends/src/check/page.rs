@@ -131,7 +131,7 @@ impl CheckSpec {
             is_violated,
             sentences: sentences(result),
             about: format!("{subject} · {}", result.remark),
-            remarks: &result.remarks,
+            remarks: &Vec::from_iter(result.lost_writes.iter().chain(&result.remarks).cloned()),
             is_timed,
             operations: &operations,
             first_fault,

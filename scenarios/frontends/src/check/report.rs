@@ -3,38 +3,14 @@
 use serde_json::Value as Json;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::jsonl::Reader;
-use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, Counterexample, Model};
 use stormglass_harness::internal::Identity;
 use stormglass_harness::internal::verdict::{Evidence, Gap};
 
-use super::{AnyModel, BuiltIn, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict};
-
-/// What is wrong with a history, without the values and times of one run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AnomalyClass {
-    /// The operations on objects do not have this level.
-    Level(Level),
-    /// The most serious anomaly of transactions.
-    Isolation(Phenomenon),
-    /// The most serious anomaly of a workload.
-    Workload(Kind),
-    /// Final reads lack acknowledged writes.
-    ReadBack(Kind),
-}
-
-impl AnomalyClass {
-    /// Returns the identity of the failure, unless the claim of the check says all that is known.
-    pub(crate) fn identity(self) -> Option<Identity> {
-        let class = match self {
-            AnomalyClass::Level(_) => return None,
-            AnomalyClass::Isolation(phenomenon) => phenomenon.name(),
-            AnomalyClass::Workload(kind) | AnomalyClass::ReadBack(kind) => kind.name(),
-        };
-        Some(Identity::Anomaly { class: class.to_owned() })
-    }
-}
+use super::{
+    AnomalyClass, AnyModel, BuiltIn, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict,
+};
 
 pub(crate) enum Conclusion {
     /// The check found nothing wrong. Whether the run passes also depends on its other evidence.
@@ -43,7 +19,9 @@ pub(crate) enum Conclusion {
         why: String,
     },
     Violated {
+        /// The most serious class of anomalies.
         class: AnomalyClass,
+        identities: Vec<Identity>,
         explanation: String,
     },
 }
@@ -119,10 +97,11 @@ impl CheckSpec {
         let conclusion = match result.outcome {
             Outcome::Checked(Verdict::Holds) => Conclusion::NoViolation,
             Outcome::Checked(Verdict::Safety) => Conclusion::Violated {
-                class: result.class.unwrap_or(AnomalyClass::Level(self.level())),
+                class: result.classes.first().copied().unwrap_or(AnomalyClass::Level(self.level())),
+                identities: AnomalyClass::identities(&result.classes),
                 explanation: match result.lost_writes {
-                    0 | 1 => sentence,
-                    lost => format!("{lost} acknowledged writes are lost\n{sentence}"),
+                    None => sentence,
+                    Some(lost) => format!("{lost}\n{sentence}"),
                 },
             },
             _ => Conclusion::Undecided { why: sentence },

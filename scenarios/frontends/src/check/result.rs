@@ -68,17 +68,17 @@ pub(super) struct FileResult {
     /// The operations that the page shows first, where none contradict each other.
     #[serde(skip)]
     pub(super) focus: Vec<usize>,
-    /// The kind of a violation, if the check tells several apart.
+    /// The kinds of violations, the most serious first, if the check tells several apart.
     #[serde(skip)]
-    pub(super) class: Option<AnomalyClass>,
+    pub(super) classes: Vec<AnomalyClass>,
     /// The anomalies that the workload allows.
     #[serde(skip)]
     pub(super) allowed: Vec<workloads::Anomaly>,
-    /// The evidence against linearizability, and the number of acknowledged writes that it shows as lost.
+    /// The evidence against linearizability, and a line that lists the writes that it shows as lost.
     #[serde(skip)]
     pub(super) counterexample: Option<Box<Counterexample>>,
     #[serde(skip)]
-    pub(super) lost_writes: usize,
+    pub(super) lost_writes: Option<String>,
     /// The page, if one is wanted.
     #[serde(skip)]
     pub(super) page: Option<String>,
@@ -178,10 +178,10 @@ impl FileResult {
             summary: None,
             order: Vec::new(),
             focus: Vec::new(),
-            class: None,
+            classes: Vec::new(),
             allowed: Vec::new(),
             counterexample: None,
-            lost_writes: 0,
+            lost_writes: None,
             page: None,
             drawing: None,
             outcome,
@@ -216,7 +216,7 @@ impl FileResult {
             false => safe(&self.file),
         };
         let mut text = format!("{file}  {verdict}  ({})", safe(&self.remark));
-        for part in self.sentence.iter().chain(&self.drawing).chain(&self.remarks) {
+        for part in self.sentence.iter().chain(&self.lost_writes).chain(&self.drawing).chain(&self.remarks) {
             for line in safe(part).lines() {
                 text.push_str(&format!("\n  {line}"));
             }

@@ -76,12 +76,12 @@ fn violated(
     anomalies: &[transactions::Anomaly],
     imported: &Imported<Recorded>,
 ) -> FileResult {
-    let class = anomalies.first().map(|anomaly| AnomalyClass::Isolation(anomaly.phenomenon));
+    let classes = anomalies.iter().map(|anomaly| AnomalyClass::Isolation(anomaly.phenomenon)).collect();
     let names: Vec<String> = anomalies.iter().map(transactions::Anomaly::name).collect();
     let anomalies: Vec<Anomaly> = anomalies.iter().map(|anomaly| described(anomaly, imported)).collect();
     let sentence = sentence(&anomalies, imported);
     let remark = format!(", {}", names.join(", "));
-    FileResult { anomalies, remark, class, ..FileResult::violated(file, level, sentence) }
+    FileResult { anomalies, remark, classes, ..FileResult::violated(file, level, sentence) }
 }
 
 fn described(anomaly: &transactions::Anomaly, imported: &Imported<Recorded>) -> Anomaly {

@@ -208,7 +208,7 @@ pub(super) fn result(
     let unknown = history.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
     let counts: String = report.counts.iter().map(|(name, count)| format!(", {name}: {count}")).collect();
     let contradiction = violations.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone());
-    let phenomenon = report.phenomena.first().copied().map(AnomalyClass::Isolation);
+    let phenomena = report.phenomena.iter().copied().map(AnomalyClass::Isolation);
     FileResult {
         adjective: "valid",
         operations: history.len(),
@@ -216,7 +216,7 @@ pub(super) fn result(
         remark: format!("{}{counts}", count("operation", history.len(), unknown)),
         remarks: allowed.iter().map(|anomaly| format!("allowed, {}", in_words(anomaly))).collect(),
         allowed: allowed.into_iter().cloned().collect(),
-        class: phenomenon.or(violations.first().map(|anomaly| AnomalyClass::Workload(anomaly.kind))),
+        classes: phenomena.chain(violations.iter().map(|it| AnomalyClass::Workload(it.kind))).collect(),
         lines: lines(&contradiction),
         contradiction,
         focus: report.anomalies.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),

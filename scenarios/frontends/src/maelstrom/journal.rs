@@ -21,12 +21,12 @@ pub(super) const UNDECIDED: &str = "workload";
 pub(super) struct Objection {
     pub(super) verdict: Verdict,
     pub(super) violation: Violation,
-    pub(super) identity: Option<Identity>,
+    pub(super) identities: Vec<Identity>,
 }
 
 impl Objection {
     pub(super) fn new(verdict: Verdict, violation: Violation) -> Objection {
-        Objection { verdict, violation, identity: None }
+        Objection { verdict, violation, identities: Vec::new() }
     }
 }
 

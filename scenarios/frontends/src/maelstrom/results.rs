@@ -53,9 +53,9 @@ impl Ending {
 
     /// Returns the most severe violation.
     pub(super) fn check(&self) -> Option<(Verdict, Violation)> {
-        let Objection { verdict, violation, identity } = self.worst_objection()?;
-        if let Some(identity) = identity {
-            self.stage.evidence(|evidence| evidence.identify(&violation, vec![identity]));
+        let Objection { verdict, violation, identities } = self.worst_objection()?;
+        if !identities.is_empty() {
+            self.stage.evidence(|evidence| evidence.identify(&violation, identities));
         }
         Some((verdict, violation))
     }
@@ -248,15 +248,15 @@ fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated
         Some(_) => format!("the transactions are {name}"),
         None => format!("the history satisfies {name}"),
     };
-    let mut identity = None;
+    let mut identities = Vec::new();
     let (verdict, mut violation) = match report.conclusion {
         Conclusion::NoViolation => {
             tolerated.extend(report.remarks);
             return None;
         }
         Conclusion::Undecided { why } => (Verdict::Undecided, Violation::new(UNDECIDED, claim, why)),
-        Conclusion::Violated { class, explanation } => {
-            identity = class.identity();
+        Conclusion::Violated { class, identities: found, explanation } => {
+            identities = found;
             let (claim, headline) = match class {
                 AnomalyClass::ReadBack(_) => {
                     (READ_BACK_CLAIM.to_owned(), "final reads lack acknowledged writes".to_owned())
@@ -273,5 +273,5 @@ fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated
         }
     };
     violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
-    Some(Objection { verdict, violation, identity })
+    Some(Objection { verdict, violation, identities })
 }

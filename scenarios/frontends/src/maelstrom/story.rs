@@ -167,7 +167,11 @@ impl Test {
         let last_words = self.network.journal.borrow().last_words(&node.name);
         let witness = format!("{} {what}\n{last_words}", node.name);
         let violation = Violation::new("claim", format!("a node answers {kind}"), witness);
-        self.network.end(Objection { verdict: Verdict::Safety, violation, identity });
+        self.network.end(Objection {
+            verdict: Verdict::Safety,
+            violation,
+            identities: Vec::from_iter(identity),
+        });
         pending::<()>().await;
     }
 

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use stormglass_checker::{
-    self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict, lost_writes,
+    self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict, describe_lost_writes,
 };
 use stormglass_sim::activity::Phase;
 use stormglass_sim::{World, guard, trace};
@@ -220,14 +220,14 @@ impl<M: Model> History<M> {
         look(&verdict);
         let lost = match &verdict {
             HistoryVerdict::NotLinearizable(found) => {
-                self.with(|shared| lost_writes(&shared.model, &shared.records, found.culprit))
+                self.with(|shared| describe_lost_writes(&shared.model, &shared.records, found.culprit))
             }
-            _ => 0,
+            _ => None,
         };
         let mut result = violation(verdict);
         if let Some((_, violation)) = &mut result {
-            if lost > 1 {
-                violation.witness.insert_str(0, &format!("{lost} acknowledged writes are lost\n"));
+            if let Some(lost) = lost {
+                violation.witness.insert_str(0, &format!("{lost}\n"));
             }
             violation.witness.push_str(&self.with(|shared| shared.legend(&violation.witness)));
         }
@@ -335,7 +335,7 @@ mod tests {
             )
         };
         let history = [add("a"), add("b"), add("c"), read("a", 2), read("b", 3)];
-        assert_eq!([4, 5].map(|length| lost_writes(&Set, &history[..length], 3)), [2, 1]);
+        assert_eq!([4, 5].map(|length| checker::lost_writes(&Set, &history[..length], 3)), [2, 1]);
     }
 
     /// A client reads a value that it has overwritten, all at one instant.

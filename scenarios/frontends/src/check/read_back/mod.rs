@@ -24,6 +24,9 @@ use super::{Against, AnomalyClass, CheckSpec, Conclusion, Level, Report};
 
 pub(crate) const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
 
+/// The maximum number of missing writes that a message lists.
+const MAX_LISTED: usize = 8;
+
 /// What a run expects of the replicas at its final reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Replicas {
@@ -100,8 +103,9 @@ impl CheckSpec {
             || anomaly.kind == Kind::Diverged && may_differ;
         if !is_allowed {
             let explanation = format!("{}: {}", anomaly.kind, anomaly.sentence);
-            report.conclusion =
-                Conclusion::Violated { class: AnomalyClass::ReadBack(anomaly.kind), explanation };
+            let class = AnomalyClass::ReadBack(anomaly.kind);
+            let identities = AnomalyClass::identities(&[class]);
+            report.conclusion = Conclusion::Violated { class, identities, explanation };
             report.allowed.retain(|other| other.kind != anomaly.kind);
             report.remarks.clear();
         } else if report.allowed.iter().all(|other| other.kind != anomaly.kind) {
@@ -145,15 +149,22 @@ fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Option
     }
     let (kind, shortfalls) = if lost.is_empty() { (Kind::Diverged, diverged) } else { (Kind::Lost, lost) };
     let Shortfall { client, read, writes } = shortfalls.first()?;
-    let cases = BTreeSet::from_iter(shortfalls.iter().flat_map(|it| &it.writes)).len();
+    let missing = BTreeSet::from_iter(shortfalls.iter().flat_map(|it| &it.writes));
+    let cases = missing.len();
     let write = &history[*writes.first()?];
     let reason = match ledger.data {
         Data::Counters | Data::Balances => {
             format!("which cannot include all {} acknowledged writes", writes.len())
         }
         Data::Registers(_) | Data::Elements => {
-            let total =
-                if cases > 1 { format!("; {cases} acknowledged writes are missing") } else { String::new() };
+            let listed = missing.iter().take(MAX_LISTED).map(|write| brief(&history[**write].to_string()));
+            let listed =
+                Vec::from_iter(listed.chain((cases > MAX_LISTED).then(|| "…".to_owned()))).join(", ");
+            let total = if cases > 1 {
+                format!("; {cases} acknowledged writes are missing: {listed}")
+            } else {
+                String::new()
+            };
             format!("although {}'s {write} had been acknowledged{total}", clients.show(write.client))
         }
     };

@@ -44,8 +44,8 @@ fn objection(stage: &Stage, check: &CheckSpec, report: Report) -> Option<(Verdic
             let witness = format!("the check of the history has no verdict\n{why}");
             (Verdict::Undecided, Violation::new(ViolationKind::History.name(), check.claim(), witness))
         }
-        Conclusion::Violated { class, explanation } => {
-            identities.extend(class.identity());
+        Conclusion::Violated { class, identities: found, explanation } => {
+            identities = found;
             (Verdict::Safety, violation(check, class, &explanation))
         }
     };
