@@ -3,6 +3,7 @@
 mod failed_tests;
 mod last_error;
 mod symptoms;
+mod test_reports;
 
 pub(crate) use symptoms::without_colors;
 

@@ -8,6 +8,7 @@ use stormglass_sim::process::{Exit, Program, Stream};
 
 use super::failed_tests::FailedTests;
 use super::last_error::LastError;
+use super::test_reports::TestReports;
 use crate::stack::top_functions;
 
 const SIGABRT: i32 = 6;
@@ -23,6 +24,7 @@ const MAX_LINE: usize = 2000;
 #[derive(Default)]
 pub(super) struct SymptomReader {
     tests: FailedTests,
+    reports: TestReports,
     error: LastError,
     crash: Option<Crash>,
 }
@@ -57,11 +59,13 @@ impl SymptomReader {
         }
         let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(MAX_LINE)]));
         self.tests.read(&line);
+        self.reports.read(&line);
         self.error.read(stream, &line);
     }
 
     pub(super) fn finish(self, exit: Exit) -> Symptoms {
-        Symptoms { origin: self.origin(exit), tests: self.tests.names }
+        let assertions = self.reports.assertions(&self.tests.names);
+        Symptoms { origin: self.origin(exit), assertions, tests: self.tests.names }
     }
 
     fn origin(&self, exit: Exit) -> Origin {

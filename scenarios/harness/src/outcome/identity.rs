@@ -43,7 +43,13 @@ pub enum Identity {
     /// A node did not complete the handshake with which it is started.
     NotInitialized,
     /// A test runner reported a failed test.
-    Test { role: String, name: String },
+    Test {
+        role: String,
+        name: String,
+        /// The lines of its failed assertion. They are not part of the key.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        assertion: Option<String>,
+    },
     /// An assertion of a program was false. Its message is a constant, so numbers in it count.
     Assertion { message: String },
     /// The history has an anomaly of this class.
@@ -77,6 +83,8 @@ impl Origin {
 pub struct Symptoms {
     /// The tests that it has reported as failed.
     pub tests: Vec<String>,
+    /// The failed assertions of those tests, by their names.
+    pub assertions: BTreeMap<String, String>,
     /// Its last error and its stack.
     pub origin: Origin,
 }
@@ -84,10 +92,10 @@ pub struct Symptoms {
 impl Symptoms {
     /// Returns the ways in which a program failed, given that its exit is a failure.
     pub fn identities(self, role: &str, exit: Exit) -> Vec<Identity> {
-        let Symptoms { tests, origin } = self;
+        let Symptoms { tests, mut assertions, origin } = self;
         let role = role.to_owned();
-        let mut identities =
-            Vec::from_iter(tests.into_iter().map(|name| Identity::Test { role: role.clone(), name }));
+        let test = |name| Identity::Test { role: role.clone(), assertion: assertions.remove(&name), name };
+        let mut identities = Vec::from_iter(tests.into_iter().map(test));
         // Failed tests explain an exit code, but not a signal.
         match exit {
             Exit::Code(code) if identities.is_empty() => {
@@ -109,12 +117,12 @@ impl Identity {
             Identity::Exit { role, code, origin } => format!("exit {code}: {role}{}", origin.key()),
             Identity::Signal { role, signal, origin } => format!("signal {signal}: {role}{}", origin.key()),
             // A script may print `FAIL: order 17 is lost`, which looks like the report of a test.
-            Identity::Test { role, name }
+            Identity::Test { role, name, .. }
                 if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
             {
                 format!("test: {role}: {}", without_values(name))
             }
-            Identity::Test { role, name } => format!("test: {role}: {name}"),
+            Identity::Test { role, name, .. } => format!("test: {role}: {name}"),
             Identity::Assertion { message } => format!("claim: {message}"),
             Identity::NotInitialized => "not initialized".to_owned(),
             Identity::Anomaly { class } => format!("anomaly: {class}"),

@@ -15,7 +15,10 @@ pub fn title(identity: &Identity, outcome: &Outcome) -> String {
     let text = match identity {
         Identity::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
         Identity::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
-        Identity::Test { role, name } => format!("{role}: {name} failed"),
+        Identity::Test { role, name, assertion: None } => format!("{role}: {name} failed"),
+        Identity::Test { role, name, assertion: Some(assertion) } => {
+            format!("{role}: {name} failed: {assertion}")
+        }
         Identity::Assertion { message } => format!("assertion failed: {message}"),
         Identity::NotInitialized => "a node did not answer `init`".to_owned(),
         Identity::Anomaly { class } => format!("the history has the anomaly {class}"),

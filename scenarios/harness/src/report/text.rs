@@ -5,13 +5,16 @@ use owo_colors::OwoColorize;
 use stormglass_sim::Schedule;
 
 use super::values::{cut, without_runs};
-use super::{command, witness};
-use crate::outcome::{Outcome, Verdict, Violation, ViolationKind as Kind};
+use super::{command, title, witness};
+use crate::outcome::{Identity, Outcome, Profile, Verdict, Violation, ViolationKind as Kind};
 use crate::support::terminal::printable;
 use crate::support::units::span;
 
 /// The column at which the headline of a failure begins, if the text before it is short enough.
 const HEADLINE: usize = 64;
+
+/// The maximum number of failed tests that precede a witness.
+const MAX_TESTS: usize = 5;
 
 /// Returns the text of a failure.
 pub fn failure(outcome: &Outcome, replay: &str) -> String {
@@ -41,8 +44,17 @@ pub fn failure(outcome: &Outcome, replay: &str) -> String {
 
 /// Returns the lines of the witness that the headline does not have, each indented after a line break.
 pub fn details(outcome: &Outcome) -> String {
-    let lines = outcome.fall.iter().flat_map(witness).skip(event(outcome).map_or(0, |_| 1));
+    let has_headline = event(outcome).is_some();
+    let lines = failed_tests(outcome).into_iter().chain(outcome.fall.iter().flat_map(witness));
+    let lines = lines.skip(usize::from(has_headline));
     lines.chain(super::file_system_line(outcome)).map(|line| format!("\n  {}", printable(&line))).collect()
+}
+
+/// Returns a line for each of the first failed tests of a story file, with its assertion.
+fn failed_tests(outcome: &Outcome) -> Vec<String> {
+    let mut tests = outcome.identities();
+    tests.retain(|it| matches!(it, Identity::Test { .. }) && outcome.profile() == Profile::Cluster);
+    tests.iter().take(MAX_TESTS).map(|test| title(test, outcome)).collect()
 }
 
 /// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would
@@ -60,7 +72,8 @@ pub fn headline(outcome: &Outcome) -> String {
     let mut headline = match (violation.kind(), outcome.verdict) {
         (_, verdict) if event(outcome).is_some() => {
             let label = if verdict == Verdict::Undecided { "UNDECIDED" } else { "FAILED" };
-            format!("{label}: {}", event(outcome).unwrap_or_default())
+            let test = failed_tests(outcome).into_iter().next();
+            format!("{label}: {}", test.as_deref().or(event(outcome)).unwrap_or_default())
         }
         (Kind::OutOfTime | Kind::OutOfMemory, _) => violation.oracle.to_uppercase(),
         (Kind::Linearizable, Verdict::Safety) => "NOT LINEARIZABLE".to_owned(),
