@@ -1,6 +1,6 @@
 //! Runs a list of units, or one unit with a record of its decisions.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use stormglass_sim::chance::Decision;
 
@@ -24,13 +24,18 @@ impl Pool {
     pub(crate) fn record(&mut self, unit: Unit) -> Result<(Outcome, Vec<Decision>), CommandError> {
         let file = decisions_file(&unit);
         let outcome = self.run_all(vec![Unit { decisions: Some(file.clone()), ..unit }])?.remove(0);
-        let text = std::fs::read(&file).unwrap_or_default();
+        let decisions = read_decisions(&file);
         _ = std::fs::remove_file(&file);
-        // An incomplete last line means that the process died while writing it, before it made that decision.
-        let lines = text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
-        let decisions = lines.map(serde_json::from_slice).collect::<Result<_, _>>()?;
-        Ok((outcome, decisions))
+        Ok((outcome, decisions?))
     }
+}
+
+/// Reads the decisions that a worker has written to a file.
+pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError> {
+    let text = std::fs::read(file).unwrap_or_default();
+    // An incomplete last line means that the process died while writing it, before it made that decision.
+    let lines = text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
+    Ok(lines.map(serde_json::from_slice).collect::<Result<_, _>>()?)
 }
 
 /// Returns the file to which a worker writes its decisions.

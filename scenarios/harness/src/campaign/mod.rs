@@ -25,7 +25,7 @@
 //! | `campaign/finding.rs` | saves it, if it failed |
 //! | `campaign/state.rs` | marks the run as done |
 
-mod batch;
+pub(crate) mod batch;
 mod blocks;
 mod corpus;
 mod exit_status;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use super::html::{WITHOUT_FAULTS, page_html, repeat_with_trace, run_without_faults, save};
+use super::html::{Comparison, WITHOUT_FAULTS, page_html, repeat_with_trace, save};
 use crate::campaign::{CampaignResult, Finding, Limits, StoryTally, Unit, Workers, write_atomically};
 use crate::outcome::Outcome;
 use crate::page::{CampaignPage, Page};
@@ -63,9 +63,10 @@ fn write_failure(
     let shrunk = shrink(unit.clone(), &[], &effort, &mut |_| {}).ok();
     let summary = shrunk.as_ref().and_then(Shrunk::summary);
     let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());
-    let other = run_without_faults(&unit, Limits::default())?;
+    let comparison = Comparison::new(true)?;
+    let (outcome, trace) = repeat_with_trace(comparison.recording(&unit), Limits::default(), None)?;
+    let other = comparison.run_if_needed(&unit, Limits::default(), &outcome, trace.as_deref())?;
     let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-    let (outcome, trace) = repeat_with_trace(unit, Limits::default(), None)?;
     let trace = trace.ok_or_else(|| CommandError::usage("the run ends its process, so it has no trace"))?;
     let summary = summary.as_deref();
     let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };

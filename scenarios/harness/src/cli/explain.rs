@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::CommandResult;
 use super::html::{
-    WITHOUT_FAULTS, print_cause, repeat_with_trace, run_without_faults, write_page, write_page_of_trace,
+    Comparison, WITHOUT_FAULTS, print_cause, repeat_with_trace, write_page, write_page_of_trace,
 };
 use super::progress::Progress;
 use super::subject::Named;
@@ -92,7 +92,8 @@ impl Explain {
         }
         let replay = if subject.file.is_some() { self.run.what } else { outcome.reference() };
         let limits = Limits::default();
-        let (_, trace) = repeat_with_trace(unit.clone(), limits, None)?;
+        let comparison = Comparison::new(self.html.is_some())?;
+        let (_, trace) = repeat_with_trace(comparison.recording(&unit), limits, None)?;
         let summary = subject.file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         if self.json {
             print_json(&report)?;
@@ -112,7 +113,7 @@ impl Explain {
                         "a run that holds: the same until the decision",
                     )
                 }
-                None => (run_without_faults(&unit, limits)?, WITHOUT_FAULTS),
+                None => (comparison.run(&unit, limits)?, WITHOUT_FAULTS),
             };
             let other = other.0.as_deref().map(|trace| (other.1, trace));
             let page = Page {

@@ -4,7 +4,10 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use tempfile::NamedTempFile;
+
 use super::run::run_one;
+use crate::campaign::batch::read_decisions;
 use crate::campaign::{Limits, Unit};
 use crate::cli::output::{is_stdout, write_output};
 use crate::outcome::{Outcome, Profile, Verdict};
@@ -104,16 +107,45 @@ fn with_trace(
 /// The label of the same run without faults.
 pub(super) const WITHOUT_FAULTS: &str = "the same run without its faults: it holds";
 
-/// Repeats a failing run without its faults, and returns the trace if that run holds.
-pub(super) fn run_without_faults(unit: &Unit, limits: Limits) -> Result<Option<String>, CommandError> {
-    let (outcome, decisions) = limits.pool(1).record(unit.clone())?;
-    let overrides = without_faults(&unit.overrides, &decisions);
-    if !outcome.verdict.is_failure() || overrides == unit.overrides {
-        return Ok(None);
+/// Prepares the run without faults that an HTML report compares a failure with. The run that writes
+/// the trace also records its decisions, so that no further run is needed to learn its faults.
+pub(super) struct Comparison {
+    decisions: Option<NamedTempFile>,
+}
+
+impl Comparison {
+    pub(super) fn new(is_wanted: bool) -> Result<Comparison, CommandError> {
+        Ok(Comparison { decisions: is_wanted.then(NamedTempFile::new).transpose()? })
     }
-    let calm = Unit { overrides, until_ns: None, ..unit.clone() };
-    let (outcome, trace) = repeat_with_trace(calm, limits, None)?;
-    Ok(trace.filter(|_| outcome.verdict == Verdict::Holds))
+
+    /// Returns the unit to run in place of this one.
+    pub(super) fn recording(&self, unit: &Unit) -> Unit {
+        Unit { decisions: self.decisions.as_ref().map(|file| file.path().to_owned()), ..unit.clone() }
+    }
+
+    /// Repeats the recorded run without its faults, and returns the trace if that run holds.
+    pub(super) fn run(&self, unit: &Unit, limits: Limits) -> Result<Option<String>, CommandError> {
+        let Some(file) = &self.decisions else { return Ok(None) };
+        let overrides = without_faults(&unit.overrides, &read_decisions(file.path())?);
+        if overrides == unit.overrides {
+            return Ok(None);
+        }
+        let calm = Unit { overrides, until_ns: None, ..unit.clone() };
+        let (outcome, trace) = repeat_with_trace(calm, limits, None)?;
+        Ok(trace.filter(|_| outcome.verdict == Verdict::Holds))
+    }
+
+    /// Does the same only for a failure that its own trace does not explain.
+    pub(super) fn run_if_needed(
+        &self,
+        unit: &Unit,
+        limits: Limits,
+        outcome: &Outcome,
+        trace: Option<&str>,
+    ) -> Result<Option<String>, CommandError> {
+        let is_needed = |trace| Page { trace, outcome: Some(outcome), ..Page::default() }.needs_comparison();
+        if trace.is_some_and(is_needed) { self.run(unit, limits) } else { Ok(None) }
+    }
 }
 
 /// Writes the page of a run, and prints where it is.

@@ -6,9 +6,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::fix::{FixSearch, Verification};
-use super::html::{
-    WITHOUT_FAULTS, print_cause, run_with_logs, run_with_trace, run_without_faults, write_page,
-};
+use super::html::{Comparison, WITHOUT_FAULTS, print_cause, run_with_logs, run_with_trace, write_page};
 use super::run::{describe, run_traced};
 use super::second_run::repeats;
 use super::subject::{Named, Source, Subject};
@@ -74,11 +72,13 @@ impl Replay {
                 .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))?;
         }
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
+        let comparison = Comparison::new(self.html.is_some())?;
+        let recording = comparison.recording(&unit);
         let (outcome, text) =
             match (self.logs, self.html.is_some() || self.pcap.is_some() || summary.is_some()) {
-                (true, _) => run_with_logs(unit.clone(), stories.profile(&unit.story), limits, Some(&trace))?,
-                (false, true) => run_with_trace(unit.clone(), limits, Some(&trace))?,
-                (false, false) => (run_traced(unit.clone(), limits, &trace)?, None),
+                (true, _) => run_with_logs(recording, stories.profile(&unit.story), limits, Some(&trace))?,
+                (false, true) => run_with_trace(recording, limits, Some(&trace))?,
+                (false, false) => (run_traced(recording, limits, &trace)?, None),
             };
         if let Some(path) = &self.pcap {
             super::pcap::write(path, text.as_deref())?;
@@ -111,7 +111,7 @@ impl Replay {
             print_line(&trace_lines(&outcome, &trace)?)?;
         }
         if let Some(path) = &self.html {
-            let other = run_without_faults(&unit, limits)?;
+            let other = comparison.run_if_needed(&unit, limits, &outcome, text.as_deref())?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
             let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };
             write_page(path, stories, &replay, text.as_deref(), page)?;

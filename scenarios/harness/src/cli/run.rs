@@ -8,7 +8,7 @@ use clap::Args;
 use stormglass_sim::Seed;
 
 use super::args;
-use super::html::{WITHOUT_FAULTS, run_with_logs, run_with_trace, run_without_faults, write_page};
+use super::html::{Comparison, WITHOUT_FAULTS, run_with_logs, run_with_trace, write_page};
 use super::{CommandResult, select};
 use crate::campaign::Limits;
 use crate::campaign::{Schedules, Unit};
@@ -62,15 +62,16 @@ impl Run {
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
         let unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
+        let comparison = Comparison::new(self.html.is_some())?;
         let (outcome, trace) = match (&self.trace, &self.html) {
             // Executables print their lines as they run, and a trace costs several times the run.
             (None, None) if self.logs && story.profile().is_loaded_from_file() => {
                 (run_one(Unit { shows_logs: true, ..unit.clone() }, self.limits)?, None)
             }
             (trace, _) if self.logs => {
-                run_with_logs(unit.clone(), story.profile(), self.limits, trace.as_deref())?
+                run_with_logs(comparison.recording(&unit), story.profile(), self.limits, trace.as_deref())?
             }
-            (trace, Some(_)) => run_with_trace(unit.clone(), self.limits, trace.as_deref())?,
+            (trace, Some(_)) => run_with_trace(comparison.recording(&unit), self.limits, trace.as_deref())?,
             (Some(path), None) => (run_traced(unit.clone(), self.limits, path)?, None),
             (None, None) => (run_one(unit.clone(), self.limits)?, None),
         };
@@ -80,7 +81,7 @@ impl Run {
             print_line(&describe(&outcome, &outcome.reference()))?;
         }
         if let Some(path) = &self.html {
-            let other = run_without_faults(&unit, self.limits)?;
+            let other = comparison.run_if_needed(&unit, self.limits, &outcome, trace.as_deref())?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
             let page = Page { outcome: Some(&outcome), other, hides_other: true, ..Page::default() };
             write_page(path, stories, &outcome.reference(), trace.as_deref(), page)?;

@@ -2,6 +2,7 @@
 
 use super::steps::{Look, Step};
 use super::trace::{Kind, Trace};
+use super::trail::{Row, Trail};
 use super::words::time;
 use crate::report::values::cut;
 use crate::support::terminal::printable;
@@ -37,6 +38,16 @@ pub(super) fn cause(trace: &Trace<'_>, steps: &[Step], waits: &[String]) -> Stri
     let mut lines: Vec<String> = chosen.into_iter().map(step).collect();
     lines.extend(waits.iter().take(WAITS).map(|wait| one_line(wait)));
     lines.join("\n")
+}
+
+/// Returns the rows with which a trail opens in the HTML report.
+pub(super) fn trail(trace: &Trace<'_>, trail: &Trail) -> String {
+    let row = |row: &Row| {
+        let receiver = row.to.map(|to| format!("to {}: ", trace.called(to))).unwrap_or_default();
+        let remarks = String::from_iter(row.remarks.iter().map(|remark| format!(" ({remark})")));
+        line(trace, row.event, row.node, &format!("{receiver}{}{remarks}", cut(&row.text, LONGEST)))
+    };
+    Vec::from_iter(trail.rows.iter().filter(|row| row.is_shown).map(row)).join("\n")
 }
 
 /// Returns every line that the nodes printed or logged.

@@ -7,6 +7,7 @@ const WORDS = /(#\w+|[\w.-]*\d(?:[\w.-]*\w)?)/;
 
 // Marks the ids and values that the evidence names: who else had to do with them.
 function marked(view, text) {
+  if (data.cluster?.is_explained_by_trail) return underlined(text, data.cluster.trails.map(trail => trail.value));
   view.clues ||= new Set(data.witness.join(' ').split(WORDS).filter(word => /^(#\w+|[a-z][\w.-]*\d[\w.-]*)$/i.test(word) && !view.run.nodes.includes(word)));
   return text.split(WORDS).map(word => view.clues.has(word) ? element('mark', {}, word) : word);
 }

@@ -203,6 +203,7 @@ fn step_data(
         first: places[&step.first],
         last: places[&step.last],
         node: step.node,
+        other_nodes: step.other_nodes,
         text: step.text,
         said: step.said,
         // JSON has no infinity.

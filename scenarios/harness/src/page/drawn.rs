@@ -50,6 +50,8 @@ pub(super) struct StepData {
     pub(super) first: usize,
     pub(super) last: usize,
     pub(super) node: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) other_nodes: Vec<usize>,
     pub(super) text: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) said: String,

@@ -14,6 +14,7 @@ mod data;
 mod disk_steps;
 mod drawn;
 mod exchange_steps;
+mod failures;
 mod history;
 mod html;
 mod messages;
@@ -28,6 +29,7 @@ mod switch_steps;
 #[cfg(test)]
 mod tests;
 mod trace;
+mod trail;
 mod words;
 
 use std::cmp::Ordering;
@@ -38,6 +40,7 @@ pub(crate) use self::campaign::CampaignPage;
 use self::cluster::Cluster;
 use self::data::{MAX_COMPARED_EVENTS, MAX_EVENTS, is_cause, run_data};
 use self::drawn::RunData;
+use self::failures::{Failure, failures};
 pub use self::history::{HistoryPage, Operation, circle};
 use self::messages::Messages;
 use self::past::{client_numbers, past};
@@ -81,6 +84,8 @@ struct Data<'a> {
     verdict: String,
     /// Whether the run failed.
     failed: bool,
+    /// The headlines that replace the first line of the evidence.
+    failures: Vec<Failure>,
     /// The evidence, the most important line first.
     witness: &'a [String],
     /// The evidence as it was reported, if `witness` is shorter.
@@ -154,6 +159,7 @@ impl Page<'_> {
         let data = Data {
             verdict: self.outcome.map_or_else(|| verdict(violation), verdict_of),
             failed: violation.is_some(),
+            failures: self.outcome.filter(|_| cluster.is_some()).map(failures).unwrap_or_default(),
             witness: &witness,
             whole_witness: violation
                 .filter(|it| it.witness != witness.join("\n"))
@@ -183,6 +189,19 @@ impl Page<'_> {
     /// # Errors
     /// If the text is not a trace.
     pub(crate) fn cause(&self) -> Result<String, String> {
+        self.with_run(|run| {
+            let mut steps = steps(run);
+            match self.cluster(run, None, &mut steps) {
+                Some(cluster) if cluster.is_explained_by_trail => cause::trail(run.trace, &cluster.trails[0]),
+                // The idle threads of a server are many, and say nothing.
+                Some(_) => cause::cause(run.trace, &steps, &[]),
+                None => cause::cause(run.trace, &steps, &waits(run.trace, run.witness)),
+            }
+        })
+    }
+
+    /// Reads the trace, and passes the run to `look`.
+    fn with_run<T>(&self, look: impl FnOnce(&Run<'_, '_>) -> T) -> Result<T, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
         let violation = self.outcome.and_then(|outcome| outcome.fall.as_ref()).or(found.as_ref());
@@ -199,11 +218,15 @@ impl Page<'_> {
             witness: &witness,
             is_reduced,
         };
-        let mut steps = steps(&run);
-        // The idle threads of a server are many, and say nothing.
-        let waits =
-            self.cluster(&run, None, &mut steps).map_or_else(|| waits(&trace, &witness), |_| Vec::new());
-        Ok(cause::cause(&trace, &steps, &waits))
+        Ok(look(&run))
+    }
+
+    /// Returns whether the report needs a passing run to explain this one.
+    pub(crate) fn needs_comparison(&self) -> bool {
+        let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
+        let is_explained =
+            |run: &Run<'_, '_>| Cluster::of(run, None, &outcome.identities()).is_explained_by_trail;
+        !outcome.profile().is_explained_by_logs() || self.with_run(is_explained) != Ok(true)
     }
 
     /// Returns the overview of a run of real servers, and weighs its steps accordingly.
@@ -217,7 +240,10 @@ impl Page<'_> {
         let has_many_logs = || run.trace.of_kind(trace::Kind::Log).count() >= MANY_LOG_LINES;
         let is_cluster =
             self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile().is_explained_by_logs());
-        is_cluster.then(|| Cluster::of(run, passing)).inspect(|cluster| cluster.weigh(run.trace, steps))
+        let identities = self.outcome.map(Outcome::identities).unwrap_or_default();
+        is_cluster
+            .then(|| Cluster::of(run, passing, &identities))
+            .inspect(|cluster| cluster.weigh(run.trace, steps))
     }
 
     /// Returns all that the nodes printed or logged, as lines for a terminal.

@@ -6,7 +6,7 @@ const MOST_COLUMNS = 16;
 // Returns the nodes from left to right: clients, servers, and the test where it takes part.
 function drawnNodes(view) {
   const { nodes, clients, steps } = view.run, isClient = new Set(clients);
-  view.active ||= new Set(steps.flatMap(step => step.messages ? step.messages.flatMap(m => [m.from, m.to]) : [step.node]));
+  view.active ||= new Set(steps.flatMap(step => step.messages ? step.messages.flatMap(m => [m.from, m.to]) : [step.node, ...step.other_nodes || []]));
   const needsTest = view.rows.some(({ step }) => step && (step.node === 0 || step.messages?.some(m => m.to === 0)));
   let all = [...nodes.keys()].filter(node => node === 0 ? needsTest : view.active.has(node) && !hidden.nodes.has(nodes[node]));
   if (all.length > MOST_COLUMNS) {
@@ -94,21 +94,22 @@ function stateClass(view, text) {
 // Draws what lasts: faults, states, operations. They are drawn also where their steps are folded.
 function paintSpans(view, { back, front }) {
   const end = view.run.end, WIDTH = { state: 18, fault: 10, operation: 12 }, labelled = new Map();
-  view.spans ||= view.run.steps.filter(step => WIDTH[step.look] && step.last > step.first && step.first <= end);
-  const lanes = 1 + view.spans.reduce((most, step) => Math.max(most, step.lane || 0), 0);
+  view.spans ||= view.run.steps.filter(step => WIDTH[step.look] && step.last > step.first && step.first <= end)
+    .flatMap(step => [step.node, ...step.other_nodes || []].map(node => ({ step, node })));
+  const lanes = 1 + view.spans.reduce((most, { step }) => Math.max(most, step.lane || 0), 0);
   for (const look of ['state', 'fault', 'operation']) {
-    for (const step of view.spans) {
-      const x = view.columns.get(step.node);
+    for (const { step, node } of view.spans) {
+      const x = view.columns.get(node);
       if (step.look !== look || x === undefined) continue;
       const top = y(view, step.first), height = y(view, Math.min(step.last, end)) - top, width = WIDTH[look] / (look === 'state' ? lanes : 1);
       if (height < 2) continue;
       const kind = look === 'state' ? stateClass(view, step.short) : step.wrong ? `${look} contradicts` : look;
       const left = look === 'state' ? x - 9 + width * (step.lane || 0) : x - width / 2;
       back.append(element('rect', { x: left, y: top, width, height, rx: 3, class: `span ${kind}`, click: () => pick(view, step) }, element('title', {}, step.text)));
-      const at = Math.max(top + 14, (labelled.get(step.node) ?? -20) + 15), text = look === 'operation' ? '' : step.short;
+      const at = Math.max(top + 14, (labelled.get(node) ?? -20) + 15), text = look === 'operation' ? '' : step.short;
       const isNamed = look === 'fault' || view.shown.has(step);
       if (!isNamed || !text || at > top + height - 2 || view.space < 72) continue;
-      labelled.set(step.node, at);
+      labelled.set(node, at);
       front.append(label(view, x, 13, at, text));
     }
   }

@@ -163,7 +163,7 @@ fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
             *score /= 6.0;
             continue;
         }
-        // A partition has a step for each of its nodes.
+        // A partition has several steps if its nodes lose different links.
         let at = run.trace.events[*first].at;
         if *outage == Some(Outage::CutOff) && !moments.insert(at) {
             *score /= 4.0;

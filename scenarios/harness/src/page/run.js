@@ -47,11 +47,12 @@ function head() {
   $('witness').textContent = rest.join('\n');
   if (folded.length) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, plural(folded.length, 'more line')), element('code', {}, folded.join('\n'))));
   if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'with whole values'), element('code', {}, data.whole_witness)));
-  if (data.violated) fact('Violated', element('b', {}, data.violated.replaceAll('_', ' ')));
-  if (data.claim) fact('Story', element('span', { class: 'quiet' }, data.claim));
+  if (data.failures.length) showFailures();
+  else if (data.violated) fact('Violated', element('b', {}, data.violated.replaceAll('_', ' ')));
+  if (data.claim && !data.failures.length) fact('Story', element('span', { class: 'quiet' }, data.claim));
   faults(view);
   const losses = run.steps.filter(step => step.look === 'loss' && step.first <= run.end).slice(-3);
-  if (losses.length) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
+  if (losses.length && !data.cluster?.is_explained_by_trail) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
   if (data.waits.length && !data.cluster) fact('Waiting', longList(data.waits.map(wait => element('li', {}, wait)), 3, 'more task'));
   if (data.silence && !data.cluster) fact('Out of touch', element('span', { class: 'unheard' }, data.silence, '. In a run where it hears from them, all holds. What it could not know is shaded.'));
   if (data.clients) fact('Clients', data.clients);
@@ -76,7 +77,7 @@ function legend(run) {
 function faults(view) {
   const all = new Map();
   for (const step of view.run.steps) if (step.look === 'fault' && step.first <= view.run.end) all.set(step.text, step);
-  const MOST = 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
+  const MOST = data.cluster?.is_explained_by_trail ? 2 : 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
   const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
   const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;
   if (data.summary) fact('All it takes', ...chips, element('span', { class: 'quiet' }, `${more}${rest}`));

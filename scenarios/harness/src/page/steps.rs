@@ -38,6 +38,8 @@ pub(super) struct Step {
     pub(super) first: usize,
     pub(super) last: usize,
     pub(super) node: usize,
+    /// The other nodes on the same side of a partition.
+    pub(super) other_nodes: Vec<usize>,
     pub(super) text: String,
     /// What its calls and their answers said.
     pub(super) said: String,
@@ -73,6 +75,7 @@ impl Step {
             last: first,
             node,
             text,
+            other_nodes: Vec::new(),
             said: String::new(),
             score,
             look,
@@ -145,7 +148,7 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
         let (look, text, score) = match span.what {
             What::Fault => {
                 let score = if run.is_reduced { 9.0 } else { 4.0 };
-                (Look::Fault, format!("{}{}", fault(run, span), until(trace, span)), score)
+                (Look::Fault, describe_fault(run, span), score)
             }
             What::Exit => (Look::Note, format!("{name} {}", span.text), 2.0),
             What::State => {
@@ -173,7 +176,20 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
         step.is_wrong = is_wrong;
         step
     };
-    spans.iter().enumerate().map(step).collect()
+    let mut steps: Vec<Step> = Vec::new();
+    for step in spans.iter().enumerate().map(step) {
+        let mut together = steps.iter_mut().rev().take_while(|other| other.first == step.first);
+        match together.find(|other| other.text == step.text) {
+            Some(same) => same.other_nodes.push(step.node),
+            None => steps.push(step),
+        }
+    }
+    steps
+}
+
+/// Describes a fault with its duration.
+pub(super) fn describe_fault(run: &Run<'_, '_>, span: &Span) -> String {
+    fault(run, span) + &until(run.trace, span)
 }
 
 /// Describes a fault. The nodes on one side of a partition share a sentence.

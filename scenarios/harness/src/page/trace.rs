@@ -65,6 +65,8 @@ pub(super) struct Detail<'a> {
     #[serde(borrow)]
     pub(super) payload: Cow<'a, str>,
     #[serde(borrow)]
+    pub(super) text: Cow<'a, str>,
+    #[serde(borrow)]
     pub(super) reply: Cow<'a, str>,
     #[serde(borrow)]
     pub(super) why: Cow<'a, str>,

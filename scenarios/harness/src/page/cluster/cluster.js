@@ -23,6 +23,9 @@ function drawLanes() {
     if (label && !run.clients.includes(bar.node)) picture.append(element('text', { class: 'inside', x: x(bar.until) - 5, y: y(bar.node) + 14 }, label));
   }
   if (data.failed) picture.append(element('line', { class: 'rule violation', x1: x(run.events.at[run.end]), x2: x(run.events.at[run.end]), y2: floor }));
+  for (const { at, node, rank } of currentTrail?.rows || []) {
+    if (rank !== 'fault' && nodes.includes(node)) picture.append(element('circle', { class: 'mention', cx: x(at), cy: y(node) + LANE / 2, r: 3 }));
+  }
   const taken = new Map();
   key_lines.forEach((index, place) => {
     const { at, node } = logs[index], cx = Math.min(Math.max(x(at), (taken.get(node) || 0) + 15), width - 8);
@@ -30,7 +33,8 @@ function drawLanes() {
     picture.append(element('circle', { class: 'pin', cx, cy: y(node) + 10, r: 7 }), element('text', { class: 'number', x: cx - 3, y: y(node) + 13.5 }, place + 1));
   });
   const sample = ([look, name]) => element('span', {}, element('i', { class: `sample bar ${look}` }), name);
-  $('lanes').replaceChildren(picture, element('p', { class: 'quiet' }, ...Object.entries(BAR_NAMES).filter(([look]) => bars.some(bar => bar.look === look)).map(sample)));
+  $('lanes').replaceChildren(picture, element('p', { class: 'quiet' }, ...Object.entries(BAR_NAMES).filter(([look]) => bars.some(bar => bar.look === look)).map(sample),
+    currentTrail?.value ? sample(['mention', currentTrail.value]) : null));
 }
 
 // Returns an entry of a log. It unfolds to its lines as they were printed.
@@ -56,5 +60,6 @@ function startCluster() {
   $('key-lines').append(...key_lines.map((index, place) => logItem(logs[index], place + 1)));
   $('logs').ontoggle = $('log-search').oninput = () => searchLogs();
   new ResizeObserver(drawLanes).observe($('overview'));
-  drawLanes();
+  if (data.cluster.trails.length) showTrail(data.cluster.trails[0]);
+  else drawLanes();
 }

@@ -77,7 +77,7 @@ pub(super) fn choose(entries: &[Entry], passing: &[Entry], window: Window) -> Ve
     // Of equal lines, the last before the violation, or else the first after it.
     let mut nearest: BTreeMap<Template<'_>, usize> = BTreeMap::new();
     for (index, entry) in
-        entries.iter().enumerate().filter(|(_, entry)| !is_early(entry) && !entry.is_operation)
+        entries.iter().enumerate().filter(|(_, entry)| !is_early(entry) && !entry.is_shown_elsewhere)
     {
         let known = nearest.entry(template(entry)).or_insert(index);
         if entry.at <= window.violation {

@@ -15,18 +15,18 @@ const LONGEST: usize = 2000;
 const TOGETHER: u64 = 100_000_000;
 
 #[derive(Serialize)]
-pub(super) struct Entry {
+pub(in crate::page) struct Entry {
     #[serde(skip)]
-    pub(super) event: usize,
-    pub(super) at: u64,
-    pub(super) node: usize,
-    pub(super) level: Level,
-    pub(super) message: String,
+    pub(in crate::page) event: usize,
+    pub(in crate::page) at: u64,
+    pub(in crate::page) node: usize,
+    pub(in crate::page) level: Level,
+    pub(in crate::page) message: String,
     /// The lines as they were printed.
-    pub(super) lines: Vec<String>,
-    /// Whether it is a line by which a client reports an operation.
+    pub(in crate::page) lines: Vec<String>,
+    /// Whether it reports an operation or a test, and so cannot be a key line.
     #[serde(skip)]
-    pub(super) is_operation: bool,
+    pub(in crate::page) is_shown_elsewhere: bool,
 }
 
 impl Entry {
@@ -52,7 +52,7 @@ impl Entry {
     }
 }
 
-pub(super) fn entries(trace: &Trace<'_>) -> Vec<Entry> {
+pub(in crate::page) fn entries(trace: &Trace<'_>) -> Vec<Entry> {
     let clients: BTreeSet<usize> = trace.of_kind(Kind::Client).map(|(_, event)| event.node).collect();
     let mut entries: Vec<Entry> = Vec::new();
     let mut latest: BTreeMap<usize, usize> = BTreeMap::new();
@@ -75,7 +75,7 @@ pub(super) fn entries(trace: &Trace<'_>) -> Vec<Entry> {
                 .or(names_error.then_some(Level::Error))
                 .or(Level::named(&detail.level))
                 .unwrap_or(Level::Info),
-            is_operation: clients.contains(&event.node) && message.starts_with('{'),
+            is_shown_elsewhere: clients.contains(&event.node) && message.starts_with('{'),
             message: cut(&message, 300),
             lines: vec![text],
         });

@@ -3,7 +3,7 @@
 //! Their messages are many and mostly binary, so the story is told by faults, the clients' results and logs.
 
 mod key_lines;
-mod logs;
+pub(super) mod logs;
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,9 @@ use self::logs::Entry;
 use super::spans::{Answer, Outage, Span, What};
 use super::steps::{Look, Run, Step};
 use super::trace::{Kind, Trace};
+use super::trail::{Trail, is_failure_of_client, trails};
 use super::words::cut;
+use crate::outcome::Identity;
 
 /// The most log entries and operations on a page.
 const MAX_ENTRIES: usize = 30_000;
@@ -31,6 +33,9 @@ pub(super) struct Cluster {
     logs: Vec<Entry>,
     /// The number of entries that are not on the page.
     left_out: usize,
+    pub(super) trails: Vec<Trail>,
+    /// Whether a client has failed over a value with a trail, which then replaces the key lines.
+    pub(super) is_explained_by_trail: bool,
 }
 
 /// An interval in the lane of a node. Times are nanoseconds.
@@ -47,14 +52,24 @@ struct Bar {
 
 impl Cluster {
     /// `passing` is a run of the same story that holds.
-    pub(super) fn of(run: &Run<'_, '_>, passing: Option<&Trace<'_>>) -> Cluster {
+    pub(super) fn of(run: &Run<'_, '_>, passing: Option<&Trace<'_>>, identities: &[Identity]) -> Cluster {
         let mut logs = logs::entries(run.trace);
         let at = |event: usize| run.trace.events[event].at;
         let first_fault =
             run.spans.iter().find(|span| span.what == What::Fault && span.first <= run.past.end);
         let window =
             Window { first_fault: first_fault.map_or(0, |span| at(span.first)), violation: at(run.past.end) };
-        let chosen = key_lines::choose(&logs, &passing.map(logs::entries).unwrap_or_default(), window);
+        let trails = trails(run, &logs, identities);
+        let is_explained_by_trail =
+            trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
+        if let Some(Identity::Test { .. }) = identities.first() {
+            // The headline already has what matters of a test runner's report.
+            logs.iter_mut().filter(|it| it.node == run.past.node).for_each(|it| it.is_shown_elsewhere = true);
+        }
+        let chosen = match is_explained_by_trail {
+            true => Vec::new(),
+            false => key_lines::choose(&logs, &passing.map(logs::entries).unwrap_or_default(), window),
+        };
         let chosen: Vec<usize> = chosen.into_iter().map(|index| logs[index].event).collect();
         let left_out = logs.len().saturating_sub(MAX_ENTRIES);
         if left_out > 0 {
@@ -63,7 +78,7 @@ impl Cluster {
             logs.sort_by_key(|entry| entry.event);
         }
         let key_lines = (0..logs.len()).filter(|index| chosen.contains(&logs[*index].event)).collect();
-        Cluster { bars: bars(run), key_lines, logs, left_out }
+        Cluster { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }
     }
 
     /// Puts the chosen lines among the first steps, in place of other lines and of bytes.
@@ -92,6 +107,15 @@ impl Cluster {
             if step.look != Look::Violation {
                 step.text = plain;
             }
+        }
+        let Some(trail) = self.trails.first().filter(|_| self.is_explained_by_trail) else { return };
+        for step in steps.iter_mut().filter(|step| step.look != Look::Violation) {
+            let is_in_trail = trail.rows.iter().any(|row| row.is_shown && row.event == step.first);
+            step.score = match step.look {
+                Look::Fault if is_in_trail => 12.0,
+                _ if is_in_trail => 8.0,
+                _ => step.score.min(2.0),
+            };
         }
     }
 }

@@ -1,0 +1,121 @@
+//! What the nodes did, as far as it can be read: their log lines and the text of their messages.
+
+use std::collections::BTreeMap;
+
+use crate::page::cluster::logs::Entry;
+use crate::page::segments::Role;
+use crate::page::steps::Run;
+use crate::page::trace::Detail;
+use crate::support::log_line::Level;
+
+/// The maximum time between the segments of one message, in nanoseconds.
+const SEGMENT_GAP: u64 = 1_000_000;
+
+/// The length at which a message takes no further segments.
+const MAX_LENGTH: usize = 4000;
+
+/// A log entry, or a message with all its segments.
+pub(super) struct Action {
+    pub(super) event: usize,
+    pub(super) node: usize,
+    pub(super) text: String,
+    pub(super) level: Level,
+    pub(super) transfer: Option<Transfer>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Transfer {
+    pub(super) to: usize,
+    /// The event at which its last segment arrived, perhaps after retransmissions.
+    pub(super) arrived: Option<usize>,
+    /// The action that it answers.
+    pub(super) request: Option<usize>,
+}
+
+impl Action {
+    /// Returns the event at which a node logged, sent or received this.
+    pub(super) fn event_on(&self, node: usize) -> Option<usize> {
+        if self.node == node { Some(self.event) } else { self.transfer.filter(|it| it.to == node)?.arrived }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Socket {
+    node: usize,
+    port: u64,
+}
+
+/// Returns the messages, and then the log entries, until the failure.
+pub(super) fn actions(run: &Run<'_, '_>, logs: &[Entry]) -> Vec<Action> {
+    let mut actions = messages(run);
+    actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| Action {
+        event: entry.event,
+        node: entry.node,
+        // A structured log has its ids in fields next to the message.
+        text: match entry.lines[0].starts_with('{') && !entry.message.starts_with('{') {
+            true => format!("{} {}", entry.message, entry.lines[0]),
+            false => entry.message.clone(),
+        },
+        level: entry.level,
+        transfer: None,
+    }));
+    actions
+}
+
+fn messages(run: &Run<'_, '_>) -> Vec<Action> {
+    let at = |event: usize| run.trace.events[event].at;
+    let mut actions: Vec<Action> = Vec::new();
+    // The latest action of each direction of a connection, and the action of each lost segment.
+    let mut latest: BTreeMap<[Socket; 2], usize> = BTreeMap::new();
+    let mut lost = BTreeMap::new();
+    let all = run.messages.all.iter().filter(|it| it.sent <= run.past.end && !it.is_copy);
+    for message in all.filter(|it| matches!(it.role, Role::Data | Role::Resent)) {
+        let detail = run.trace.detail(message.sent);
+        let from = Socket { node: message.from, port: detail.from_port };
+        let to = Socket { node: message.to, port: detail.to_port };
+        if message.role == Role::Resent {
+            let first = detail.seq.unwrap_or(0);
+            for (_, index) in
+                lost.range(([from, to], first)..([from, to], first.saturating_add(message.bytes)))
+            {
+                let action: &mut Action = &mut actions[*index];
+                action.transfer.iter_mut().for_each(|it| it.arrived = it.arrived.or(message.arrived));
+            }
+            continue;
+        }
+        let opposite = latest.get(&[to, from]).copied();
+        let is_continued = |index: &usize| {
+            detail.seq.is_some()
+                && opposite < Some(*index)
+                && actions[*index].text.len() < MAX_LENGTH
+                && at(message.sent).saturating_sub(at(actions[*index].event)) <= SEGMENT_GAP
+        };
+        let index = latest.get(&[from, to]).copied().filter(is_continued).unwrap_or(actions.len());
+        if index == actions.len() {
+            let request = opposite.filter(|_| message.is_answer);
+            let transfer = Some(Transfer { to: message.to, arrived: None, request });
+            let text = String::new();
+            actions.push(Action {
+                event: message.sent,
+                node: message.from,
+                text,
+                level: Level::Info,
+                transfer,
+            });
+        }
+        let action = &mut actions[index];
+        action.text = format!("{} {}", action.text, text(&detail)).trim().to_owned();
+        action.transfer.iter_mut().for_each(|transfer| transfer.arrived = message.arrived);
+        latest.insert([from, to], index);
+        if let (Some(seq), None) = (detail.seq, message.arrived) {
+            lost.insert(([from, to], seq), index);
+        }
+    }
+    actions
+}
+
+fn text<'a>(detail: &'a Detail<'_>) -> &'a str {
+    let is_byte = |word: &str| word.len() == 2 && u8::from_str_radix(word, 16).is_ok();
+    let is_dump = detail.payload.split(' ').next().is_some_and(is_byte);
+    if is_dump || !detail.text.is_empty() { &detail.text } else { detail.payload.trim_matches('"') }
+}

@@ -1,0 +1,115 @@
+//! Follows the values of a failed assertion through the logs and messages of all nodes.
+//!
+//! A *trail* has the mentions of one value, the faults that probably disturbed the work on it, and
+//! the last step before each of those faults. It is a heuristic, and never affects a verdict.
+
+mod actions;
+mod rows;
+mod suspects;
+mod values;
+
+use serde::Serialize;
+
+use self::actions::{Action, actions};
+pub(super) use self::rows::Row;
+use self::rows::rows;
+use super::cluster::logs::Entry;
+use super::segments::Role;
+use super::steps::Run;
+use crate::outcome::{Identity, Verdict};
+
+/// The maximum numbers of values that are looked up, and of those that get a trail.
+const MAX_CANDIDATES: usize = 40;
+const MAX_TRAILS: usize = 10;
+
+/// A word with more mentions does not identify anything.
+const MAX_MENTIONS: usize = 500;
+
+/// The number of a program's last lines that take the place of a missing error message.
+const LAST_LINES: usize = 3;
+
+#[derive(Serialize)]
+pub(super) struct Trail {
+    /// `None` if the failure names no value, so that the trail only has the last faults.
+    pub(super) value: Option<String>,
+    pub(super) rows: Vec<Row>,
+}
+
+/// Returns the trails of a failure, the most promising one first.
+pub(super) fn trails(run: &Run<'_, '_>, logs: &[Entry], identities: &[Identity]) -> Vec<Trail> {
+    let candidates = candidates(run, logs, identities);
+    let is_of_client = is_failure_of_client(run, identities);
+    if candidates.is_empty() && !is_of_client {
+        return Vec::new();
+    }
+    let actions = actions(run, logs);
+    let found = candidates.into_iter().filter_map(|value| follow(run, &actions, value));
+    let mut trails = Vec::from_iter(found.take(MAX_TRAILS));
+    if trails.is_empty() && is_of_client {
+        let rows = rows(run, &actions, &[], &suspects::latest(run), None);
+        trails.extend((!rows.is_empty()).then_some(Trail { value: None, rows }));
+    }
+    trails
+}
+
+/// Returns whether the run failed because a program that serves no other node reported an error.
+pub(super) fn is_failure_of_client(run: &Run<'_, '_>, identities: &[Identity]) -> bool {
+    let serves = || {
+        run.messages.all.iter().any(|it| it.from == run.past.node && it.is_answer && it.role == Role::Data)
+    };
+    match identities.first() {
+        Some(Identity::Test { .. }) => true,
+        Some(Identity::Exit { .. } | Identity::Assertion { .. }) => !serves(),
+        _ => false,
+    }
+}
+
+/// Returns the values of all failures of a run. The failures take turns, so that each gets a trail.
+fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identity]) -> Vec<&'a str> {
+    let witness = run.violation.map_or("", |violation| &violation.witness);
+    let of_last_lines = || {
+        let lines = logs.iter().rev().filter(|it| it.node == run.past.node).take(LAST_LINES);
+        lines.flat_map(|entry| values::of_assertion(&entry.message)).collect()
+    };
+    let of_identity = |identity: &'a Identity| match identity {
+        Identity::Test { name, assertion, .. } => values::of_assertion(assertion.as_ref().unwrap_or(name)),
+        Identity::Exit { origin, .. } => {
+            let found = origin.message.as_deref().map(values::of_assertion).unwrap_or_default();
+            if found.is_empty() && is_failure_of_client(run, identities) { of_last_lines() } else { found }
+        }
+        Identity::Signal { origin, .. } => {
+            values::of_assertion(origin.message.as_deref().unwrap_or_default())
+        }
+        Identity::Assertion { .. } => values::of_assertion(witness),
+        // The short words of a checker name clients, transactions and anomalies.
+        Identity::Anomaly { .. } | Identity::Check { verdict: Verdict::Safety, .. } => {
+            values::words(witness).filter(|word| word.len() > 4 && values::is_id(word)).collect()
+        }
+        _ => Vec::new(),
+    };
+    let lists: Vec<Vec<&str>> = identities.iter().map(of_identity).collect();
+    let mut all = Vec::new();
+    for value in (0..MAX_CANDIDATES).flat_map(|rank| lists.iter().filter_map(move |list| list.get(rank))) {
+        if all.len() < MAX_CANDIDATES && !all.contains(value) && run.trace.node(value).is_none() {
+            all.push(*value);
+        }
+    }
+    all
+}
+
+/// Returns the trail of a value, unless only the failing program itself has printed it.
+fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
+    let failed = run.past.node;
+    let mut mentions = Vec::from_iter(actions.iter().filter(|it| values::find(&it.text, value).is_some()));
+    mentions.sort_by_key(|action| action.event);
+    // The report of the failure is already in the headline.
+    while mentions.pop_if(|last| last.node == failed && last.transfer.is_none()).is_some() {}
+    if !(1..=MAX_MENTIONS).contains(&mentions.len()) {
+        return None;
+    }
+    // What the failing program finally reads shows the damage, but not when it was done.
+    let is_read = |it: &&&Action| it.transfer.is_some_and(|transfer| transfer.to == failed);
+    let work = &mentions[..mentions.len() - mentions.iter().rev().take_while(is_read).count()];
+    let suspects = suspects::of_value(run, actions, work, value);
+    Some(Trail { value: Some(value.to_owned()), rows: rows(run, actions, &mentions, &suspects, Some(value)) })
+}

@@ -1,0 +1,154 @@
+//! The rows of a trail, and which of them are shown at first.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use super::actions::Action;
+use super::suspects::Suspect;
+use super::values::find;
+use crate::page::steps::{Run, describe_fault};
+use crate::page::words::{cut, time};
+use crate::support::log_line::Level;
+
+/// The number of rows that fit on the first screen.
+const SHOWN: usize = 15;
+
+/// The maximum numbers of characters of a row, and before the value in it.
+const MAX_TEXT: usize = 400;
+const MAX_LEAD: usize = 80;
+
+/// Shorter messages, such as the replies of a handshake, say too little to count as a last step.
+const MIN_STEP: usize = 4;
+
+/// The time in which a node's error belongs to its mention of a value, in nanoseconds.
+const ERROR_GAP: u64 = 10_000_000;
+
+/// The delay from which a message counts as late, in nanoseconds.
+const LATE: u64 = 200_000_000;
+
+#[derive(Serialize)]
+pub(in crate::page) struct Row {
+    pub(in crate::page) at: u64,
+    pub(in crate::page) node: usize,
+    /// The receiver of a message.
+    pub(in crate::page) to: Option<usize>,
+    pub(in crate::page) text: String,
+    pub(in crate::page) remarks: Vec<String>,
+    pub(in crate::page) is_shown: bool,
+    #[serde(skip)]
+    pub(in crate::page) event: usize,
+    level: Level,
+    rank: Rank,
+}
+
+/// Why a row is in a trail, from the least important reason to the most important one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Rank {
+    /// It is the third or a later one with the same text.
+    Repetition,
+    /// It is an answer that repeats the value of its request.
+    Echo,
+    Mention,
+    /// It is the first or last mention, or a message that was lost, late or sent twice.
+    Notable,
+    LastStep,
+    Fault,
+}
+
+/// Returns the rows in the order of time. `mentions` must be in that order, too.
+pub(super) fn rows(
+    run: &Run<'_, '_>,
+    actions: &[Action],
+    mentions: &[&Action],
+    suspects: &[Suspect<'_>],
+    value: Option<&str>,
+) -> Vec<Row> {
+    let at = |event: usize| run.trace.events[event].at;
+    let mut rows = BTreeMap::new();
+    for (index, mention) in mentions.iter().enumerate() {
+        let mut row = Row::of(run, mention, value);
+        let is_same = |other: &&&Action| {
+            other.node == mention.node
+                && other.text == mention.text
+                && other.transfer.map(|it| it.to) == row.to
+        };
+        let earlier = mentions[..index].iter().filter(is_same).count();
+        let total = mentions.iter().filter(is_same).count();
+        let request = mention.transfer.and_then(|transfer| transfer.request);
+        let is_echo = request.zip(value).is_some_and(|(it, value)| find(&actions[it].text, value).is_some());
+        row.rank = match earlier {
+            _ if index == 0 || index + 1 == mentions.len() => Rank::Notable,
+            2.. => Rank::Repetition,
+            _ if !row.remarks.is_empty() => Rank::Notable,
+            _ if is_echo => Rank::Echo,
+            _ if total > 1 && row.to.is_some() => Rank::Notable,
+            1 => Rank::Repetition,
+            0 => Rank::Mention,
+        };
+        row.remarks.extend((total > 1).then(|| format!("{} of {total} times", earlier + 1)));
+        rows.insert(mention.event, row);
+    }
+    // A stack trace rarely has the value, but follows a line that does.
+    for error in actions.iter().filter(|it| it.level >= Level::Error && it.node != run.past.node) {
+        let is_near = |event: usize| event < error.event && at(error.event).abs_diff(at(event)) <= ERROR_GAP;
+        if mentions.iter().any(|mention| mention.node == error.node && is_near(mention.event)) {
+            rows.entry(error.event).or_insert_with(|| Row::of(run, error, value));
+        }
+    }
+    for Suspect { fault, node, .. } in suspects {
+        let before = |action: &&Action| action.event_on(*node).filter(|event| *event < fault.first);
+        let steps = actions.iter().filter(|it| it.text.len() >= MIN_STEP && before(it).is_some());
+        if let Some(step) = steps.max_by_key(before) {
+            let row = rows.entry(step.event).or_insert_with(|| Row::of(run, step, value));
+            row.rank = Rank::LastStep;
+            row.remarks.push(format!("last step of {} before the fault", run.trace.called(*node)));
+            row.remarks.dedup();
+        }
+        let text = describe_fault(run, fault);
+        let action =
+            Action { event: fault.first, node: fault.node, text, level: Level::Info, transfer: None };
+        rows.insert(fault.first, Row { rank: Rank::Fault, ..Row::of(run, &action, None) });
+    }
+    let mut rows = Vec::from_iter(rows.into_values());
+    let distance = |row: &Row| suspects.iter().map(|it| at(it.fault.first).abs_diff(row.at)).min();
+    rows.sort_by_key(|row| (Reverse(row.rank), distance(row)));
+    rows.iter_mut().take(SHOWN).for_each(|row| row.is_shown = true);
+    rows.sort_by_key(|row| row.event);
+    rows
+}
+
+impl Row {
+    fn of(run: &Run<'_, '_>, action: &Action, value: Option<&str>) -> Row {
+        let at = run.trace.events[action.event].at;
+        let fate = action.transfer.and_then(|transfer| match transfer.arrived {
+            None => Some("never arrived".to_owned()),
+            Some(event) => {
+                let delay = run.trace.events[event].at.saturating_sub(at);
+                (delay >= LATE).then(|| format!("arrived {} later", time(delay)))
+            }
+        });
+        Row {
+            at,
+            event: action.event,
+            node: action.node,
+            to: action.transfer.map(|transfer| transfer.to),
+            text: excerpt(&action.text, value),
+            remarks: Vec::from_iter(fate),
+            is_shown: false,
+            level: action.level,
+            rank: Rank::Mention,
+        }
+    }
+}
+
+/// Shortens a text so that its beginning and the value remain.
+fn excerpt(text: &str, value: Option<&str>) -> String {
+    let lead = &text[..value.and_then(|value| find(text, value)).unwrap_or(0)];
+    match lead.char_indices().nth_back(MAX_LEAD / 4).filter(|_| lead.chars().count() > MAX_LEAD) {
+        Some((start, _)) => format!("{} {}", cut(lead, MAX_LEAD / 2), cut(&text[start..], MAX_TEXT)),
+        None => cut(text, MAX_TEXT),
+    }
+}

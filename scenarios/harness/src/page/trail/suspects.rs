@@ -1,0 +1,128 @@
+//! Chooses the faults that disturbed a node while it worked on a value.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::actions::Action;
+use super::values::has_sibling;
+use crate::page::segments::Role;
+use crate::page::spans::{Outage, Span, What};
+use crate::page::steps::Run;
+use crate::page::trace::Kind;
+
+/// The maximum number of faults in a trail.
+const MAX_FAULTS: usize = 3;
+
+/// For how long a node is assumed to work on a value after it last mentioned it, in nanoseconds.
+const MAX_WORK: u64 = 5_000_000_000;
+
+/// The weights of the reasons to suspect a fault.
+const ENDS_WORK: f64 = 3.0;
+const BLOCKS_WORK: f64 = 2.0;
+const DISTURBS_WORK: f64 = 1.0;
+const COINCIDES: f64 = 0.2;
+
+pub(super) struct Suspect<'a> {
+    pub(super) fault: &'a Span,
+    /// The node whose last step before the fault is of interest.
+    pub(super) node: usize,
+    score: f64,
+}
+
+/// The events from a node's mention of a value until it turned to another one or went down.
+struct Work {
+    node: usize,
+    events: Range<usize>,
+}
+
+fn faults<'a>(run: &Run<'_, 'a>) -> impl Iterator<Item = &'a Span> {
+    let end = run.past.end;
+    run.spans.iter().filter(move |span| span.what == What::Fault && span.first <= end)
+}
+
+/// Returns the last faults before the failure, preferring those that took a node down.
+pub(super) fn latest<'a>(run: &Run<'_, 'a>) -> Vec<Suspect<'a>> {
+    let score = |fault: &Span| if fault.outage == Some(Outage::Down) { ENDS_WORK } else { BLOCKS_WORK };
+    best(faults(run).map(|fault| Suspect { fault, node: fault.node, score: score(fault) }).collect())
+}
+
+/// Returns the faults that are closest to the mentions of a value.
+pub(super) fn of_value<'a>(
+    run: &Run<'_, 'a>,
+    actions: &[Action],
+    mentions: &[&Action],
+    value: &str,
+) -> Vec<Suspect<'a>> {
+    let work = work(run, actions, mentions, value);
+    let at = |event: usize| run.trace.events[event].at;
+    // This is 1 right after a mention, and halves in the first second.
+    let closeness = |node: usize, event: usize| {
+        let current = work.iter().filter(|it| it.node == node && it.events.contains(&event));
+        let start = current.map(|work| work.events.start).max();
+        start.map_or(0.0, |start| 1.0 / (1.0 + at(event).saturating_sub(at(start)) as f64 / 1e9))
+    };
+    let failed = Vec::from_iter(run.messages.all.iter().filter(|it| {
+        it.lost.is_some() && !it.is_accident() || matches!(it.role, Role::Refusal | Role::Reset)
+    }));
+    let suspect = |fault: &'a Span| {
+        let during = fault.first..=fault.last.unwrap_or(run.past.end);
+        let weight = match fault.outage {
+            Some(Outage::Down) => ENDS_WORK,
+            None if run.trace.events[fault.first].kind != Kind::Clock => DISTURBS_WORK,
+            _ => COINCIDES,
+        };
+        let mut suspect =
+            Suspect { fault, node: fault.node, score: weight * closeness(fault.node, fault.first) };
+        for message in
+            failed.iter().filter(|it| fault.outage.is_some() && [it.from, it.to].contains(&fault.node))
+        {
+            let event = message.lost.as_ref().map_or(message.sent, |loss| loss.at);
+            for node in [message.from, message.to].into_iter().filter(|_| during.contains(&event)) {
+                let score = BLOCKS_WORK * closeness(node, event);
+                if score > suspect.score {
+                    let node = if fault.outage == Some(Outage::CutOff) { node } else { fault.node };
+                    suspect = Suspect { fault, node, score };
+                }
+            }
+        }
+        let coincides = mentions.iter().any(|it| it.event <= *during.end())
+            && mentions.iter().any(|it| it.event >= fault.first);
+        // A node may lose a value long after it has stored it.
+        let may_lose = fault.outage == Some(Outage::Down)
+            && work.iter().any(|it| it.node == fault.node && it.events.start < fault.first);
+        suspect.score += COINCIDES * f64::from(coincides || may_lose);
+        // After shrinking, every remaining fault is probably needed.
+        suspect.score += ENDS_WORK * f64::from(run.is_reduced);
+        suspect
+    };
+    best(faults(run).map(suspect).collect())
+}
+
+fn best(mut suspects: Vec<Suspect<'_>>) -> Vec<Suspect<'_>> {
+    suspects.sort_by_key(|suspect| Reverse(suspect.fault.first));
+    suspects.sort_by(|a, b| b.score.total_cmp(&a.score));
+    let least = suspects.first().map_or(0.0, |best| best.score / 4.0);
+    // A partition has a span for each node of one side.
+    let mut seen = BTreeSet::new();
+    suspects.retain(|suspect| suspect.score > least && seen.insert(suspect.fault.first));
+    suspects.truncate(MAX_FAULTS);
+    suspects
+}
+
+fn work(run: &Run<'_, '_>, actions: &[Action], mentions: &[&Action], value: &str) -> Vec<Work> {
+    let events = &run.trace.events;
+    let siblings = Vec::from_iter(actions.iter().filter(|action| has_sibling(&action.text, value)));
+    let mut all = Vec::new();
+    for node in 0..run.trace.nodes.len() {
+        let stops = faults(run).filter(|it| it.node == node && it.outage == Some(Outage::Down));
+        let turns = siblings.iter().filter_map(|action| action.event_on(node));
+        let ends = BTreeSet::from_iter(turns.chain(stops.map(|fault| fault.first + 1)));
+        for start in mentions.iter().filter_map(|mention| mention.event_on(node)) {
+            let expiry = events.partition_point(|it| it.at.saturating_sub(events[start].at) <= MAX_WORK);
+            let end = ends.range(start + 1..).next().map_or(expiry, |end| expiry.min(*end));
+            all.push(Work { node, events: start..end });
+        }
+    }
+    all
+}

@@ -1,0 +1,147 @@
+//! Finds the values that a failed assertion is about, such as `order-106`.
+
+use std::cmp::Reverse;
+
+/// Words after which a number is an amount or a place, and not an id.
+const BEFORE_AMOUNTS: &str = "assert got want wanted expected actual received left right of line code status \
+    errno index length len count total sum than but was is be to and or not only after in at for with found \
+    has have contains equal port element lost missing assertionerror error";
+
+/// Returns the words of a text. Times, addresses and decimal numbers stay in one piece.
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+    let mut start = 0;
+    text.char_indices().chain([(text.len(), ' ')]).filter_map(move |(at, c)| {
+        let is_between_digits = || text[..at].ends_with(is_digit) && text[at + 1..].starts_with(is_digit);
+        if c.is_alphanumeric()
+            || matches!(c, '-' | '_' | '@')
+            || matches!(c, '.' | ':') && is_between_digits()
+        {
+            return None;
+        }
+        let word = text[start..at].trim_matches('-');
+        start = at + c.len_utf8();
+        (!word.is_empty()).then_some(word)
+    })
+}
+
+fn is_digit(c: char) -> bool {
+    c.is_ascii_digit()
+}
+
+pub(super) fn is_number(word: &str) -> bool {
+    word.chars().all(is_digit)
+}
+
+/// Returns the position of a word that was taken from this text.
+fn offset(text: &str, word: &str) -> usize {
+    word.as_ptr().addr() - text.as_ptr().addr()
+}
+
+/// Returns the position at which a text mentions a value.
+pub(super) fn find(text: &str, value: &str) -> Option<usize> {
+    // In binary data, other bytes may look like letters next to a value. A long id is unambiguous.
+    const UNAMBIGUOUS: usize = 24;
+    let first = text.find(value)?;
+    if is_number(value) {
+        return words(text).find(|word| *word == value).map(|word| offset(text, word));
+    }
+    let is_whole = |at: &usize| {
+        !text[..*at].ends_with(char::is_alphanumeric)
+            && !text[at + value.len()..].starts_with(char::is_alphanumeric)
+    };
+    let is_unambiguous = value.len() >= UNAMBIGUOUS && is_hexadecimal(value);
+    text.match_indices(value).map(|(at, _)| at).find(is_whole).or(is_unambiguous.then_some(first))
+}
+
+fn is_hexadecimal(word: &str) -> bool {
+    word.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
+}
+
+/// Returns whether a text mentions another value of the same form, such as another order.
+pub(super) fn has_sibling(text: &str, value: &str) -> bool {
+    let prefix = value.split(is_digit).next().unwrap_or_default();
+    let is_alike = |word: &str| match is_hexadecimal(value) {
+        true => word.len() == value.len() && is_hexadecimal(word),
+        false => word.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(is_digit)),
+    };
+    // Nothing tells a numeric id from other numbers.
+    !is_number(value) && words(text).any(|word| word != value && is_alike(word))
+}
+
+/// Returns whether a word has letters and digits, and is no amount like `20ms`.
+pub(super) fn is_id(word: &str) -> bool {
+    let is_named = word.len() >= 2 && word.starts_with(char::is_alphabetic);
+    let is_random = word.len() >= 8 && word.contains(char::is_alphabetic) && !word.contains([':', '.']);
+    word.contains(is_digit) && (is_named || is_random)
+}
+
+/// Returns the values of an assertion, starting with those that it names most often. If it has ids,
+/// its other numbers and words are left out.
+pub(super) fn of_assertion(assertion: &str) -> Vec<&str> {
+    let text = failed_operand(assertion);
+    let lists = lists(text);
+    let mut ids = Vec::new();
+    let mut others = Vec::new();
+    let mut previous = "";
+    for word in words(text) {
+        let at = offset(text, word);
+        let has_word = |item: &&&str| (offset(text, item)..offset(text, item) + item.len()).contains(&at);
+        let item = lists.iter().flatten().find(has_word);
+        // Two lists that are compared differ only in the items that they do not share.
+        let is_shared = item.is_some_and(|item| {
+            let count = |list: &Vec<&str>| list.iter().filter(|other| *other == item).count();
+            matches!(&lists[..], [left, right, ..] if count(left) == count(right) && count(left) > 0)
+        });
+        let before = &text[..at];
+        let after = &text[at + word.len()..];
+        let is_cut_off = before.trim_end_matches('-').ends_with("...") || after.starts_with("...");
+        let is_quoted =
+            before.ends_with(['\'', '"']) && word.len() >= 3 && after.starts_with(['\'', '"', '.']);
+        let is_labelled = previous.starts_with(char::is_alphabetic)
+            && before.trim_end_matches([' ', '#', '=']).ends_with(previous)
+            && !BEFORE_AMOUNTS.split(' ').any(|label| label.eq_ignore_ascii_case(previous));
+        let is_in_diff = before.trim_end_matches(' ').ends_with("\n+") || before.ends_with("\n-   ");
+        previous = word;
+        if is_shared || is_cut_off {
+            continue;
+        }
+        if is_id(word) {
+            ids.push(word);
+        } else if is_quoted || is_number(word) && (item.is_some() || is_labelled || is_in_diff) {
+            others.push(word);
+        }
+    }
+    let all = if ids.is_empty() { others } else { ids };
+    let mut values = all.clone();
+    values.sort_by_cached_key(|value| {
+        let count = all.iter().filter(|other| *other == value).count();
+        (!is_number(value), Reverse(count), all.iter().position(|other| other == value))
+    });
+    values.dedup();
+    values
+}
+
+/// Skips the operands of an `and` that were true. pytest shows none after the one that was false.
+fn failed_operand(assertion: &str) -> &str {
+    let first = assertion.lines().next().filter(|line| line.contains("assert (")).unwrap_or_default();
+    &assertion[first.rfind(" and ").unwrap_or(0)..]
+}
+
+/// Returns the items of each outermost pair of square or curly brackets.
+fn lists(text: &str) -> Vec<Vec<&str>> {
+    let mut lists = Vec::new();
+    let mut open = Vec::new();
+    for (at, bracket) in text.match_indices(['[', '{', ']', '}']) {
+        if matches!(bracket, "[" | "{") {
+            open.push(at + 1);
+        } else if let Some(start) = open.pop().filter(|_| open.is_empty()) {
+            let content = &text[start..at];
+            // Go separates items by spaces.
+            let separator = if content.contains([',', '\'', '"']) { ',' } else { ' ' };
+            if !content.starts_with("Errno ") && !content.starts_with("ERR_") {
+                lists.push(content.split(separator).map(str::trim).collect());
+            }
+        }
+    }
+    lists
+}
