@@ -33,8 +33,8 @@ elif sys.argv[1] == "worker":
         time.sleep(1)
         ask(f"paid {order}")
     time.sleep(999)
-else:
+elif unpaid := json.loads(ask("list")):
     print("____ test_paid ____")
-    print(f"E   assert ({{'order-1': 'paid', ...}} and {ask('list')} == []")
+    print(f"E   assert ({{'order-1': 'paid', ...}} and {unpaid} == []")
     print("==== warnings summary ====" + "\nno cache in /usr/lib/python3" * 30)
     sys.exit("FAILED t.py::test_paid - assert...")

@@ -14,6 +14,7 @@ use crate::{NodeId, World, guard};
 pub struct ThreadState {
     pub pid: i32,
     pub tid: i32,
+    pub session: i32,
     pub name: String,
     /// The system call that it is in.
     pub call: Option<&'static str>,

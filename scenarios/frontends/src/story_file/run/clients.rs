@@ -67,7 +67,7 @@ impl Client {
                 }
             });
         }
-        let (program, hung) = HungClient::listen(run, member, server, program);
+        let (program, hung) = HungClient::listen(run, member, program);
         // Only during the storm may a client go down with the node on which it runs.
         let may_be_stopped = member.is_workload || server.is_some() && member.phase == Phase::Storm;
         let expectation = if may_be_stopped { Expectation::Workload } else { Expectation::Job };

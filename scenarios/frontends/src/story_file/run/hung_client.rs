@@ -23,8 +23,8 @@ pub(super) struct HungClient {
     stage: Stage,
     name: &'static str,
     interrupt: Interrupt,
-    /// Processes up to this id belong to the server on whose node the client runs.
-    last_foreign_pid: Option<i32>,
+    /// Whether it runs on the node of a server.
+    is_guest: bool,
     output: Rc<Output>,
 }
 
@@ -37,12 +37,7 @@ struct Output {
 
 impl HungClient {
     /// Prepares the program of a client that is about to start.
-    pub(super) fn listen(
-        run: &Run,
-        member: &'static Member,
-        server: Option<NodeId>,
-        program: Program,
-    ) -> (Program, HungClient) {
+    pub(super) fn listen(run: &Run, member: &'static Member, program: Program) -> (Program, HungClient) {
         let program = program.env(python::FAULT_HANDLER, "1");
         let output = Rc::<Output>::default();
         let of_lines = output.clone();
@@ -52,24 +47,25 @@ impl HungClient {
                 lines.push(shown(line));
             }
         });
-        let foreign = server.map(|server| run.world.threads_of(server)).unwrap_or_default();
         let client = HungClient {
             stage: run.stage.clone(),
             name: &member.host.name,
             // An exception handler might report an operation as failed, and so falsify the history.
             interrupt: if run.log.is_some() { Interrupt::Forbidden } else { Interrupt::Allowed },
-            last_foreign_pid: foreign.iter().map(|thread| thread.pid).max(),
+            is_guest: member.on.is_some(),
             output,
         };
         (program, client)
     }
 
     pub(super) fn ask_on_stall(self, host: NodeId) {
-        let HungClient { stage, name, interrupt, last_foreign_pid, output } = self;
+        let HungClient { stage, name, interrupt, is_guest, output } = self;
         let world = stage.world();
         let inquiry = async move {
             let mut threads = if output.has_ended.get() { Vec::new() } else { world.threads_of(host) };
-            threads.retain(|thread| Some(thread.pid) > last_foreign_pid);
+            // The server is the first process of its node, and a client has a session of its own.
+            let first = threads.iter().min_by_key(|thread| thread.pid).map(|thread| thread.session);
+            threads.retain(|thread| !is_guest || Some(thread.session) != first);
             if python::ask_for_stacks(world, host, &threads, interrupt).is_empty() {
                 return String::new();
             }

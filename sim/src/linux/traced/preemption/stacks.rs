@@ -42,6 +42,7 @@ impl Space {
         ThreadState {
             pid: process.pid,
             tid: thread.tid,
+            session: process.family.session.get(),
             name: String::from_utf8_lossy(&thread.name.get()).trim_end_matches('\0').to_owned(),
             call: Call::name(call as i64),
             rip,
