@@ -32,7 +32,7 @@ mod wait;
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Timing, Usage};
 pub use exec::{Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to};
 #[doc(hidden)]
-pub use exec::{Guest, REPORTS, container};
+pub use exec::{External, Guest, Launch, REPORTS, container};
 pub(crate) use linked::stacks;
 pub use options::Options;
 

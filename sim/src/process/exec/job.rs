@@ -3,9 +3,8 @@
 use std::future::poll_fn;
 use std::rc::Rc;
 
-use super::{Exit, Handle, Program};
+use super::{Exit, Handle, Program, external};
 use crate::engine::with_world;
-use crate::linux::traced;
 use crate::{NodeId, World};
 
 /// A program that [`World::run_on`] has started. Dropping the job leaves it running.
@@ -80,7 +79,7 @@ impl World {
         with_world(|world| {
             let state = &mut world.nodes[node.index()];
             state.executable = Some(new.clone());
-            state.factory = Some(Rc::new(move |node| traced::start(node, &new)));
+            state.factory = Some(Rc::new(move |node| external::start(node, &new)));
         });
     }
 

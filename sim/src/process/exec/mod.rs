@@ -1,5 +1,6 @@
 //! Executables as nodes: what a test sees of them. [`traced`] runs them.
 
+mod external;
 mod guest;
 mod handle;
 mod inspection;
@@ -7,6 +8,7 @@ mod job;
 mod program;
 
 pub use crate::model::exit::Exit;
+pub use external::{External, Launch};
 pub use guest::Guest;
 pub use inspection::{MappedCode, ThreadState};
 pub use job::Job;
@@ -104,7 +106,7 @@ impl World {
             world.add_file_system(node);
             let state = &mut world.nodes[node.index()];
             state.life = NodeStatus::Down;
-            state.factory = Some(Rc::new(move |node| traced::start(node, &of_factory)));
+            state.factory = Some(Rc::new(move |node| external::start(node, &of_factory)));
         });
         if starts {
             // The program runs once the caller waits.
