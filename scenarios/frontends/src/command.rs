@@ -12,7 +12,7 @@ use stormglass_harness::internal::{
     parse, parse_words, print_json, printable, recording,
 };
 
-use crate::{bundle, cargo, check, exec, init, inspect, maelstrom, story_file};
+use crate::{bundle, cargo, check, confirm, exec, init, inspect, maelstrom, story_file};
 
 #[derive(Subcommand)]
 enum Command {
@@ -24,6 +24,11 @@ enum Command {
     Check(Box<check::Check>),
     /// Stop a run of executables at a moment, and run a command on a node or copy its files
     Inspect(Box<inspect::Inspect>),
+    /// Run a finding on the real kernel, in private namespaces, and count how often it fails in the same way
+    Confirm(Box<confirm::Confirm>),
+    /// Make one run for `confirm`
+    #[command(hide = true)]
+    ConfirmRun,
     /// Pack a finding with its programs and files so that it replays on another host, or list a bundle
     Bundle(bundle::Bundle),
     /// Print a Compose file as Stormglass reads it, in JSON, or list its obstacles with their remedies
@@ -99,6 +104,8 @@ fn dispatch(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
         Command::Init(init) => init.execute(),
         Command::Exec(exec) => exec.execute(stories),
         Command::Inspect(inspect) => inspect.execute(stories),
+        Command::Confirm(confirm) => confirm.execute(stories),
+        Command::ConfirmRun => confirm::serve(),
         Command::Bundle(bundle) => bundle.execute(stories),
         Command::Check(check) => check.execute(),
         Command::Compose { file } => {

@@ -7,6 +7,7 @@ mod bundle;
 mod cargo;
 mod check;
 mod command;
+mod confirm;
 #[cfg_attr(not(feature = "containers"), path = "containers/absent.rs")]
 mod containers;
 mod exec;

@@ -42,6 +42,11 @@ pub mod verdict {
     };
 }
 
+/// The preparation of runs on the real kernel.
+pub mod confirm {
+    pub use crate::confirm::{Confirmation, MissingFault, RealRun, own_command};
+}
+
 /// The recorded inputs of findings.
 pub mod recording {
     pub use crate::recording::changes::is_installed;

@@ -7,6 +7,7 @@
 
 mod campaign;
 mod cli;
+mod confirm;
 mod explain;
 #[doc(hidden)]
 pub mod internal;

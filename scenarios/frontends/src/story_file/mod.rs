@@ -80,6 +80,18 @@ pub(crate) fn installed(name: &str) -> Vec<String> {
     installed.map(|command| format!("program {}", command.name)).collect()
 }
 
+/// Returns the name of a node or client that runs in a container image, if a story has one.
+pub(crate) fn first_with_image(name: &str) -> Option<&'static str> {
+    let setup = load(name).ok()?.setup;
+    setup.nodes.iter().chain(&setup.clients).find(|it| it.base.is_some()).map(|it| it.host.name.as_str())
+}
+
+/// Returns the table of each node of a story, by the name of the node.
+pub(crate) fn tables(name: &str) -> BTreeMap<String, String> {
+    let nodes = load(name).into_iter().flat_map(|it| &it.setup.nodes);
+    nodes.map(|node| (node.host.name.clone(), node.host.group.clone())).collect()
+}
+
 /// Fails if a story cannot be part of a bundle.
 pub(crate) fn check_self_contained(name: &str) -> Result<(), String> {
     match load(name).is_ok_and(|it| it.setup.check.as_ref().is_some_and(|check| check.has_program())) {

@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Get started", &["demo", "init", "compose", "generate"]),
     ("Run stories", &["run", "fuzz", "list", "explore", "merge"]),
     ("Test without a story", &["exec", "check", "maelstrom", "cargo"]),
-    ("Understand a failure", &["replay", "shrink", "explain", "debug", "inspect", "bundle"]),
+    ("Understand a failure", &["replay", "shrink", "confirm", "explain", "debug", "inspect", "bundle"]),
     ("Test the tests", &["determinism", "bugs", "mutants"]),
 ];
 

@@ -34,6 +34,7 @@ use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
 use crate::support::streams::SHIFT;
 use crate::verdict::{self, Conclusion, Extent, Objection, RunRecord};
+use crate::weather::Script;
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -105,6 +106,9 @@ pub struct Unit {
     /// Whether the `weather` of the outcome is the run's faults as the entries of a `sequence`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_sequence: bool,
+    /// Whether the `weather` of the outcome is the run's script for `confirm`, as JSON objects.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_script: bool,
     /// The processor time of the run, and the memory of a node. The worker sets them.
     #[serde(skip)]
     pub timeout: Option<Duration>,
@@ -255,6 +259,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, start.is_some())));
     record.borrow().storm.borrow_mut().sequence = unit.lists_sequence.then(Vec::new);
+    record.borrow().storm.borrow_mut().script = unit.lists_script.then(Vec::new).map(Script::Record);
     let shift = SHIFT.to_string();
     record.borrow_mut().shifts_faults =
         unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
@@ -323,6 +328,9 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
 fn take_weather(record: &mut Record) -> Vec<String> {
     if let Some(entries) = record.storm.borrow_mut().sequence.take() {
         return entries;
+    }
+    if let Some(Script::Record(entries)) = record.storm.borrow_mut().script.take() {
+        return entries.iter().map(|entry| json!(entry).to_string()).collect();
     }
     let mut lines = std::mem::take(&mut record.weather);
     let struck = record.storm.take().struck;

@@ -34,6 +34,7 @@ use std::time::Duration;
 pub use crate::support::fault_table::Kind;
 use crate::support::fault_table::Occurs;
 pub use fault_plan::FaultPlan;
+pub(crate) use inject::script::{Entry, Script};
 pub(crate) use inject::{Missed, Shared};
 pub use profile::Profile;
 pub(crate) use shift::SHIFTS;

@@ -3,6 +3,7 @@
 mod effects;
 mod events;
 mod roles;
+pub(super) mod script;
 mod sequence;
 
 use std::cell::{Cell, RefCell};
@@ -50,6 +51,7 @@ pub(crate) struct Shared {
     pub(crate) struck: Vec<String>,
     /// The same strikes in the syntax of a story file, if they are wanted.
     pub(crate) sequence: Option<Vec<String>>,
+    pub(crate) script: Option<script::Script>,
     pub(crate) has_run_command: bool,
     /// The strikes of a sequence that could not take place.
     pub(crate) missed: Vec<Missed>,
@@ -145,10 +147,12 @@ pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &Faul
         injector.ranking(Roles { random: u64::MAX, is_aimed: true, prefers_connected: false }).await;
     }
     // One after the other, so that the decisions about them keep their order whichever `shrink` removes.
-    let due = stream::iter(strikes).filter_map(|strike| injector.wait_for(strike, strikes));
+    let due = stream::iter(strikes.iter().filter(|strike| !injector.is_scripted(strike)))
+        .filter_map(|strike| injector.wait_for(strike, strikes));
     let planned = due.for_each_concurrent(None, |due| injector.strike(due));
     let reactive = join_all(plan.rules.iter().map(|rule| injector.follow(rule, plan.lasts)));
-    select(pin!(future::join(planned, reactive)), pin!(injector.traffic.watch())).await;
+    select(pin!(future::join3(planned, reactive, injector.follow_script())), pin!(injector.traffic.watch()))
+        .await;
 }
 
 impl Due {
@@ -230,6 +234,7 @@ impl Injector<'_> {
     }
 
     async fn strike(&self, due: Due) {
+        self.add_to_script(&due);
         self.strike_targets(due).await;
         self.announce_change();
     }

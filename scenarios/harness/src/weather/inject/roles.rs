@@ -47,7 +47,7 @@ impl Injector<'_> {
         servers
     }
 
-    fn is_in_minority(&self, server: NodeId) -> bool {
+    pub(super) fn is_in_minority(&self, server: NodeId) -> bool {
         let servers = &self.targets.servers;
         2 * servers.iter().filter(|other| self.world.is_cut(server, **other)).count() > servers.len()
     }

@@ -1,0 +1,74 @@
+//! The seccomp filter of programs. It closes the ways to the host that namespaces leave open.
+
+use libc::{BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_W, sock_filter};
+
+/// Offsets in `struct seccomp_data`.
+const NUMBER: u32 = 0;
+const ARCHITECTURE: u32 = 4;
+const FIRST_ARGUMENT: u32 = 16;
+
+const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+const FIRST_X32_CALL: u32 = 0x4000_0000;
+
+/// The calls that fail as on a kernel without them.
+const UNAVAILABLE: [i64; 12] = [
+    // The user's keyrings, and the state of the host's kernel.
+    libc::SYS_add_key,
+    libc::SYS_request_key,
+    libc::SYS_keyctl,
+    libc::SYS_syslog,
+    libc::SYS_bpf,
+    libc::SYS_perf_event_open,
+    libc::SYS_open_by_handle_at,
+    // A filter cannot see what these two are asked to do.
+    libc::SYS_io_uring_setup,
+    libc::SYS_clone3,
+    // Further namespaces and mounts.
+    libc::SYS_unshare,
+    libc::SYS_setns,
+    libc::SYS_mount,
+];
+
+/// The address families that a network namespace confines. Others, such as VSOCK, may leave it.
+const FAMILIES: [i32; 4] = [libc::AF_UNIX, libc::AF_INET, libc::AF_INET6, libc::AF_NETLINK];
+
+fn load(offset: u32) -> sock_filter {
+    sock_filter { code: (BPF_LD | BPF_W | BPF_ABS) as u16, jt: 0, jf: 0, k: offset }
+}
+
+fn answer(action: u32) -> sock_filter {
+    sock_filter { code: BPF_RET as u16, jt: 0, jf: 0, k: action }
+}
+
+fn fail(errno: i32) -> sock_filter {
+    answer(libc::SECCOMP_RET_ERRNO | errno as u32)
+}
+
+/// Returns code that runs `body` only if the loaded word passes a comparison with `value`.
+fn when(comparison: u32, value: u32, body: &[sock_filter]) -> Vec<sock_filter> {
+    let jump = sock_filter { code: (BPF_JMP | comparison) as u16, jt: 0, jf: body.len() as u8, k: value };
+    [&[jump], body].concat()
+}
+
+pub(super) fn program() -> Vec<sock_filter> {
+    let allow = answer(libc::SECCOMP_RET_ALLOW);
+    let unavailable = fail(libc::ENOSYS);
+
+    let mut socket = vec![load(FIRST_ARGUMENT)];
+    socket.extend(FAMILIES.into_iter().flat_map(|family| when(BPF_JEQ, family as u32, &[allow])));
+    socket.push(fail(libc::EAFNOSUPPORT));
+
+    let mut clone = vec![load(FIRST_ARGUMENT)];
+    clone.extend(when(BPF_JSET, (libc::CLONE_NEWUSER | libc::CLONE_NEWNS) as u32, &[fail(libc::EPERM)]));
+    clone.push(allow);
+
+    let mut native = vec![load(NUMBER)];
+    native.extend(when(BPF_JGE, FIRST_X32_CALL, &[unavailable]));
+    native.extend(UNAVAILABLE.into_iter().flat_map(|call| when(BPF_JEQ, call as u32, &[unavailable])));
+    native.extend(when(BPF_JEQ, libc::SYS_socket as u32, &socket));
+    native.extend(when(BPF_JEQ, libc::SYS_socketpair as u32, &socket));
+    native.extend(when(BPF_JEQ, libc::SYS_clone as u32, &clone));
+    native.push(allow);
+
+    [vec![load(ARCHITECTURE)], when(BPF_JEQ, AUDIT_ARCH_X86_64, &native), vec![unavailable]].concat()
+}

@@ -1,0 +1,56 @@
+//! Simulated listeners that stand for the real ones of a node. The story's probes connect to them,
+//! and its checks see by them whether a server is listening.
+
+use std::fs::File;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::rc::Rc;
+use std::time::Duration;
+
+use rustix::io::Errno;
+use rustix::net::{self, AddressFamily, SendFlags, SocketFlags, SocketType};
+use stormglass_sim::net::{TcpListener, TcpStream};
+use stormglass_sim::time::{sleep, timeout};
+use stormglass_sim::{guard, task};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::sandbox::in_network;
+
+const POLL: Duration = Duration::from_millis(5);
+
+/// Accepts the probes for a real listener in the network namespace of a node.
+pub(super) async fn listen(address: SocketAddr, network: Rc<File>) -> io::Result<()> {
+    let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, address.port()))).await?;
+    loop {
+        drop(task::spawn(relay(listener.accept().await?.0, address, network.clone())));
+    }
+}
+
+/// Copies bytes between a probe and the real server, until one of them closes the connection.
+async fn relay(mut probe: TcpStream, address: SocketAddr, network: Rc<File>) -> io::Result<()> {
+    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
+    let open = || Ok(net::socket_with(AddressFamily::INET, SocketType::STREAM, flags, None)?);
+    let server = guard::suspend(|| in_network(&network, open))?;
+    // If the connection fails, the next read or write says so.
+    _ = guard::suspend(|| net::connect(&server, &address));
+    let mut buffer = [0; 4096];
+    loop {
+        if let Ok(count) = timeout(POLL, probe.read(&mut buffer)).await {
+            let mut request = &buffer[..count?];
+            if request.is_empty() {
+                return Ok(());
+            }
+            while !request.is_empty() {
+                match guard::suspend(|| net::send(&server, request, SendFlags::NOSIGNAL)) {
+                    Err(Errno::AGAIN) => sleep(POLL).await,
+                    sent => request = &request[sent?..],
+                }
+            }
+        }
+        match guard::suspend(|| rustix::io::read(&server, &mut buffer)) {
+            Err(Errno::AGAIN) => {}
+            Ok(0) => return Ok(()),
+            count => probe.write_all(&buffer[..count?]).await?,
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! A real program, and the pipes of its standard streams.
+
+use std::ffi::OsStr;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::process::ExitStatusExt;
+use std::process::{Child, Command, Stdio};
+
+use rustix::io::ioctl_fionbio;
+use rustix::pipe::{PIPE_BUF, PipeFlags, fcntl_setpipe_size, pipe_with};
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, kill_process_group, pidfd_open};
+use stormglass_sim::process::{Exit, External, Stream};
+
+use super::Attempt;
+use super::sandbox::Sandbox;
+
+/// A longer line is split.
+const MAX_LINE: usize = 32 << 20;
+
+/// The standard output or error of a program.
+///
+/// A history needs the lines of all clients in the order in which they were written: a call that is
+/// read late could make a correct system look wrong. So the pipe holds a single write, and is read
+/// once for each edge-triggered event of epoll, which lists pipes in the order in which they filled.
+struct Output {
+    pipe: OwnedFd,
+    stream: Stream,
+    line: Vec<u8>,
+}
+
+impl Output {
+    /// Creates the pipe, and gives its other end to a command.
+    fn of(command: &mut Command, stream: Stream) -> io::Result<Output> {
+        let (pipe, writer) = pipe_with(PipeFlags::CLOEXEC | PipeFlags::DIRECT)?;
+        fcntl_setpipe_size(&pipe, PIPE_BUF)?;
+        ioctl_fionbio(&pipe, true)?;
+        match stream {
+            Stream::Stdout => command.stdout(writer),
+            Stream::Stderr => command.stderr(writer),
+        };
+        Ok(Output { pipe, stream, line: Vec::new() })
+    }
+
+    /// Passes one write on to the story.
+    fn read(&mut self, program: &External) {
+        let mut buffer = [0; PIPE_BUF];
+        let Ok(count @ 1..) = rustix::io::read(&self.pipe, &mut buffer) else { return };
+        if program.has_ended() {
+            return;
+        }
+        program.deliver_output(self.stream, &buffer[..count]);
+        for part in buffer[..count].split_inclusive(|byte| *byte == b'\n') {
+            self.line.extend(part);
+            if self.line.pop_if(|byte| *byte == b'\n').is_some() || self.line.len() > MAX_LINE {
+                program.deliver_line(self.stream, &std::mem::take(&mut self.line));
+            }
+        }
+    }
+
+    /// Returns whether no process can write to the pipe any more. Discards a waiting write.
+    fn is_closed(&self) -> bool {
+        rustix::io::read(&self.pipe, &mut [0; PIPE_BUF]) == Ok(0)
+    }
+}
+
+/// What has happened to a process.
+#[derive(Clone, Copy)]
+pub(super) enum Event {
+    Output(Stream),
+    Exit,
+}
+
+pub(super) struct Process {
+    pub(super) program: External,
+    pub(super) child: Child,
+    /// Becomes readable when the process has ended.
+    _pidfd: OwnedFd,
+    outputs: [Output; 2],
+}
+
+impl Process {
+    /// Starts a program. `watch` gets each descriptor that epoll must watch, the pipes while they are empty.
+    pub(super) fn start(
+        program: External,
+        sandbox: &Sandbox,
+        mut watch: impl FnMut(&OwnedFd, Event) -> io::Result<()>,
+    ) -> io::Result<Process> {
+        let launch = program.launch();
+        let path = &launch.arguments[0];
+        let mut command = Command::new(path);
+        command.args(&launch.arguments[1..]).env_clear();
+        for variable in &launch.environment {
+            let mut parts = variable.as_bytes().splitn(2, |byte| *byte == b'=').map(OsStr::from_bytes);
+            command.envs(parts.next().zip(parts.next()));
+        }
+        command.stdin(if launch.has_input { Stdio::piped() } else { Stdio::null() });
+        let outputs = [Output::of(&mut command, Stream::Stdout)?, Output::of(&mut command, Stream::Stderr)?];
+        outputs.iter().try_for_each(|output| watch(&output.pipe, Event::Output(output.stream)))?;
+        let child = sandbox.spawn(command, &launch.folder, launch.user);
+        let child = child.attempt(format_args!("run {}", path.display()))?;
+        child.stdin.iter().try_for_each(|pipe| ioctl_fionbio(pipe, true))?;
+        let pidfd = pidfd_open(Pid::from_child(&child), PidfdFlags::empty())?;
+        watch(&pidfd, Event::Exit)?;
+        Ok(Process { program, child, _pidfd: pidfd, outputs })
+    }
+
+    /// Writes the input that the story has for it, and kills it if the story has asked for that.
+    pub(super) fn serve(&mut self) {
+        if self.program.has_ended() {
+            return;
+        }
+        let feed = |pipe: &_| self.program.feed(|bytes| rustix::io::write(pipe, bytes).unwrap_or(0));
+        self.child.stdin.take_if(|pipe| !feed(&*pipe));
+        if self.program.is_killed() {
+            _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
+        }
+    }
+
+    pub(super) fn terminate(&self) {
+        _ = kill_process(Pid::from_child(&self.child), Signal::TERM);
+    }
+
+    pub(super) fn read(&mut self, stream: Stream) {
+        self.outputs.iter_mut().filter(|it| it.stream == stream).for_each(|it| it.read(&self.program));
+    }
+
+    /// Tells the story that the process has ended.
+    pub(super) fn finish(&mut self) -> io::Result<()> {
+        let status = self.child.wait()?;
+        if self.program.is_killed() || self.program.has_ended() {
+            self.program.finish(Exit::Stopped);
+            return Ok(());
+        }
+        for output in &mut self.outputs {
+            output.read(&self.program);
+            if !output.line.is_empty() {
+                self.program.deliver_line(output.stream, &std::mem::take(&mut output.line));
+            }
+        }
+        self.program.finish(status.signal().map_or(Exit::Code(status.code().unwrap_or(0)), Exit::Signal));
+        Ok(())
+    }
+
+    /// Returns whether it has ended, and has left no child behind that uses its pipes.
+    pub(super) fn is_gone(&mut self) -> bool {
+        self.program.has_ended()
+            && matches!(self.child.try_wait(), Ok(Some(_)))
+            && self.outputs.iter().all(Output::is_closed)
+    }
+}

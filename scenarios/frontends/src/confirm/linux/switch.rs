@@ -1,0 +1,171 @@
+//! An Ethernet switch between the nodes, which treats each frame as the world's link says.
+//!
+//! A bridge of the kernel would need netem and a firewall for that, which many hosts lack, and it
+//! would not count the traffic by which faults find the leader.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::{self, File};
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::time::Duration;
+
+use rustix::net::{self, AddressFamily, SocketFlags, SocketType};
+use stormglass_sim::chance::Stream;
+use stormglass_sim::{NodeId, World};
+
+use super::netlink::{ETH0, LOOPBACK, Netlink};
+use super::sandbox::{check, in_new_network};
+
+/// With this option a header precedes each frame, which keeps checksums and segmentation offloaded.
+const PACKET_VNET_HDR: i32 = 15;
+
+/// Offsets in a frame with that header.
+const DESTINATION: usize = 10;
+const ETHER_TYPE: usize = DESTINATION + 12;
+const PACKET: usize = ETHER_TYPE + 2;
+
+const MAX_FRAME: usize = 128 << 10;
+/// The most frames that wait on one link, and the most that are read from one node at a time.
+const MAX_QUEUED: usize = 4096;
+const MAX_BURST: usize = 256;
+
+/// The network of one node. It outlasts the node's processes, as a host does.
+pub(super) struct Port {
+    pub(super) namespace: File,
+    pub(super) diagnostics: Netlink,
+    /// A packet socket at the other end of the node's `eth0`.
+    pub(super) socket: OwnedFd,
+    mac: [u8; 6],
+}
+
+struct Frame {
+    due: Duration,
+    bytes: Vec<u8>,
+}
+
+pub(super) struct Switch {
+    world: World,
+    /// The source of latencies. Without it each frame has the minimum of its link.
+    jitter: Option<Stream>,
+    pub(super) ports: BTreeMap<NodeId, Port>,
+    /// The frames in flight, by sender and receiver.
+    links: BTreeMap<[NodeId; 2], VecDeque<Frame>>,
+    buffer: Vec<u8>,
+}
+
+impl Switch {
+    pub(super) fn new(world: World, has_jitter: bool) -> Switch {
+        let jitter = has_jitter.then(|| world.stream("real latency"));
+        Switch { world, jitter, ports: BTreeMap::new(), links: BTreeMap::new(), buffer: vec![0; MAX_FRAME] }
+    }
+
+    pub(super) fn connect(&mut self, node: NodeId) -> io::Result<&Port> {
+        let IpAddr::V4(address) = self.world.ip(node) else { return Err(io::ErrorKind::Unsupported.into()) };
+        let mut mac = [2; 6];
+        mac[2..].copy_from_slice(&address.octets());
+        let index = ETH0 + 1 + self.ports.len() as u32;
+        let own_namespace = File::open("/proc/thread-self/ns/net")?;
+        let own_routing = Netlink::for_routing()?;
+        let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
+        let socket = net::socket_with(AddressFamily::PACKET, SocketType::RAW, flags, None)?;
+        let port = in_new_network(|| {
+            let routing = Netlink::for_routing()?;
+            routing.add_eth0(mac, index, &own_namespace)?;
+            own_routing.bring_up(index)?;
+            routing.bring_up(LOOPBACK)?;
+            routing.bring_up(ETH0)?;
+            routing.set_address(address)?;
+            fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0")?;
+            let namespace = File::open("/proc/thread-self/ns/net")?;
+            Ok(Port { namespace, diagnostics: Netlink::for_sockets()?, socket, mac })
+        })?;
+        attach(&port.socket, index)?;
+        Ok(self.ports.entry(node).or_insert(port))
+    }
+
+    /// Takes the frames that a node has sent.
+    pub(super) fn receive(&mut self, from: NodeId) {
+        let world = self.world;
+        for _ in 0..MAX_BURST {
+            let Ok(length @ PACKET..) = rustix::io::read(&self.ports[&from].socket, &mut self.buffer[..])
+            else {
+                return;
+            };
+            let frame = &self.buffer[..length];
+            let protocol = i32::from(u16::from_be_bytes([frame[ETHER_TYPE], frame[ETHER_TYPE + 1]]));
+            let is_for =
+                |port: &Port| frame[DESTINATION] & 1 == 1 || frame[DESTINATION..].starts_with(&port.mac);
+            for (&to, port) in self.ports.iter().filter(|(to, port)| **to != from && is_for(port)) {
+                // ARP passes partitions, so that they lose packets silently and can be one-way.
+                if protocol == libc::ETH_P_ARP {
+                    _ = rustix::io::write(&port.socket, frame);
+                }
+                if protocol != libc::ETH_P_IP {
+                    continue;
+                }
+                if let Some(bytes @ 1..) = payload_length(&frame[PACKET..]) {
+                    world.count_external_message(from, to, bytes as u64);
+                }
+                let latency = world.link_config(from, to).latency;
+                let delay = self.jitter.map_or(latency.least(), |stream| latency.at(stream.next_u64()));
+                let queue = self.links.entry([from, to]).or_default();
+                if queue.len() < MAX_QUEUED && !world.is_cut(from, to) {
+                    queue.push_back(Frame {
+                        due: world.now() + Duration::from_nanos(delay),
+                        bytes: frame.to_vec(),
+                    });
+                }
+            }
+        }
+    }
+
+    /// Delivers the frames that are due, in the order in which they were sent.
+    pub(super) fn deliver(&mut self) {
+        let world = self.world;
+        self.links.retain(|&[from, to], queue| {
+            if world.is_cut(from, to) {
+                return false;
+            }
+            let is_due = |frame: &&Frame| frame.due <= world.now() && !world.is_held(from, to);
+            for frame in queue.drain(..queue.iter().take_while(is_due).count()) {
+                // A switch drops what the receiver cannot take.
+                _ = rustix::io::write(&self.ports[&to].socket, &frame.bytes);
+            }
+            !queue.is_empty()
+        });
+    }
+}
+
+/// Returns the number of bytes that an IPv4 packet carries for TCP or UDP.
+fn payload_length(packet: &[u8]) -> Option<usize> {
+    let segment = packet.get(4 * usize::from(packet.first()? & 15)..)?;
+    match i32::from(*packet.get(9)?) {
+        libc::IPPROTO_TCP => segment.len().checked_sub(4 * usize::from(segment.get(12)? >> 4)),
+        libc::IPPROTO_UDP => segment.len().checked_sub(8),
+        _ => None,
+    }
+}
+
+/// Makes a packet socket send and receive the frames of an interface.
+#[expect(unsafe_code, reason = "rustix has neither the addresses nor the options of packet sockets")]
+fn attach(socket: &OwnedFd, index: u32) -> io::Result<()> {
+    net::sockopt::set_socket_recv_buffer_size(socket, 8 << 20)?;
+    net::sockopt::set_socket_send_buffer_size(socket, 8 << 20)?;
+    let address = libc::sockaddr_ll {
+        sll_family: libc::AF_PACKET as u16,
+        sll_protocol: (libc::ETH_P_ALL as u16).to_be(),
+        sll_ifindex: index as i32,
+        sll_hatype: 0,
+        sll_pkttype: 0,
+        sll_halen: 0,
+        sll_addr: [0; 8],
+    };
+    let fd = socket.as_raw_fd();
+    let on = 1_i32;
+    // SAFETY: both pointers are valid for the given sizes, and Linux only reads from them.
+    unsafe {
+        check(libc::setsockopt(fd, libc::SOL_PACKET, PACKET_VNET_HDR, (&raw const on).cast(), 4))?;
+        check(libc::bind(fd, (&raw const address).cast(), size_of_val(&address) as u32))
+    }
+}

@@ -1,0 +1,123 @@
+//! `stormglass confirm`: runs a finding on the real kernel, and counts how often its failure occurs.
+//!
+//! The story, its faults and its checks run in a world as they always do. That world follows the real
+//! clock and leaves its executables to [`linux`], which runs them in namespaces.
+
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported.rs")]
+mod linux;
+mod report;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use stormglass_harness::Verdict;
+use stormglass_harness::internal::confirm::{Confirmation, RealRun};
+use stormglass_harness::internal::{
+    Catalog, CommandError, CommandResult, Inputs, Limits, Named, Profile, failure_details, is_bundle,
+    print_json, print_line, print_note, printable,
+};
+
+pub(crate) use self::linux::serve;
+use self::report::Report;
+use crate::story_file;
+
+#[derive(Args)]
+#[command(
+    after_help = "Exit codes: 1 or 2 reproduced (safety or liveness), 3 not reproduced, 64 invalid input, \
+                  or this host cannot confine the programs.",
+    mut_arg("what", |it| it.value_name("FINDING").help("A finding of a story file, preferably from `shrink`")),
+    mut_arg("schedule", |it| it.hide(true)),
+    mut_arg("inputs", |it| it.hide(true))
+)]
+pub(crate) struct Confirm {
+    #[command(flatten)]
+    finding: Named,
+    /// Number of runs. Each lasts as long as the story does in virtual time
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
+    runs: u32,
+    /// Run only the clients and operations that `shrink` has left [default: the whole workload]
+    #[arg(long)]
+    reduced_workload: bool,
+    /// Show on stderr what the programs print
+    #[arg(long)]
+    logs: bool,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+/// What the process of one run is asked to do.
+#[derive(Serialize, Deserialize)]
+struct Request {
+    run: RealRun,
+    /// The table of each node, by its name.
+    tables: BTreeMap<String, String>,
+    /// The size of the disk of a node whose table gives no `memory`, in bytes.
+    memory: u64,
+}
+
+fn refusal(text: &str) -> CommandError {
+    CommandError::usage(printable(text))
+}
+
+impl Confirm {
+    pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
+        let name = self.finding.what.clone();
+        if is_bundle(Path::new(&name)) || self.finding.inputs == Some(Inputs::Recorded) {
+            return Err(refusal(
+                "`confirm` runs the story and the programs of this host; it cannot use a bundle or recorded inputs",
+            ));
+        }
+        self.finding.inputs = Some(Inputs::Current);
+        let subject = self.finding.subject(stories)?;
+        let expected = subject.file.as_ref().and_then(|(_, finding)| finding.expected.clone());
+        let Some(expected) = expected.filter(|it| matches!(it.verdict, Verdict::Safety | Verdict::Liveness))
+        else {
+            return Err(refusal(&format!("{name} is not the finding of a failure; `shrink` writes one")));
+        };
+        if subject.profile(stories) != Profile::Cluster {
+            return Err(refusal(&format!("{name}: `confirm` needs the finding of a story file")));
+        }
+        if let Some(node) = story_file::first_with_image(&subject.unit.story) {
+            return Err(refusal(&format!(
+                "{node} runs in a container image, which `confirm` does not support"
+            )));
+        }
+        let tables = story_file::tables(&subject.unit.story);
+        let mut confirmation = Confirmation::prepare(Path::new(&name), subject.unit, self.limits)?;
+        if !confirmation.has_replayed {
+            print_note("the finding does not replay in the simulator, so these runs may have other faults");
+        }
+        if !self.reduced_workload {
+            confirmation.restore_workload();
+        }
+        let mut request = Request { run: confirmation.run.clone(), tables, memory: self.limits.memory };
+        request.run.unit.shows_logs = self.logs;
+
+        let mut report = Report::new(&expected, &confirmation);
+        self.show(&report.heading())?;
+        for _ in 0..self.runs {
+            let outcome = linux::run(&request)?;
+            if outcome.verdict == Verdict::Broken {
+                return Err(CommandError::Internal(format!(
+                    "the run broke down{}",
+                    failure_details(&outcome)
+                )));
+            }
+            self.show(&report.add(&outcome))?;
+        }
+        self.show(&report.conclusion())?;
+        if self.json {
+            print_json(&report)?;
+        }
+        Ok(if report.is_reproduced() { expected.verdict } else { Verdict::Undecided }.exit_code())
+    }
+
+    fn show(&self, text: &str) -> std::io::Result<()> {
+        if self.json { Ok(()) } else { print_line(&printable(text)) }
+    }
+}

@@ -1,0 +1,130 @@
+//! The result of `confirm`, as text and as JSON.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use stormglass_harness::internal::confirm::{Confirmation, MissingFault};
+use stormglass_harness::internal::{failure_details, failure_title, span};
+use stormglass_harness::{Outcome, Verdict};
+
+const FORMAT: u32 = 1;
+
+#[derive(Serialize)]
+pub(super) struct Report<'a> {
+    format: u32,
+    failure: String,
+    replays: bool,
+    faults: BTreeMap<String, u64>,
+    not_injected: &'a BTreeSet<MissingFault>,
+    reproduced: usize,
+    runs: Vec<Run>,
+    #[serde(skip)]
+    confirmation: &'a Confirmation,
+}
+
+#[derive(Serialize)]
+struct Run {
+    result: RunResult,
+    failure: String,
+    witness: Option<String>,
+    faults: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum RunResult {
+    SameFailure,
+    OtherFailure,
+    Passed,
+    Undecided,
+}
+
+fn titles(outcome: &Outcome) -> String {
+    Vec::from_iter(outcome.identities().iter().map(|identity| failure_title(identity, outcome))).join("; ")
+}
+
+fn listed(faults: &BTreeMap<String, u64>) -> String {
+    let parts = Vec::from_iter(faults.iter().map(|(fault, count)| format!("{count} × {fault}")));
+    if parts.is_empty() { "no faults".to_owned() } else { parts.join(", ") }
+}
+
+impl<'a> Report<'a> {
+    pub(super) fn new(expected: &Outcome, confirmation: &'a Confirmation) -> Report<'a> {
+        Report {
+            format: FORMAT,
+            failure: titles(expected),
+            replays: confirmation.has_replayed,
+            faults: expected.tested().faults,
+            not_injected: &confirmation.missing,
+            reproduced: 0,
+            runs: Vec::new(),
+            confirmation,
+        }
+    }
+
+    pub(super) fn is_reproduced(&self) -> bool {
+        self.reproduced > 0
+    }
+
+    pub(super) fn heading(&self) -> String {
+        let mut text = format!("finding ({}): {}", listed(&self.faults), self.failure);
+        for MissingFault { fault, instead } in self.not_injected {
+            text += &format!("\ncannot be injected: {fault}");
+            text.extend(instead.map(|instead| format!(" ({instead})")));
+        }
+        text
+    }
+
+    /// Adds a run and returns its description. The first run with each result shows its witness.
+    pub(super) fn add(&mut self, outcome: &Outcome) -> String {
+        let result = match outcome.verdict {
+            Verdict::Safety | Verdict::Liveness if self.confirmation.recurs_in(outcome) => {
+                RunResult::SameFailure
+            }
+            Verdict::Safety | Verdict::Liveness => RunResult::OtherFailure,
+            Verdict::Holds => RunResult::Passed,
+            _ => RunResult::Undecided,
+        };
+        let run = Run {
+            result,
+            failure: titles(outcome),
+            witness: outcome.fall.as_ref().map(|violation| violation.witness.clone()),
+            faults: Confirmation::real_faults(outcome),
+        };
+        let what = match result {
+            RunResult::SameFailure => "the same failure".to_owned(),
+            RunResult::OtherFailure => format!("another failure: {}", run.failure),
+            RunResult::Passed => "passed".to_owned(),
+            RunResult::Undecided => format!("undecided: {}", outcome.excuse.as_ref().unwrap_or(&run.failure)),
+        };
+        let details = if self.count(result) == 0 { failure_details(outcome) } else { String::new() };
+        let faults = listed(&run.faults);
+        self.runs.push(run);
+        self.reproduced = self.count(RunResult::SameFailure);
+        format!("run {} ({}, {faults}): {what}{details}", self.runs.len(), span(outcome.at()))
+    }
+
+    fn count(&self, result: RunResult) -> usize {
+        self.runs.iter().filter(|run| run.result == result).count()
+    }
+
+    pub(super) fn conclusion(&self) -> String {
+        let label = if self.is_reproduced() { "REPRODUCED" } else { "NOT REPRODUCED" };
+        let mut text = format!(
+            "{label}: {} of {} runs on the real kernel had the same failure",
+            self.reproduced,
+            self.runs.len()
+        );
+        if let count @ 1.. = self.count(RunResult::OtherFailure) {
+            text += &format!("; {count} had another failure");
+        }
+        if let count @ 1.. = self.count(RunResult::Undecided) {
+            text += &format!("; {count} had no verdict");
+        }
+        if !self.is_reproduced() {
+            text += "\nThis does not mean that there is no bug: the failure may need a timing that these runs did not have";
+            text += if self.not_injected.is_empty() { "." } else { ", or a fault that cannot be injected." };
+        }
+        text
+    }
+}

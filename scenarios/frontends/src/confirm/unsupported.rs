@@ -1,0 +1,14 @@
+//! The back end of the platforms on which programs cannot be confined.
+
+use stormglass_harness::Outcome;
+use stormglass_harness::internal::{CommandError, CommandResult};
+
+const WHY: &str = "`confirm` needs Linux on x86-64";
+
+pub(super) fn run(_: &super::Request) -> Result<Outcome, CommandError> {
+    Err(CommandError::usage(WHY))
+}
+
+pub(crate) fn serve() -> CommandResult {
+    Err(CommandError::usage(WHY))
+}

@@ -1,0 +1,229 @@
+//! Prepares a finding for `stormglass confirm`, whose front end runs it on the real kernel.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::chance::{Decision, DecisionKind, Overrides};
+use stormglass_sim::{Schedule, World};
+
+use crate::campaign::{Finding, Limits, Unit};
+use crate::cli::subject::manifest_of;
+use crate::outcome::{Identity, Origin, Outcome};
+use crate::run::way::Way;
+use crate::support::error::CommandError;
+use crate::support::fault_table::{FaultName, Kind};
+use crate::support::streams::{REACTIONS, RandomStream};
+use crate::support::{prefix, test_program};
+use crate::weather::{Entry, Script};
+use crate::{Story, recording, run};
+
+/// How much of a fault a real run has.
+#[derive(PartialEq)]
+enum Injection {
+    Full,
+    /// The text says what is missing.
+    Partial(&'static str),
+    None,
+}
+
+impl Injection {
+    /// Looks a fault up by the noun under which outcomes count it.
+    fn of(noun: &str) -> Injection {
+        use Kind::*;
+        match Kind::all().find(|kind| kind.name().noun == noun) {
+            Some(
+                Partitions | Delays | Crashes | Pauses | ClientPauses | Restarts | Upgrades | Commands
+                | Wipes,
+            ) => Injection::Full,
+            Some(PowerLosses) => {
+                Injection::Partial("the node is killed instead, and keeps its unsynced data")
+            }
+            Some(SlowNodes) => Injection::Partial("its messages are delayed, but its disk is not"),
+            _ => Injection::None,
+        }
+    }
+}
+
+fn can_inject(fault: FaultName) -> bool {
+    Injection::of(fault.noun) != Injection::None
+}
+
+/// The key under which the simulator counts the SIGTERM of a restart or an upgrade.
+const GRACEFUL_STOP: &str = "graceful stop";
+
+/// A kind of fault that the finding has and that real runs lack, fully or in part.
+#[derive(Serialize, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MissingFault {
+    /// Its name, such as "power loss".
+    pub fault: String,
+    /// What happens in its place, if anything does.
+    pub instead: Option<&'static str>,
+}
+
+/// The description of a real run.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct RealRun {
+    /// The story, with the seed and the decisions that give it the faults of the finding.
+    pub unit: Unit,
+    /// Whether any message of the finding took longer than the minimum of its link.
+    pub has_jitter: bool,
+    /// The shared libraries that the programs of the finding have loaded.
+    pub libraries: Vec<PathBuf>,
+    script: Vec<Entry>,
+}
+
+impl RealRun {
+    /// Runs the story in this process, and calls `prepare` before it begins. `tables` has the table
+    /// of each node, by its name.
+    pub fn perform(
+        &self,
+        mut story: Story,
+        tables: BTreeMap<String, String>,
+        prepare: impl Fn(World) + Send + Sync + 'static,
+    ) -> Outcome {
+        let script = Script::Follow { entries: self.script.clone(), tables };
+        let body = story.run.clone();
+        story.run = Arc::new(move |stage| {
+            stage.record.borrow().storm.borrow_mut().script = Some(script.clone());
+            prepare(stage.world());
+            body(stage)
+        });
+        run::on_fresh_thread(&story, &self.unit, Way::Tasks, None).attempt.outcome
+    }
+}
+
+/// What a replay of a finding has shown about how to repeat it on the real kernel.
+pub struct Confirmation {
+    /// The run to repeat.
+    pub run: RealRun,
+    /// The faults that cannot be injected.
+    pub missing: BTreeSet<MissingFault>,
+    /// Whether the replay had the failure of the finding.
+    pub has_replayed: bool,
+    finding: Finding,
+}
+
+impl Confirmation {
+    /// Replays the finding at `path`, with its recorded inputs if it has any. `current` is its run
+    /// with the story that the host has now.
+    pub fn prepare(path: &Path, current: Unit, limits: Limits) -> Result<Confirmation, CommandError> {
+        let finding = Finding::load(path).map_err(CommandError::Usage)?;
+        let manifest = manifest_of(path).ok().flatten().filter(|it| it.verify().is_ok());
+        let files = manifest.iter().flat_map(|it| it.contents()).map(|it| PathBuf::from(&it.query.name));
+        let libraries = files.filter(|path| is_library(path)).collect();
+        let replay = |unit| limits.pool(1).record(Unit { lists_script: true, ..unit });
+        let (outcome, decisions) = match manifest {
+            Some(manifest) => recording::with_recorded(manifest, || replay(finding.unit()))??,
+            None => replay(current.clone())?,
+        };
+        let has_replayed = finding.has_failure_of(&outcome);
+        // Linux does the scheduling, and the failure may come later there.
+        let mut unit = Unit { schedule: Schedule::default(), until_ns: None, ..current };
+        pin_faults(&mut unit.overrides, &decisions);
+        let entries = outcome.weather.iter().map(|line| serde_json::from_str(line));
+        let mut script: Vec<Entry> = entries.collect::<Result<_, _>>()?;
+        script.retain(|entry| can_inject(entry.kind.name()));
+        let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
+        let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
+        let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &taken);
+        missing.extend(script.iter().filter(|entry| entry.was_triggered).map(|entry| MissingFault {
+            fault: format!("{} at a certain disk operation or message", entry.kind.name().noun),
+            instead: Some("it comes at the same time of the storm instead"),
+        }));
+        Ok(Confirmation {
+            run: RealRun { unit, has_jitter, libraries, script },
+            missing,
+            has_replayed,
+            finding,
+        })
+    }
+
+    /// Brings back the clients and operations that `shrink` has removed.
+    pub fn restore_workload(&mut self) {
+        let is_step = |name: &str| matches!(name.into(), RandomStream::Clients | RandomStream::Step(_));
+        let overrides = &mut self.run.unit.overrides;
+        overrides.calm_streams.retain(|stream| !is_step(stream));
+        overrides.points.retain(|stream, _| !is_step(stream));
+    }
+
+    /// Returns the faults that a real run has had, by kind.
+    pub fn real_faults(outcome: &Outcome) -> BTreeMap<String, u64> {
+        let mut faults = outcome.tested().faults;
+        if let Some(count) = faults.remove(Kind::PowerLosses.name().noun) {
+            *faults.entry(Kind::Crashes.name().noun.to_owned()).or_default() += count;
+        }
+        faults.retain(|noun, _| noun == GRACEFUL_STOP || Injection::of(noun) != Injection::None);
+        faults
+    }
+
+    /// Returns whether a real run has the failure of the finding.
+    pub fn recurs_in(&self, outcome: &Outcome) -> bool {
+        let mut expected = self.finding.expected.iter().flat_map(Outcome::identities);
+        self.finding.recurs_in(outcome)
+            || expected.any(|it| outcome.identities().into_iter().any(|real| is_same_crash(it.clone(), real)))
+    }
+}
+
+fn is_library(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    path.is_absolute() && (name.ends_with(".so") || name.contains(".so.")) && path.is_file()
+}
+
+/// Allows only those faults that these decisions have caused and that can be injected. A real run
+/// may last longer than the finding, and would otherwise meet further ones.
+fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
+    use RandomStream::{Happens, Timing, Weather};
+    overrides.redraws.clear();
+    overrides.calm(REACTIONS.to_string());
+    FaultName::all().for_each(|fault| overrides.calm(Happens(fault).to_string()));
+    for decision in decisions {
+        if let RandomStream::Kind(_) | Happens(_) | Timing(_) | Weather(_) = decision.stream.as_str().into() {
+            overrides.set(decision.stream.clone(), decision.index, decision.value);
+        }
+    }
+    overrides.points.retain(|stream, _| match stream.as_str().into() {
+        Happens(fault) => can_inject(fault),
+        other => other != REACTIONS,
+    });
+}
+
+/// Returns the faults of a run that are not known to be injected in full.
+fn missing_faults(outcome: &Outcome, taken: &[Decision]) -> BTreeSet<MissingFault> {
+    // The counts lack the cause of a crash, and the decisions of the weather lack single messages.
+    let decided = taken.iter().filter_map(|decision| match decision.stream.as_str().into() {
+        RandomStream::Happens(fault) => Some(fault.noun.to_owned()),
+        _ => None,
+    });
+    let counted = outcome.tested().faults.into_keys().filter(|name| name != GRACEFUL_STOP);
+    let describe = |fault: String| match Injection::of(&fault) {
+        Injection::Full => None,
+        Injection::Partial(instead) => Some(MissingFault { fault, instead: Some(instead) }),
+        Injection::None => Some(MissingFault { fault, instead: None }),
+    };
+    decided.chain(counted).filter_map(describe).collect()
+}
+
+/// Compares two crashes without their stacks, which only the simulator can read from a process.
+fn is_same_crash(mut expected: Identity, mut real: Identity) -> bool {
+    fn origin(identity: &mut Identity) -> Option<&mut Origin> {
+        match identity {
+            // A shell reports the signal of its child as 128 plus its number.
+            Identity::Signal { origin, .. } | Identity::Exit { code: 129.., origin, .. } => Some(origin),
+            _ => None,
+        }
+    }
+    let Some((simulated, seen)) = origin(&mut expected).zip(origin(&mut real)) else { return false };
+    simulated.frames.clear();
+    seen.message.take_if(|_| simulated.message.is_none());
+    expected.key() == real.key()
+}
+
+/// Returns the command that starts this program again with a subcommand.
+pub fn own_command(subcommand: &str) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    test_program::pass_arguments(&mut command, &[prefix::prefix(), &[subcommand.into()]].concat());
+    command
+}

@@ -1,0 +1,156 @@
+//! Records the random strikes of a simulated run, and repeats them by role in a real one.
+//!
+//! A real cluster may elect another leader, and its disk operations and messages are not announced.
+//! So a script has the time of each strike and the leader at that time. Fixed sequences and
+//! responses to log lines need no script, because they work in both kinds of runs.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::future::OptionFuture;
+use futures::stream::{self, StreamExt};
+use serde::{Deserialize, Serialize};
+use stormglass_sim::NodeId;
+use stormglass_sim::activity::{Action, Event};
+
+use super::{Cause, Due, Injector};
+use crate::weather::partition::Shape;
+use crate::weather::strike::{Drawn, Roles};
+use crate::weather::{Kind, Strike, Target};
+
+/// What a storm does about a script.
+#[derive(Clone)]
+pub(crate) enum Script {
+    Record(Vec<Entry>),
+    /// These entries replace its random strikes. `tables` has the table of each node, by its name.
+    Follow {
+        entries: Vec<Entry>,
+        tables: BTreeMap<String, String>,
+    },
+}
+
+/// A strike as it took place. Servers are given by their positions in the storm.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) kind: Kind,
+    /// Whether a disk operation or a message has triggered it.
+    pub(crate) was_triggered: bool,
+    at: Duration,
+    lasts: Duration,
+    targets: Vec<usize>,
+    others: Vec<usize>,
+    ranking: Vec<usize>,
+    leader: Option<usize>,
+    /// Whether the story has named the leader. Otherwise it is the server that sends most.
+    is_leader_named: bool,
+    /// The strikes of one episode have the same number, and return to the same servers.
+    episode: u64,
+    random: u64,
+    shape: usize,
+    divides_clients: bool,
+}
+
+/// The servers of this run that stand for those of the recorded one.
+struct Mapping {
+    servers: Vec<NodeId>,
+    /// The positions that were targets, and the episodes that have begun.
+    struck: BTreeSet<usize>,
+    episodes: BTreeSet<u64>,
+}
+
+impl Mapping {
+    /// Lets the present leader stand for the recorded one. A server that was struck keeps its place,
+    /// since the failure may depend on its state, unless a new episode strikes the leader.
+    fn align(
+        &mut self,
+        entry: &Entry,
+        leader: Option<NodeId>,
+        are_replicas: impl Fn(NodeId, NodeId) -> bool,
+    ) {
+        let is_new = self.episodes.insert(entry.episode);
+        if let Some(recorded) = entry.leader.filter(|it| *it < self.servers.len())
+            && let Some(present) = self.servers.iter().position(|server| Some(*server) == leader)
+            && are_replicas(self.servers[recorded], self.servers[present])
+            && (is_new && entry.targets.contains(&recorded)
+                || self.struck.is_disjoint(&[recorded, present].into()))
+        {
+            self.servers.swap(recorded, present);
+        }
+        self.struck.extend(&entry.targets);
+    }
+
+    fn due(&self, entry: &Entry) -> Due {
+        let nodes =
+            |all: &[usize]| Vec::from_iter(all.iter().filter_map(|at| self.servers.get(*at).copied()));
+        let targets = |all| nodes(all).into_iter().map(Target::Node);
+        let drawn = Drawn {
+            shape: Shape::ALL[entry.shape],
+            divides_clients: entry.divides_clients,
+            ..Drawn::plain(Roles { random: entry.episode, is_aimed: false, prefers_connected: false })
+        };
+        let strike = Strike::new(entry.kind, entry.at, entry.lasts, targets(&entry.targets));
+        let strike = strike.from(targets(&entry.others)).drawn(drawn);
+        Due { strike, ranking: nodes(&entry.ranking), random: entry.random, cause: None }
+    }
+}
+
+impl Injector<'_> {
+    /// Returns whether a script takes the place of this planned strike.
+    pub(super) fn is_scripted(&self, strike: &Strike) -> bool {
+        strike.drawn.is_some() && matches!(self.shared.borrow().script, Some(Script::Follow { .. }))
+    }
+
+    /// Adds a strike to the script, if one is being recorded. That has no effect on the run.
+    pub(super) fn add_to_script(&self, due: &Due) {
+        let is_recording = matches!(self.shared.borrow().script, Some(Script::Record(_)));
+        let follows_line =
+            matches!(due.cause, Some(Cause::Event { event: Event { action: Action::Printed(_), .. }, .. }));
+        let Some(drawn) = due.strike.drawn.filter(|_| is_recording && !follows_line) else { return };
+        let position = |node| self.targets.servers.iter().position(|server| *server == node);
+        let positions = |nodes: Vec<NodeId>| nodes.into_iter().filter_map(position).collect();
+        let named = self.leader.get().filter(|it| it.at >= self.began + due.strike.at).map(|it| it.node);
+        let entry = Entry {
+            kind: due.strike.kind,
+            was_triggered: due.cause.is_some(),
+            at: self.now(),
+            lasts: self.left(&due.strike),
+            targets: positions(due.nodes(&due.strike.targets)),
+            others: positions(due.nodes(&due.strike.others)),
+            ranking: positions(due.ranking.clone()),
+            leader: named.or_else(|| self.busiest_server()).and_then(position),
+            is_leader_named: named.is_some(),
+            episode: drawn.roles.random,
+            random: due.random,
+            shape: Shape::ALL.iter().position(|shape| *shape == drawn.shape).unwrap_or(0),
+            divides_clients: drawn.divides_clients,
+        };
+        if let Some(Script::Record(entries)) = &mut self.shared.borrow_mut().script {
+            entries.push(entry);
+        }
+    }
+
+    fn busiest_server(&self) -> Option<NodeId> {
+        let can_lead =
+            |it: &NodeId| self.world.is_up(*it) && !self.world.is_paused(*it) && !self.is_in_minority(*it);
+        self.traffic.busiest(&Vec::from_iter(self.targets.servers.iter().copied().filter(can_lead)))
+    }
+
+    /// Injects the strikes of the script, if the storm follows one.
+    pub(super) async fn follow_script(&self) {
+        let Some(Script::Follow { entries, tables }) = self.shared.borrow().script.clone() else { return };
+        let servers = self.targets.servers.to_vec();
+        let mapping = RefCell::new(Mapping { servers, struck: BTreeSet::new(), episodes: BTreeSet::new() });
+        let are_replicas =
+            |one, other| tables.get(&self.world.name(one)) == tables.get(&self.world.name(other));
+        let wait_for = async |entry: Entry| {
+            self.until(entry.at).await;
+            let find = self.shared.borrow().find_leader.clone().filter(|_| entry.is_leader_named);
+            let named = OptionFuture::from(find.map(|find| find())).await.flatten();
+            let mut mapping = mapping.borrow_mut();
+            mapping.align(&entry, named.or_else(|| self.busiest_server()), are_replicas);
+            (!self.has_ended_early()).then(|| mapping.due(&entry))
+        };
+        stream::iter(entries).filter_map(&wait_for).for_each_concurrent(None, |due| self.strike(due)).await;
+    }
+}
