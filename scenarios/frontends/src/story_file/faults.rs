@@ -8,7 +8,7 @@ use stormglass_sim::World;
 use toml::Spanned;
 
 use super::member::{Member, value};
-use super::schema::{File, Mistake, Phase, Step, forbid};
+use super::schema::{Faults, File, Mistake, Phase, Step, forbid};
 
 pub(super) const STORM: Duration = Duration::from_secs(10);
 pub(super) const RECOVERY: Duration = Duration::from_secs(5);
@@ -21,6 +21,7 @@ pub(super) struct Storm {
     pub(super) recovery: Duration,
     pub(super) kinds: Vec<Kind>,
     max_down: usize,
+    pub(super) minority_stays_down: Option<Duration>,
     /// The positions of the nodes that get faults.
     pub(super) nodes: Vec<usize>,
     pub(super) sequence: Vec<Fault>,
@@ -34,6 +35,8 @@ pub(super) struct Fault {
     nodes: Vec<Named>,
     from: Vec<Named>,
     command: Option<String>,
+    on: Option<String>,
+    delay: Duration,
 }
 
 enum Named {
@@ -72,6 +75,7 @@ impl Storm {
             recovery: faults.recovery.map_or(RECOVERY, |time| time.0),
             kinds: KINDS.into(),
             max_down: value(&faults.max_down).unwrap_or(1),
+            minority_stays_down: cast.final_outage(file, faults)?,
             nodes: positions,
             sequence: Vec::new(),
         };
@@ -89,6 +93,7 @@ impl Storm {
                 .and(forbid(faults.storm.as_ref(), why))
                 .and(forbid(faults.max_down.as_ref(), why))?;
             storm.sequence = steps.get_ref().iter().map(|step| cast.fault(step)).collect::<Result<_, _>>()?;
+            storm.check_printers(steps.get_ref())?;
             storm.kinds = storm.sequence.iter().map(|fault| fault.kind).collect();
             let end = storm.sequence.iter().map(|fault| fault.at + fault.lasts).max();
             storm.lasts = end.ok_or_else(|| Mistake::at(steps, "the `sequence` is empty"))?;
@@ -96,11 +101,26 @@ impl Storm {
         Ok(Some(storm))
     }
 
-    pub(super) fn weather(&self) -> Weather {
-        self.kinds
+    /// Fails if a fault names the printer before any fault has waited for a line.
+    fn check_printers(&self, steps: &[Step]) -> Result<(), Mistake> {
+        let mut ordered = Vec::from_iter(self.sequence.iter().zip(steps));
+        ordered.sort_by_key(|(fault, _)| fault.at);
+        let names_printer = |fault: &Fault| {
+            fault.nodes.iter().chain(&fault.from).any(|it| matches!(it, Named::Role(Target::Printer)))
+        };
+        let early = ordered
             .iter()
-            .copied()
-            .fold(Weather::lasting(self.lasts, self.lasts), Weather::with)
+            .take_while(|(fault, _)| fault.on.is_none())
+            .find(|(fault, _)| names_printer(fault));
+        forbid(early.map(|(_, step)| &step.nodes), "`printer` needs `on`, in this fault or an earlier one")
+    }
+
+    pub(super) fn weather(&self) -> Weather {
+        let weather =
+            self.kinds.iter().copied().fold(Weather::lasting(self.lasts, self.lasts), Weather::with);
+        self.minority_stays_down
+            .into_iter()
+            .fold(weather, Weather::minority_stays_down)
             .max_down(self.max_down)
     }
 }
@@ -112,6 +132,7 @@ impl Fault {
             Named::Role(role) => Some(*role),
         };
         let strike = Strike::new(self.kind, self.at, self.lasts, self.nodes.iter().filter_map(target));
+        let strike = self.on.iter().fold(strike, |strike, text| strike.after_line(text, self.delay));
         self.command
             .as_deref()
             .into_iter()
@@ -130,6 +151,16 @@ struct Cast<'a> {
 }
 
 impl Cast<'_> {
+    fn final_outage(&self, file: &File, faults: &Faults) -> Result<Option<Duration>, Mistake> {
+        let has_progress = file.check.as_ref().is_some_and(|table| table.get_ref().contains_key("progress"));
+        let is_possible = has_progress && self.servers.len() >= 3 && faults.sequence.is_none();
+        forbid(
+            faults.minority_stays_down.as_ref().filter(|_| !is_possible),
+            "`minority-stays-down` needs `progress` in [check], at least three nodes with faults, and no `sequence`",
+        )?;
+        Ok(value(&faults.minority_stays_down).map(|time| time.0))
+    }
+
     fn supports(&self, kind: Kind) -> Result<(), &'static str> {
         let all = |has: &dyn Fn(&Member) -> bool| {
             !self.servers.is_empty() && self.servers.iter().all(|node| has(node))
@@ -160,12 +191,17 @@ impl Cast<'_> {
             return Err(wrong("`links`, `disks` and `crash-points` are rates, which a sequence cannot have"));
         }
         self.supports(kind).map_err(wrong)?;
-        if step.lasts.is_some() == matches!(kind, Kind::Resets | Kind::Commands) {
+        if step.lasts.is_some() == kind.is_instant() {
             return Err(wrong(
                 "`resets` and `commands` have no duration, and all other faults need one: for = \"2s\"",
             ));
         }
-        forbid(step.from.as_ref().filter(|_| kind != Kind::Partitions), "only a partition has `from`")?;
+        forbid(
+            step.from.as_ref().filter(|_| !matches!(kind, Kind::Partitions | Kind::Delays)),
+            "only a partition or a delay has `from`",
+        )?;
+        forbid(step.delay.as_ref().filter(|_| step.on.is_none()), "`delay` needs `on`")?;
+        forbid(step.on.as_ref().filter(|text| text.get_ref().is_empty()), "the text of `on` is empty")?;
         let is_known = |name: &String| kind == Kind::Commands && self.servers[0].commands.contains_key(name);
         forbid(
             step.command.as_ref().filter(|name| !is_known(name.get_ref())),
@@ -175,6 +211,8 @@ impl Cast<'_> {
         Ok(Fault {
             kind,
             at: step.at.0,
+            on: step.on.as_ref().map(|text| text.get_ref().clone()),
+            delay: value(&step.delay).map_or(Duration::ZERO, |time| time.0),
             lasts: step.lasts.map_or(Duration::ZERO, |time| time.0),
             nodes: self.named(&step.nodes, kind, &mut followers)?,
             from: step.from.as_ref().map_or(Ok(Vec::new()), |from| self.named(from, kind, &mut followers))?,
@@ -190,7 +228,12 @@ impl Cast<'_> {
     ) -> Result<Vec<Named>, Mistake> {
         let hits_clients = matches!(
             kind,
-            Kind::Partitions | Kind::ClientPauses | Kind::Clocks | Kind::Resets | Kind::SlowNodes
+            Kind::Partitions
+                | Kind::ClientPauses
+                | Kind::Clocks
+                | Kind::Resets
+                | Kind::SlowNodes
+                | Kind::Delays
         );
         let candidates = self.servers.iter().chain(self.clients.iter().filter(|_| hits_clients));
         let mut all = Vec::new();
@@ -204,6 +247,8 @@ impl Cast<'_> {
             let role = match name.as_str() {
                 _ if !hosts.is_empty() || self.servers.is_empty() => None,
                 "leader" => Some(Target::Leader),
+                "former-leader" | "former_leader" => Some(Target::FormerLeader),
+                "printer" => Some(Target::Printer),
                 "follower" => followers.next().map(Target::Follower),
                 _ => None,
             };
@@ -211,7 +256,7 @@ impl Cast<'_> {
                 return Err(Mistake::at(
                     given,
                     format!(
-                        "this fault finds no `{name}`: name a node or its table, \"leader\" or \"follower\""
+                        "this fault finds no `{name}`: name a node or its table, \"leader\", \"follower\", \"former-leader\" or \"printer\""
                     ),
                 ));
             }

@@ -7,6 +7,7 @@
 mod endpoint;
 mod faults;
 mod hashes;
+mod invariants;
 mod member;
 mod operations;
 mod placeholders;

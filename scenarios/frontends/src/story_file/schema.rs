@@ -59,6 +59,11 @@ pub(super) struct File {
     #[serde(default)]
     pub(super) client: Vec<Group>,
     pub(super) faults: Option<Faults>,
+    /// Rules over the log lines of all nodes.
+    #[serde(default)]
+    pub(super) invariant: Vec<InvariantTable>,
+    /// The mix of operations that adapters get.
+    pub(super) workload: Option<Spanned<WorkloadTable>>,
     /// The options of `stormglass check`, and `progress`.
     pub(super) check: Option<Spanned<BTreeMap<String, Spanned<toml::Value>>>>,
 }
@@ -163,6 +168,8 @@ pub(super) struct Faults {
     /// The nodes that get no faults, such as mocks.
     pub(super) exempt: Option<Spanned<Vec<String>>>,
     pub(super) sequence: Option<Spanned<Vec<Step>>>,
+    /// How long a minority stays down after the other faults, while `progress` is checked.
+    pub(super) minority_stays_down: Option<Spanned<Time>>,
 }
 
 /// One fault of a fixed sequence.
@@ -176,6 +183,55 @@ pub(super) struct Step {
     pub(super) lasts: Option<Time>,
     pub(super) from: Option<Spanned<Vec<String>>>,
     pub(super) command: Option<Spanned<String>>,
+    /// A text that a node must print before this fault strikes.
+    pub(super) on: Option<Spanned<String>>,
+    /// The time from that line to the fault.
+    pub(super) delay: Option<Spanned<Time>>,
+}
+
+/// A rule over log lines.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table with `line` and a rule")]
+pub(super) struct InvariantTable {
+    /// The name in reports.
+    pub(super) name: Option<String>,
+    /// A regular expression. Its named groups are values, as are `node` and `start`.
+    pub(super) line: Spanned<String>,
+    /// The rule holds separately for each combination of these values.
+    #[serde(default)]
+    pub(super) per: Vec<Spanned<String>>,
+    /// The value that all lines must share.
+    pub(super) one: Option<Spanned<String>>,
+    /// The number that must never decrease.
+    pub(super) never_decreases: Option<Spanned<String>>,
+    /// The most lines that may match.
+    pub(super) at_most: Option<usize>,
+    /// The window of virtual time for `at-most`.
+    pub(super) within: Option<Spanned<Time>>,
+    /// Whether no line may match.
+    #[serde(default)]
+    pub(super) never: bool,
+    /// Whether a line is forgotten if its node stops before it sends another message.
+    pub(super) once_sent: Option<Spanned<bool>>,
+    /// Whether a match in one run of a campaign is enough.
+    #[serde(default)]
+    pub(super) rare: bool,
+}
+
+/// The mix of operations that adapters get.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table, written [workload]")]
+pub(super) struct WorkloadTable {
+    /// The weight of generated reads; 10 by default.
+    pub(super) reads: Option<u32>,
+    /// The weight of generated writes; 10 by default.
+    pub(super) writes: Option<std::num::NonZeroU32>,
+    /// The weights of further operations, which must not change the checked data.
+    #[serde(default)]
+    pub(super) operations: BTreeMap<String, Spanned<u32>>,
+    /// Whether all seeds have the same rate and mix throughout.
+    #[serde(default)]
+    pub(super) steady: bool,
 }
 
 /// What is wrong with a file, and at which of its bytes.

@@ -11,8 +11,10 @@ use stormglass_sim::inputs;
 use toml::Spanned;
 
 use super::faults::Storm;
+use super::invariants::Invariant;
 use super::member::{Member, value};
 use super::operations::Generator;
+use super::operations::weights::Weights;
 use super::placeholders::Host;
 use super::schema::{self, File, Group, Mistake, forbid};
 use super::templates::Templates;
@@ -44,6 +46,8 @@ pub(super) struct Setup {
     pub(super) date: Option<Duration>,
     pub(super) is_strict: bool,
     pub(super) check: Option<CheckSpec>,
+    pub(super) invariants: Vec<Invariant>,
+    pub(super) weights: Weights,
     /// The time in which a connected majority must acknowledge a write.
     pub(super) progress: Option<Duration>,
 }
@@ -66,6 +70,10 @@ impl Setup {
 
     fn new(name: &str, text: &[u8], file: &File, folder: &Path) -> Result<Setup, Mistake> {
         refuse_host_command(file, text, folder)?;
+        forbid(
+            file.invariant.first().filter(|_| file.node.is_empty()).map(|it| &it.line),
+            "an invariant reads the logs of nodes, and the story has no [[node]]",
+        )?;
         let mut names = BTreeSet::new();
         for group in file.node.iter().chain(&file.client) {
             validate(group)?;
@@ -100,10 +108,13 @@ impl Setup {
         let parsed = |given: &Spanned<toml::Value>, parse: fn(&str) -> Result<Duration, String>| {
             parse(&text_of(given.get_ref())).map_err(|why| Mistake::at(given, why))
         };
+        let check = check(file, folder)?;
         Ok(Setup {
             name: name.to_owned(),
             text: text.to_vec(),
-            check: check(file, folder)?,
+            invariants: file.invariant.iter().map(Invariant::new).collect::<Result<_, _>>()?,
+            weights: Weights::new(file, check.as_ref())?,
+            check,
             progress: progress.map(|given| parsed(given, duration)).transpose()?,
             date: file.date.as_ref().map(|given| parsed(given, date)).transpose()?,
             deadline: file.deadline.map_or(DEADLINE, |time| time.0),

@@ -36,7 +36,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
         match (key.get_ref().as_ref(), value.get_mut()) {
             ("check", DeValue::Table(options)) => hyphenate_keys(options)?,
             ("faults" | "first", DeValue::Table(inner)) => normalize(inner, text)?,
-            ("node" | "client" | "sequence", DeValue::Array(items)) => {
+            ("node" | "client" | "sequence" | "invariant", DeValue::Array(items)) => {
                 for item in items.iter_mut() {
                     if let DeValue::Table(inner) = item.get_mut() {
                         normalize(inner, text)?;

@@ -31,10 +31,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("phases::impossible_combinations_name_their_line", impossible_combinations_name_their_line),
 ];
 
-const NODE: &str = "[[node]]\nname = 'db'\nrun = ['sleep', '999']\n";
+pub(crate) const NODE: &str = "[[node]]\nname = 'db'\nrun = ['sleep', '999']\n";
 
 /// An adapter for a set that is a file of its node. It runs its argument after each write.
-const SET: &str = r#"while read -r line; do case $line in
+pub(crate) const SET: &str = r#"while read -r line; do case $line in
     *add*) value=${line##*:}; printf ,%s "${value%\}}" >>set; $1; echo {};;
     *) all=$(tr -cd 0-9, <set | tr -s ,); all=${all%,}; echo "{\"output\":[${all#,}]}";;
 esac done"#;

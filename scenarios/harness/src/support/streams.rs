@@ -13,16 +13,11 @@ pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 /// Findings up to format 3 replay with this stream calm, which turns that off.
 pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("early faults");
 
-/// The stream that chooses the strategy of a seed of executables. If it is calm, as in findings up
-/// to format 4, the seed has only episodes.
+/// The stream that chooses the strategy of a seed of executables. If it is calm, the seed has only episodes.
 pub(crate) const STRATEGY: RandomStream<'static> = RandomStream::Weather("strategy");
 
 /// If this stream is calm, the only faults at events are those that overrides name.
 pub(crate) const REACTIONS: RandomStream<'static> = RandomStream::Weather("reactions");
-
-/// The stream that varies a generated workload. If it is calm, as in findings up to format 4, the
-/// workload is steady.
-pub const WORKLOAD_PHASES: &str = "workload phases";
 
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");

@@ -40,6 +40,9 @@ impl Strategy {
 impl FaultPlan {
     /// Draws a strategy, and adapts this plan of episodes to it.
     pub(super) fn apply_strategy(&mut self, weather: &Weather, world: World, servers: usize) {
+        if world.is_before_format_5() {
+            return;
+        }
         self.strategy = Some(Strategy::Episodes);
         let Some(random) = stream(world, STRATEGY).rarely_below(Ratio::percent(75), 1 << 52) else { return };
         let dice = &mut Dice(random);

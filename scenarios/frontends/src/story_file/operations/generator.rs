@@ -38,6 +38,11 @@ impl Generator {
         self.encode(op)
     }
 
+    /// Returns whether generated operations may have this name.
+    pub(crate) fn has_verb(&self, name: &str) -> bool {
+        [self.verbs.read, self.verbs.write, "cas"].contains(&name)
+    }
+
     /// Notes that an operation has an unknown outcome.
     pub(crate) fn unknown(&mut self) {
         self.drawn.unknown(0);

@@ -16,6 +16,7 @@ mod generator;
 mod line;
 pub(super) mod phases;
 mod recorded;
+pub(super) mod weights;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;

@@ -6,10 +6,11 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use stormglass_harness::weather::{Dice, WORKLOAD_PHASES};
+use stormglass_harness::weather::Dice;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
+use super::weights::Weights;
 use crate::generator::{Bias, Keys};
 
 /// The factor by which a burst raises the rate of operations.
@@ -39,10 +40,13 @@ pub(crate) struct Phases {
 
 impl Phases {
     /// Draws the phases from now on. Returns `None` for a seed with a steady workload.
-    pub(crate) fn draw(world: World, duration: Duration) -> Option<Phases> {
-        let dice = &mut Dice(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(70), 1 << 52)?);
+    pub(crate) fn draw(world: World, duration: Duration, weights: &Weights) -> Option<Phases> {
+        if weights.is_steady || world.is_before_format_5() {
+            return None;
+        }
+        let dice = &mut Dice(world.stream("workload phases").rarely_below(Ratio::percent(70), 1 << 52)?);
         let bias = Bias {
-            read_percent: dice.pick(&[None, None, Some(20), Some(60), Some(80)])?,
+            read_percent: weights.read_percent.or(dice.pick(&[None, None, Some(20), Some(60), Some(80)])?),
             keys: dice.pick(&[Keys::Few, Keys::Few, Keys::Hot, Keys::Many])?,
         };
         Some(Phases {

@@ -3,10 +3,12 @@
 //! An adapter that ends, or does not answer in time, is started again, and the outcome of its operation is unknown.
 
 use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
+use stormglass_harness::internal::verdict::Gap;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Job, Program, Stream};
 use stormglass_sim::sync::Semaphore;
@@ -47,6 +49,8 @@ pub(super) struct Workload {
     generator: RefCell<Generator>,
     /// Drawn when the first adapter begins, which is after the shared start.
     phases: OnceCell<Option<Phases>>,
+    /// For each of the story's own operations that was tried, whether it was ever answered.
+    own: RefCell<BTreeMap<&'static str, bool>>,
     is_paused: Cell<bool>,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
@@ -67,6 +71,7 @@ impl Workload {
         Some(Rc::new(Workload {
             generator,
             phases: OnceCell::new(),
+            own: RefCell::default(),
             is_paused: Cell::default(),
             busy: Cell::default(),
             gate: Semaphore::new(0),
@@ -78,11 +83,13 @@ impl Workload {
 
     fn load(&self, run: &Run) -> Load {
         let duration = run.setup.storm.as_ref().map_or(STORM, |storm| storm.after + storm.lasts);
-        let phases = self.phases.get_or_init(|| Phases::draw(run.world, duration));
+        let phases = self.phases.get_or_init(|| Phases::draw(run.world, duration, &run.setup.weights));
         let load = phases.as_ref().map(|phases| phases.at(run.world.now())).unwrap_or_default();
         // The check `progress` relies on clients that keep writing.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
-        if lacks_writes && run.setup.progress.is_some() { Load::default() } else { load }
+        let mut load = if lacks_writes && run.setup.progress.is_some() { Load::default() } else { load };
+        load.bias.read_percent = load.bias.read_percent.or(run.setup.weights.read_percent);
+        load
     }
 
     /// Ends the ordinary operations.
@@ -143,7 +150,15 @@ impl Adapter {
             if load.is_silent && !is_prompted {
                 continue;
             }
-            let operation = workload.generator.borrow_mut().next(stream.next_u64(), load.bias);
+            let random = stream.next_u64();
+            if let Some(own) = self.run.setup.weights.draw_own(random) {
+                if self.run.stage.step_enabled(&format!("operations/{name}")) {
+                    let is_answered = self.perform_own(own, pace.timeout).await;
+                    *workload.own.borrow_mut().entry(own).or_default() |= is_answered;
+                }
+                continue;
+            }
+            let operation = workload.generator.borrow_mut().next(random, load.bias);
             if self.run.stage.step_enabled(&format!("operations/{name}"))
                 && self.perform(&operation, pace.timeout).await == Role::Unknown
             {
@@ -156,6 +171,13 @@ impl Adapter {
         while workload.busy.get() > 0 {
             sleep(RESTART).await;
         }
+        for (name, _) in workload.own.take().into_iter().filter(|(_, is_answered)| !is_answered) {
+            self.run.stage.evidence(|evidence| evidence.add_gap(Gap::OperationFailed { name: name.into() }));
+        }
+        self.read_finally(pace, &workload).await;
+    }
+
+    async fn read_finally(&mut self, pace: Pace, workload: &Workload) {
         let reads = workload.generator.borrow().final_reads();
         for mut read in reads {
             read["final"] = true.into();
@@ -200,15 +222,7 @@ impl Adapter {
     async fn perform(&mut self, operation: &Value, limit: Duration) -> Role {
         let (world, name) = (self.run.world, self.member.host.name.as_str());
         let log = self.run.log.clone().expect("a story with adapters has a check");
-        while let Ok(event) = self.lines.try_recv() {
-            match event {
-                Some(line) => {
-                    log.reject(name, &line, "an adapter prints exactly one JSON line for each operation")
-                }
-                None => self.has_ended = true,
-            }
-        }
-        if self.job.is_some() && !world.is_up(self.host) {
+        if !self.prepare(&log) {
             return Role::Failure;
         }
         // On the client's node, so that the trace shows the operation there.
@@ -228,6 +242,31 @@ impl Adapter {
             }
         });
         ended.unwrap_or_else(|why| reject(&log, name, &line, &why))
+    }
+
+    /// Performs one of the story's own operations. Returns whether it was answered.
+    async fn perform_own(&mut self, operation: &str, limit: Duration) -> bool {
+        if !self.run.log.clone().is_some_and(|log| self.prepare(&log)) {
+            return false;
+        }
+        self.run.world.note_on(self.host, &format!("operation {operation}"));
+        self.send(&format!("{}\n", json!({"op": operation})));
+        let answer = self.receive(limit).await.unwrap_or_default();
+        Line::parse(&self.member.host.name, &answer, Role::Answer).is_ok_and(|line| line.role == Role::Answer)
+    }
+
+    /// Takes what has happened since the last operation. Returns whether the adapter can run now.
+    fn prepare(&mut self, log: &Log) -> bool {
+        let name = &self.member.host.name;
+        while let Ok(event) = self.lines.try_recv() {
+            match event {
+                Some(line) => {
+                    log.reject(name, &line, "an adapter prints exactly one JSON line for each operation")
+                }
+                None => self.has_ended = true,
+            }
+        }
+        self.job.is_none() || self.run.world.is_up(self.host)
     }
 
     fn send(&mut self, line: &str) {

@@ -67,6 +67,7 @@ impl Run {
                     .map(|name| Gap::OperationFailed { name }),
             );
         }
+        nodes.iter().take(1).flat_map(|node| node.monitors.iter()).for_each(|monitor| monitor.finish());
         gaps.extend(self.unreachable(nodes));
         let names = Vec::from_iter(self.setup.clients.iter().map(|client| client.host.name.clone()));
         self.stage.evidence(|evidence| {

@@ -22,6 +22,7 @@ use super::service::Service;
 
 use crate::output;
 use crate::story_file::endpoint::Endpoint;
+use crate::story_file::invariants::Monitor;
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
 
@@ -53,6 +54,8 @@ pub(super) struct Node {
     /// Whether its latest start has ended by itself, and no supervisor follows it with another.
     has_finished: Cell<bool>,
     logs: Logs,
+    /// The monitors of the invariants, which all nodes share.
+    pub(super) monitors: Rc<[Monitor]>,
     /// Why it is not ready, while the story waits for that.
     pub(super) obstacle: Cell<Option<String>>,
     /// For each of its `commands` that has run, whether it has ever exited with 0.
@@ -100,8 +103,9 @@ struct Start {
 impl Node {
     /// Starts the nodes, and tells the storm about their commands.
     pub(super) fn start_all(run: &Rc<Run>) -> Rc<[Rc<Node>]> {
+        let monitors = Rc::from_iter(run.setup.invariants.iter().map(|it| Monitor::new(&run.stage, it)));
         let nodes: Rc<[Rc<Node>]> =
-            (0..run.setup.nodes.len()).map(|position| Node::start(run, position)).collect();
+            (0..run.setup.nodes.len()).map(|position| Node::start(run, position, &monitors)).collect();
         nodes.iter().for_each(|node| drop(task::spawn(node.clone().supervise(nodes.clone()))));
         // The stage must not own the nodes, which own it.
         let all = Rc::downgrade(&nodes);
@@ -137,7 +141,7 @@ impl Node {
         nodes
     }
 
-    fn start(run: &Rc<Run>, position: usize) -> Rc<Node> {
+    fn start(run: &Rc<Run>, position: usize, monitors: &Rc<[Monitor]>) -> Rc<Node> {
         let member = &run.setup.nodes[position];
         let node = Rc::new_cyclic(|me| Node {
             id: run.world.exec_later(
@@ -153,6 +157,7 @@ impl Node {
             has_quit: Cell::default(),
             has_finished: Cell::default(),
             logs: Logs::new(run, member),
+            monitors: monitors.clone(),
             service: Service::default(),
             obstacle: Cell::default(),
             commands: RefCell::default(),
@@ -270,6 +275,9 @@ impl Node {
     }
 
     fn printed(&self, line: &[u8]) {
+        self.monitors
+            .iter()
+            .for_each(|monitor| monitor.observe(self.id, String::from_utf8_lossy(line).trim_end()));
         let has = |condition: &Option<Condition<Command>>| matches!(condition, Some(Condition::Text(text)) if String::from_utf8_lossy(line).contains(text));
         let mut start = self.start.get();
         start.has_printed_ready |= has(&self.member.ready);

@@ -1,0 +1,158 @@
+//! Checks one invariant while a story runs.
+
+use std::cell::RefCell;
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use stormglass_harness::internal::verdict::Gap;
+use stormglass_harness::internal::{Identity, printable, span};
+use stormglass_harness::{Stage, Verdict, Violation};
+use stormglass_sim::NodeId;
+
+use super::{Invariant, NODE, Rule, START};
+
+/// A line that has matched.
+struct Line {
+    node: NodeId,
+    start: u64,
+    /// The number of messages that this start had sent before.
+    sends: u64,
+    at: Duration,
+    text: String,
+    /// The value that the rule compares.
+    value: String,
+}
+
+pub(crate) struct Monitor {
+    stage: Stage,
+    invariant: &'static Invariant,
+    /// The earlier lines that still matter, by their values of `per`.
+    lines: RefCell<BTreeMap<Vec<String>, VecDeque<Line>>>,
+}
+
+impl Monitor {
+    pub(in crate::story_file) fn new(stage: &Stage, invariant: &'static Invariant) -> Monitor {
+        let monitor = Monitor { stage: stage.clone(), invariant, lines: RefCell::default() };
+        if invariant.is_rare && monitor.needs_match() {
+            stage.expect_event(&monitor.event());
+        }
+        monitor
+    }
+
+    fn needs_match(&self) -> bool {
+        !matches!(self.invariant.rule, Rule::AtMost { lines: 0, .. })
+    }
+
+    fn event(&self) -> String {
+        format!("a line for the invariant {}", self.invariant.name)
+    }
+
+    /// Checks a line that a node has just printed.
+    pub(crate) fn observe(&self, node: NodeId, text: &str) {
+        let Invariant { name, pattern, per, rule, .. } = self.invariant;
+        let Some(groups) = pattern.captures(text) else { return };
+        let world = self.stage.world();
+        let start = world.starts(node);
+        let value_of = |name: &String| match (groups.name(name), name.as_str()) {
+            (Some(group), _) => group.as_str().to_owned(),
+            (None, NODE) => world.name(node).to_string(),
+            (None, START) => start.to_string(),
+            (None, _) => String::new(),
+        };
+        let value = match rule {
+            Rule::One(name) | Rule::NeverDecreases(name) => value_of(name),
+            Rule::AtMost { .. } => String::new(),
+        };
+        let line = Line {
+            node,
+            start,
+            sends: world.sends(node, start),
+            at: world.now(),
+            text: format!("{text:.300}"),
+            value,
+        };
+        if matches!(rule, Rule::NeverDecreases(_)) && compare(&line.value, "0").is_none() {
+            let witness = format!("{:?} is not a number{}", line.value, self.quote(&line));
+            return self.stage.end(Verdict::Undecided, Violation::new("claim", name, witness));
+        }
+        let mut all = self.lines.borrow_mut();
+        if all.is_empty() && self.invariant.is_rare {
+            self.stage.sometimes(&self.event());
+        }
+        let earlier = all.entry(per.iter().map(value_of).collect()).or_default();
+        if let Some(conflict) = self.conflict(earlier, &line) {
+            let violation = Violation::new("claim", name, conflict + &self.quote(&line));
+            self.stage
+                .evidence(|it| it.identify(&violation, vec![Identity::Assertion { message: name.clone() }]));
+            self.stage.end(Verdict::Safety, violation);
+        }
+        earlier.push_back(line);
+    }
+
+    /// Describes how a line contradicts the earlier ones, and forgets those that no longer matter.
+    fn conflict(&self, earlier: &mut VecDeque<Line>, line: &Line) -> Option<String> {
+        let name = match &self.invariant.rule {
+            Rule::One(name) | Rule::NeverDecreases(name) => name,
+            Rule::AtMost { lines, within } => {
+                earlier.drain(..earlier.partition_point(|it| line.at - it.at > *within));
+                return (earlier.len() >= *lines).then(|| match earlier.front() {
+                    None => "a line matches".to_owned(),
+                    Some(first) => format!(
+                        "{} lines match within {}; these are the first and the last{}",
+                        earlier.len() + 1,
+                        span(line.at - first.at),
+                        self.quote(first)
+                    ),
+                });
+            }
+        };
+        let is_public = |it: &Line| {
+            !self.invariant.counts_once_sent || self.stage.world().sends(it.node, it.start) > it.sends
+        };
+        let is_own = |it: &Line| it.node == line.node && it.start == line.start;
+        let contradicts = |it: &&Line| match self.invariant.rule {
+            Rule::One(_) => it.value != line.value,
+            _ => compare(&line.value, &it.value) == Some(Ordering::Less),
+        };
+        let conflict = earlier.iter().filter(|it| is_public(it) || is_own(it)).rfind(contradicts);
+        let text = conflict
+            .map(|it| format!("{name} was {:?}, and then {:?}{}", it.value, line.value, self.quote(it)));
+        earlier.drain(..earlier.iter().rposition(is_public).unwrap_or(0));
+        earlier.retain(|it| is_public(it) || it.node != line.node);
+        text
+    }
+
+    fn quote(&self, line: &Line) -> String {
+        format!(
+            "\nat {}, {} (start {}): {}",
+            span(line.at),
+            self.stage.world().name(line.node),
+            line.start,
+            printable(&line.text)
+        )
+    }
+
+    /// Records at the end of a run whether the invariant had anything to check.
+    pub(crate) fn finish(&self) {
+        let name = self.invariant.name.clone();
+        if !self.needs_match() || !self.lines.borrow().is_empty() {
+            self.stage.evidence(|evidence| evidence.check_ran(&name));
+        } else if self.invariant.is_rare {
+            self.stage.evidence(|evidence| evidence.note(format!("no line matched the invariant {name:?}")));
+        } else {
+            self.stage.evidence(|evidence| evidence.add_gap(Gap::InvariantUnmatched { name }));
+        }
+    }
+}
+
+/// Compares decimal numbers, or hexadecimal ones with `0x`. Integers are compared exactly.
+fn compare(one: &str, other: &str) -> Option<Ordering> {
+    let integer = |text: &str| {
+        text.strip_prefix("0x").map_or_else(|| text.parse(), |hex| i128::from_str_radix(hex, 16)).ok()
+    };
+    match integer(one).zip(integer(other)) {
+        Some((one, other)) => Some(one.cmp(&other)),
+        None => one.parse::<f64>().ok()?.partial_cmp(&other.parse().ok()?),
+    }
+}

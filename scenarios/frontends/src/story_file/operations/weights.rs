@@ -1,0 +1,75 @@
+//! The table `[workload]`: the weights of reads, of writes and of a story's own operations.
+
+use stormglass_harness::weather::Dice;
+
+use super::Generator;
+use crate::check::CheckSpec;
+use crate::story_file::schema::{File, Mistake, forbid};
+
+/// The weight of reads, and that of writes, unless the story gives another.
+const DEFAULT_WEIGHT: u32 = 10;
+
+#[derive(Default)]
+pub(crate) struct Weights {
+    /// The share of reads among the generated operations, if the story has set it.
+    pub(crate) read_percent: Option<u64>,
+    /// The weight of all generated operations.
+    generated: u64,
+    own: Vec<Own>,
+    /// Whether all seeds have the same load throughout.
+    pub(crate) is_steady: bool,
+}
+
+/// An operation that adapters perform and the history leaves out.
+struct Own {
+    name: String,
+    weight: u64,
+}
+
+impl Weights {
+    pub(in crate::story_file) fn new(file: &File, check: Option<&CheckSpec>) -> Result<Weights, Mistake> {
+        let has_adapter = file.client.iter().any(|client| client.adapter.is_some());
+        forbid(
+            file.workload.as_ref().filter(|_| !has_adapter),
+            "[workload] needs a [[client]] with `adapter`",
+        )?;
+        let Some(table) = file.workload.as_ref().map(|table| table.get_ref()) else {
+            return Ok(Weights::default());
+        };
+        let generator = check.and_then(|check| Generator::new(check).ok());
+        if let Some((name, weight)) =
+            table.operations.iter().find(|(name, _)| generator.as_ref().is_some_and(|it| it.has_verb(name)))
+        {
+            return Err(Mistake::at(
+                weight,
+                format!("`{name}` is a generated operation; `reads` and `writes` set the weights of those"),
+            ));
+        }
+        let [reads, writes] = [table.reads, table.writes.map(u32::from)]
+            .map(|weight| u64::from(weight.unwrap_or(DEFAULT_WEIGHT)));
+        let own = table
+            .operations
+            .iter()
+            .map(|(name, weight)| Own { name: name.clone(), weight: (*weight.get_ref()).into() });
+        Ok(Weights {
+            read_percent: (table.reads.is_some() || table.writes.is_some())
+                .then(|| 100 * reads / (reads + writes)),
+            generated: reads + writes,
+            own: own.collect(),
+            is_steady: table.steady,
+        })
+    }
+
+    /// Returns the name of one of the story's own operations, or `None` for a generated one.
+    pub(crate) fn draw_own(&self, random: u64) -> Option<&str> {
+        let total = self.generated + self.own.iter().map(|own| own.weight).sum::<u64>();
+        let mut position = Dice(!random).below(total);
+        for own in &self.own {
+            match position.checked_sub(own.weight) {
+                Some(rest) => position = rest,
+                None => return Some(&own.name),
+            }
+        }
+        None
+    }
+}

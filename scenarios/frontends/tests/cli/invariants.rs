@@ -1,0 +1,81 @@
+//! Invariants over log lines.
+
+use crate::Test;
+use crate::executables::{run, story};
+use crate::shell::call;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("invariants::each_rule_holds_and_fails", each_rule_holds_and_fails),
+    (
+        "invariants::a_line_can_count_only_once_its_node_has_sent",
+        a_line_can_count_only_once_its_node_has_sent,
+    ),
+    ("invariants::one_that_matches_nothing_is_no_pass", one_that_matches_nothing_is_no_pass),
+    ("invariants::mistakes_name_their_line", mistakes_name_their_line),
+];
+
+/// Returns a story of two nodes, of which the first restarts. The invariant begins in line 8.
+fn with(invariant: &str) -> String {
+    format!(
+        "[[node]]\nname = 'db'\ncount = 2\nrun = ['bash', 'c.sh', '{{index}}']\n[faults]\n\
+         sequence = [{{ at = '2s', kind = 'crashes', nodes = ['db1'], for = '1s' }}]\n[[invariant]]\n{invariant}"
+    )
+}
+
+const TERM: &str = "line = 'term (?<term>\\S+)'\n";
+
+fn each_rule_holds_and_fails() {
+    for (rule, right, wrong, witness) in [
+        (
+            "one = 'node'\nper = ['term']",
+            "echo term $1",
+            "sleep $1; echo term 7",
+            "node was \"db1\", and then \"db2\"",
+        ),
+        (
+            "never-decreases = 'term'\nper = ['node']",
+            "echo term $1",
+            "echo term 9; echo term 0xa",
+            "db1 (start 2): term 9",
+        ),
+        (
+            "never-decreases = 'term'\nper = ['node', 'start']",
+            "seq -f 'term %g' 8 11",
+            "echo term 1.5; echo term 1",
+            "\"1.5\"",
+        ),
+        ("at-most = 2\nwithin = '1s'", "echo term 1", "echo term 1; echo term 2", "3 lines match within"),
+        ("never = true", "echo fine", "echo term 1 >&2", "no line matches /term"),
+    ] {
+        let toml = with(&format!("{TERM}{rule}"));
+        run(&toml, &format!("{right}; sleep 999")).map(|ran| ran.code(0));
+        run(&toml, &format!("{wrong}; sleep 999")).map(|ran| ran.code(1).stdout(witness));
+    }
+}
+
+fn a_line_can_count_only_once_its_node_has_sent() {
+    let toml = with(&format!("{TERM}one = 'term'\nper = ['node']\nonce-sent = true"));
+    for (then, code) in [("true", 0), ("echo vote >/dev/udp/db2/7", 1)] {
+        run(&toml, &format!("date +'term %S'; sleep 1; {then}; sleep 999")).map(|ran| ran.code(code));
+    }
+}
+
+fn one_that_matches_nothing_is_no_pass() {
+    let toml = with(&format!("{TERM}never-decreases = 'term'"));
+    run(&toml, "sleep 999").map(|ran| ran.code(3).stdout("no line matched the invariant"));
+    run(&toml, "echo term one; sleep 999").map(|ran| ran.code(3).stdout("is not a number"));
+    let Some(folder) = story(&format!("{toml}\nrare = true"), "sleep 999") else { return };
+    call(folder.path(), "fuzz s.toml --seeds 2").code(3).stdout("never seen in 2 runs");
+}
+
+fn mistakes_name_their_line() {
+    for (table, message) in [
+        ("line = 'a(b'\nnever = true".to_owned(), ":8: `line` is not a regular expression"),
+        (TERM.to_owned(), ":8: an invariant has exactly one of"),
+        (format!("{TERM}one = 'terms'"), ":9: unknown group `terms`, did you mean `term`?"),
+        (format!("{TERM}one = 'term'\nper = ['term']"), ":9: this value is also in `per`"),
+        (format!("{TERM}never = true\nwithin = '1s'"), ":10: `within` needs `at-most`"),
+    ] {
+        run(&with(&table), "").map(|ran| ran.code(64).stderr(message));
+    }
+}
