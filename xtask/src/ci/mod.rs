@@ -138,7 +138,7 @@ impl Ci {
     }
 
     fn test_core(&self, packages: String, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
-        let selection = if scope.packages.is_some() { packages } else { split::core(&Workspace::read()?) };
+        let selection = if self.since.is_some() { packages } else { split::core(&Workspace::read()?) };
         let mut tests = self.tests(&selection);
         if let Some(systems) = &scope.systems {
             tests = tests.with(SYSTEMS, Vec::from_iter(systems.clone()).join(","));
@@ -157,7 +157,7 @@ impl Ci {
     }
 
     fn test_systems(&self, packages: &str, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
-        if scope.packages.is_none() {
+        if self.since.is_none() {
             let workspace = Workspace::read()?;
             self.tests(&split::remaining_tests(&workspace)).run_tests(skipped)?;
             let systems = split::remaining_systems(&workspace).join(",");

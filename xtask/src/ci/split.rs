@@ -26,10 +26,9 @@ pub(super) fn remaining_tests(workspace: &Workspace) -> String {
     format!("{} --lib --test builds --test {}", with_tests(workspace), NEED_ALL_SYSTEMS.join(" --test "))
 }
 
-/// Leaves out the built-in crates with `test = false`, which `--lib` would compile a second time.
-/// The macro crate must stay selected: without it, cargo rebuilds `syn` and all that depends on it.
+/// Selects the packages that have tests. `--lib` would compile the others again, despite `test = false`.
 fn with_tests(workspace: &Workspace) -> String {
-    all_except(workspace.packages.iter().filter(|package| package.is_built_in() && !package.has_tests()))
+    all_except(workspace.packages.iter().filter(|package| !package.has_tests()))
 }
 
 fn all_except<'a>(packages: impl IntoIterator<Item = &'a Package>) -> String {
