@@ -1,7 +1,7 @@
 // The first screen of a cluster: a lane for each node, the log lines that matter, and all logs.
 
 const LANE = 20, LOG_PAGE = 300;
-const BAR_NAMES = { up: 'up', down: 'down', fault: 'cut off, or another fault', succeeded: 'an operation that succeeded', refused: 'failed', unanswered: 'has no answer', contradicts: 'contradicts others' };
+const BAR_NAMES = { up: 'up', fault: 'cut off, or another fault', down: 'down', succeeded: 'an operation that succeeded', refused: 'failed', unanswered: 'has no answer', contradicts: 'contradicts others' };
 
 function drawLanes() {
   const { bars, logs, key_lines } = data.cluster, [run] = data.runs, width = $('lanes').clientWidth;
@@ -23,8 +23,8 @@ function drawLanes() {
     if (label && !run.clients.includes(bar.node)) picture.append(element('text', { class: 'inside', x: x(bar.until) - 5, y: y(bar.node) + 14 }, label));
   }
   if (data.failed) picture.append(element('line', { class: 'rule violation', x1: x(run.events.at[run.end]), x2: x(run.events.at[run.end]), y2: floor }));
-  for (const { at, node, rank } of currentTrail?.rows || []) {
-    if (rank !== 'fault' && nodes.includes(node)) picture.append(element('circle', { class: 'mention', cx: x(at), cy: y(node) + LANE / 2, r: 3 }));
+  for (const { at, node, text } of currentTrail?.rows || []) {
+    if (currentTrail.value && text.includes(currentTrail.value) && nodes.includes(node)) picture.append(element('circle', { class: 'mention', cx: x(at), cy: y(node) + LANE / 2, r: 3 }));
   }
   const taken = new Map();
   key_lines.forEach((index, place) => {

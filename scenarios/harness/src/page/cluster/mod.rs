@@ -114,6 +114,7 @@ impl Cluster {
             step.score = match step.look {
                 Look::Fault if is_in_trail => 12.0,
                 _ if is_in_trail => 8.0,
+                Look::Note => step.score.min(FOLDED),
                 _ => step.score.min(2.0),
             };
         }

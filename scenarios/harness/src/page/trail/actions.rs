@@ -1,6 +1,6 @@
 //! What the nodes did, as far as it can be read: their log lines and the text of their messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::page::cluster::logs::Entry;
 use crate::page::segments::Role;
@@ -10,6 +10,9 @@ use crate::support::log_line::Level;
 
 /// The maximum time between the segments of one message, in nanoseconds.
 const SEGMENT_GAP: u64 = 1_000_000;
+
+/// The maximum time between the head of an HTTP message and its body, in nanoseconds.
+const BODY_GAP: u64 = 100_000_000;
 
 /// The length at which a message takes no further segments.
 const MAX_LENGTH: usize = 4000;
@@ -28,6 +31,8 @@ pub(super) struct Transfer {
     pub(super) to: usize,
     /// The event at which its last segment arrived, perhaps after retransmissions.
     pub(super) arrived: Option<usize>,
+    /// Whether its arrival made the receiver reset the connection.
+    pub(super) is_rejected: bool,
     /// The action that it answers.
     pub(super) request: Option<usize>,
 }
@@ -68,8 +73,10 @@ fn messages(run: &Run<'_, '_>) -> Vec<Action> {
     // The latest action of each direction of a connection, and the action of each lost segment.
     let mut latest: BTreeMap<[Socket; 2], usize> = BTreeMap::new();
     let mut lost = BTreeMap::new();
+    // The directions from clients to servers, assuming that a client speaks first.
+    let mut clients = BTreeSet::new();
     let all = run.messages.all.iter().filter(|it| it.sent <= run.past.end && !it.is_copy);
-    for message in all.filter(|it| matches!(it.role, Role::Data | Role::Resent)) {
+    for message in all.filter(|it| matches!(it.role, Role::Data | Role::Resent | Role::Reset)) {
         let detail = run.trace.detail(message.sent);
         let from = Socket { node: message.from, port: detail.from_port };
         let to = Socket { node: message.to, port: detail.to_port };
@@ -84,16 +91,25 @@ fn messages(run: &Run<'_, '_>) -> Vec<Action> {
             continue;
         }
         let opposite = latest.get(&[to, from]).copied();
+        if message.role == Role::Reset {
+            if let Some(transfer) = opposite.and_then(|index| actions[index].transfer.as_mut()) {
+                transfer.is_rejected |= transfer.arrived.map(at) == Some(at(message.sent));
+            }
+            continue;
+        }
         let is_continued = |index: &usize| {
             detail.seq.is_some()
                 && opposite < Some(*index)
                 && actions[*index].text.len() < MAX_LENGTH
-                && at(message.sent).saturating_sub(at(actions[*index].event)) <= SEGMENT_GAP
+                && at(message.sent).saturating_sub(at(actions[*index].event))
+                    <= max_gap(&actions[*index].text)
         };
         let index = latest.get(&[from, to]).copied().filter(is_continued).unwrap_or(actions.len());
+        clients.extend(opposite.is_none().then_some([from, to]));
         if index == actions.len() {
-            let request = opposite.filter(|_| message.is_answer);
-            let transfer = Some(Transfer { to: message.to, arrived: None, request });
+            let request = opposite
+                .filter(|index| !clients.contains(&[from, to]) && Some(index) > latest.get(&[from, to]));
+            let transfer = Some(Transfer { to: message.to, arrived: None, is_rejected: false, request });
             let text = String::new();
             actions.push(Action {
                 event: message.sent,
@@ -112,6 +128,11 @@ fn messages(run: &Run<'_, '_>) -> Vec<Action> {
         }
     }
     actions
+}
+
+fn max_gap(text: &str) -> u64 {
+    let is_http = text.starts_with("HTTP/1.") || text.split(' ').nth(1).is_some_and(|it| it.starts_with('/'));
+    if is_http { BODY_GAP } else { SEGMENT_GAP }
 }
 
 fn text<'a>(detail: &'a Detail<'_>) -> &'a str {

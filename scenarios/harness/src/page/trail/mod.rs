@@ -10,7 +10,7 @@ mod values;
 
 use serde::Serialize;
 
-use self::actions::{Action, actions};
+use self::actions::{Action, Transfer, actions};
 pub(super) use self::rows::Row;
 use self::rows::rows;
 use super::cluster::logs::Entry;
@@ -108,7 +108,11 @@ fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
         return None;
     }
     // What the failing program finally reads shows the damage, but not when it was done.
-    let is_read = |it: &&&Action| it.transfer.is_some_and(|transfer| transfer.to == failed);
+    let is_read = |it: &&&Action| {
+        let is_listing =
+            |transfer: Transfer| transfer.request.is_some() && values::has_sibling(&it.text, value);
+        it.transfer.is_some_and(|transfer| transfer.to == failed || is_listing(transfer))
+    };
     let work = &mentions[..mentions.len() - mentions.iter().rev().take_while(is_read).count()];
     let suspects = suspects::of_value(run, actions, work, value);
     Some(Trail { value: Some(value.to_owned()), rows: rows(run, actions, &mentions, &suspects, Some(value)) })

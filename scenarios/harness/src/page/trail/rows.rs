@@ -1,7 +1,7 @@
 //! The rows of a trail, and which of them are shown at first.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -90,11 +90,19 @@ pub(super) fn rows(
         };
         row.remarks.extend((total > 1).then(|| format!("{} of {total} times", earlier + 1)));
         rows.insert(mention.event, row);
+        // A delayed request explains why its answer came too late.
+        let request = request.map(|request| Row::of(run, &actions[request], value));
+        if let Some(request) = request.filter(|request| !request.remarks.is_empty()) {
+            rows.entry(request.event).or_insert(request);
+        }
     }
     // A stack trace rarely has the value, but follows a line that does.
+    let mut errors = BTreeSet::new();
     for error in actions.iter().filter(|it| it.level >= Level::Error && it.node != run.past.node) {
         let is_near = |event: usize| event < error.event && at(error.event).abs_diff(at(event)) <= ERROR_GAP;
-        if mentions.iter().any(|mention| mention.node == error.node && is_near(mention.event)) {
+        if mentions.iter().any(|mention| mention.node == error.node && is_near(mention.event))
+            && errors.insert(&error.text)
+        {
             rows.entry(error.event).or_insert_with(|| Row::of(run, error, value));
         }
     }
@@ -125,6 +133,7 @@ impl Row {
         let at = run.trace.events[action.event].at;
         let fate = action.transfer.and_then(|transfer| match transfer.arrived {
             None => Some("never arrived".to_owned()),
+            Some(_) if transfer.is_rejected => Some("the receiver had closed the connection".to_owned()),
             Some(event) => {
                 let delay = run.trace.events[event].at.saturating_sub(at);
                 (delay >= LATE).then(|| format!("arrived {} later", time(delay)))

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use super::actions::Action;
 use super::values::has_sibling;
+use crate::page::messages::Message;
 use crate::page::segments::Role;
 use crate::page::spans::{Outage, Span, What};
 use crate::page::steps::Run;
@@ -36,6 +37,33 @@ struct Work {
     events: Range<usize>,
 }
 
+/// A message that a partition dropped, or that found its receiver down.
+struct Blocked {
+    ends: [usize; 2],
+    event: usize,
+    outage: Outage,
+}
+
+fn blocked_messages(run: &Run<'_, '_>) -> Vec<Blocked> {
+    let blocked = |message: &Message| {
+        let ends = [message.from, message.to];
+        match &message.lost {
+            Some(loss) if matches!(&*loss.why, "Partition" | "CutInFlight") => {
+                Some(Blocked { ends, event: loss.at, outage: Outage::CutOff })
+            }
+            Some(loss) if !message.is_accident() => {
+                Some(Blocked { ends, event: loss.at, outage: Outage::Down })
+            }
+            _ => matches!(message.role, Role::Refusal | Role::Reset).then_some(Blocked {
+                ends,
+                event: message.sent,
+                outage: Outage::Down,
+            }),
+        }
+    };
+    run.messages.all.iter().filter_map(blocked).collect()
+}
+
 fn faults<'a>(run: &Run<'_, 'a>) -> impl Iterator<Item = &'a Span> {
     let end = run.past.end;
     run.spans.iter().filter(move |span| span.what == What::Fault && span.first <= end)
@@ -62,9 +90,7 @@ pub(super) fn of_value<'a>(
         let start = current.map(|work| work.events.start).max();
         start.map_or(0.0, |start| 1.0 / (1.0 + at(event).saturating_sub(at(start)) as f64 / 1e9))
     };
-    let failed = Vec::from_iter(run.messages.all.iter().filter(|it| {
-        it.lost.is_some() && !it.is_accident() || matches!(it.role, Role::Refusal | Role::Reset)
-    }));
+    let blocked = blocked_messages(run);
     let suspect = |fault: &'a Span| {
         let during = fault.first..=fault.last.unwrap_or(run.past.end);
         let weight = match fault.outage {
@@ -74,11 +100,11 @@ pub(super) fn of_value<'a>(
         };
         let mut suspect =
             Suspect { fault, node: fault.node, score: weight * closeness(fault.node, fault.first) };
-        for message in
-            failed.iter().filter(|it| fault.outage.is_some() && [it.from, it.to].contains(&fault.node))
-        {
-            let event = message.lost.as_ref().map_or(message.sent, |loss| loss.at);
-            for node in [message.from, message.to].into_iter().filter(|_| during.contains(&event)) {
+        let is_its = |it: &&Blocked| {
+            fault.outage == Some(it.outage) && it.ends.contains(&fault.node) && during.contains(&it.event)
+        };
+        for &Blocked { ends, event, .. } in blocked.iter().filter(is_its) {
+            for node in ends {
                 let score = BLOCKS_WORK * closeness(node, event);
                 if score > suspect.score {
                     let node = if fault.outage == Some(Outage::CutOff) { node } else { fault.node };
