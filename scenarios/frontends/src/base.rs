@@ -73,6 +73,7 @@ pub(crate) struct Outline {
     pub(crate) name: String,
     pub(crate) image: String,
     pub(crate) is_built: bool,
+    pub(crate) has_command: bool,
     pub(crate) has_healthcheck: bool,
     pub(crate) ports: Vec<u16>,
 }

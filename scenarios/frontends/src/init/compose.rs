@@ -21,6 +21,21 @@ fn is_mock(service: &&Outline) -> bool {
     has_word(&service.name, &MOCK_WORDS) || !service.is_built && has_word(&service.image, &MOCK_WORDS)
 }
 
+/// Returns the port of a well-known data store. Faults must wait until it has initialized its files.
+fn store_port(service: &Outline) -> Option<u16> {
+    let usual = match service.image.rsplit('/').next()?.split([':', '@']).next()? {
+        "postgres" | "postgresql" | "postgis" => 5432,
+        "mysql" | "mariadb" => 3306,
+        "redis" | "valkey" => 6379,
+        "mongo" | "mongodb" => 27017,
+        "rabbitmq" => 5672,
+        _ => return None,
+    };
+    // With a command and no port, it may be a job that only uses the image's client.
+    let is_server = service.ports.contains(&usual) || service.ports.is_empty() && !service.has_command;
+    is_server.then_some(usual)
+}
+
 pub(super) fn describe(file: &Path, given_port: Option<u16>) -> Result<Application, String> {
     let survey = containers::survey(file)?;
     let is_wanted = |port: &u16| given_port.map_or(!NOT_HTTP.contains(port), |given| given == *port);
@@ -56,6 +71,12 @@ pub(super) fn describe(file: &Path, given_port: Option<u16>) -> Result<Applicati
     }
     if !api.has_healthcheck {
         lines.push(format!("\n[[node]]\nname = \"{}\"\n{}", api.name, super::program::ready_line(port)));
+    }
+    for service in survey.services.iter().filter(|it| !it.has_healthcheck && it.name != api.name) {
+        lines.extend(
+            store_port(service)
+                .map(|port| format!("\n[[node]]\nname = \"{}\"\nready = {port}", service.name)),
+        );
     }
     let is_built = survey.services.iter().any(|service| service.is_built);
     Ok(Application {

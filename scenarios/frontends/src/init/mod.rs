@@ -132,9 +132,12 @@ impl Init {
 
 impl Application {
     fn story(&self, starter: &Starter) -> String {
-        let client = |role: &str| {
+        let name = |role: &str| {
             let is_taken = self.names.iter().any(|name| name.eq_ignore_ascii_case(role));
-            let name = if is_taken { format!("story-{role}") } else { role.to_owned() };
+            if is_taken { format!("story-{role}") } else { role.to_owned() }
+        };
+        let client = |role: &str| {
+            let name = name(role);
             let run = toml_list([&without_wrapper(starter.interpreter), starter.file, role]);
             format!("[[client]]\nname = \"{name}\"\nrun = {run}")
         };
@@ -146,6 +149,7 @@ impl Application {
 # The audit runs after the recovery, and fails if work was lost or done twice.
 {}
 phase = "final"
+stdin-from = "{}"  # It reads the ids that the workload has printed.
 
 [faults]
 kinds = ["links", "partitions", "crashes", "power-losses"]
@@ -155,6 +159,7 @@ exempt = {}  # List the mocks of external services, which must not lose their st
             self.nodes,
             client("workload"),
             client("audit"),
+            name("workload"),
             toml_list(&self.mocks)
         )
     }

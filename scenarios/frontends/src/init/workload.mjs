@@ -6,24 +6,27 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const API = "http://app:8000";
 const IDS = Array.from({ length: 40 }, (_, index) => `order-${100 + index}`);
+const acknowledged = [];
 
 // Sends one piece of work. After a fault it is called again with the same id.
 async function submit(id) {
   notFilledIn("submit"); // Delete this line, and adapt the request.
   await request("PUT", `${API}/orders/${id}`, { amount: 5 });
+  return id; // If the server assigns the id, return the one from its response.
 }
 
-// Checks that each of IDS took effect exactly once. All of them were acknowledged.
+// Checks that each id in `acknowledged` took effect exactly once.
 async function audit() {
   notFilledIn("audit"); // Delete this line, and adapt the request.
   exactlyOnce(await request("GET", `${API}/orders`));
 }
 
-// Compares an array of ids with IDS.
+// Compares an array of ids with the acknowledged ones.
 function exactlyOnce(done) {
-  const lost = IDS.filter((id) => !done.includes(id));
+  const count = (ids, id) => ids.filter((other) => String(other) === String(id)).length;
+  const lost = acknowledged.filter((id) => count(done, id) < count(acknowledged, id));
   assert(lost.length === 0, `acknowledged but lost: [${lost.join(", ")}]`);
-  const repeated = IDS.filter((id) => done.indexOf(id) !== done.lastIndexOf(id));
+  const repeated = [...new Set(done)].filter((id) => count(done, id) > 1);
   assert(repeated.length === 0, `done more than once: [${repeated.join(", ")}]`);
 }
 
@@ -73,11 +76,13 @@ function notFilledIn(name) {
 
 if (process.argv[2] === "workload") {
   for (const id of IDS) {
-    await retry(() => submit(id));
-    console.log(`acknowledged ${id}`);
+    const result = await retry(() => submit(id));
+    console.log(`acknowledged ${result ?? id}`);
     await sleep(250); // Spread the work over the storm.
   }
 } else {
+  for (const [, id] of (await text(process.stdin)).matchAll(/^acknowledged (.*)/gm)) acknowledged.push(id);
+  if (acknowledged.length === 0) notFilledIn("submit");
   // Give background jobs 30 seconds to finish.
   for (let attemptsLeft = 6; ; attemptsLeft--) {
     try {

@@ -13,19 +13,21 @@ def submit(id):
     """Sends one piece of work. After a fault it is called again with the same id."""
     not_filled_in("submit")  # Delete this line, and adapt the request.
     request("PUT", f"{API}/orders/{id}", {"amount": 5})
+    return id  # If the server assigns the id, return the one from its response.
 
 
 def audit():
-    """Checks that each of IDS took effect exactly once. All of them were acknowledged."""
+    """Checks that each id in the list `acknowledged` took effect exactly once."""
     not_filled_in("audit")  # Delete this line, and adapt the request.
     exactly_once(request("GET", f"{API}/orders"))
 
 
 def exactly_once(done):
-    """Compares a list of ids with IDS."""
-    lost = [id for id in IDS if id not in done]
+    """Compares a list of ids with the acknowledged ones."""
+    done = [str(id) for id in done]
+    lost = [id for id in acknowledged if done.count(id) < acknowledged.count(id)]
     assert not lost, f"acknowledged but lost: {lost}"
-    repeated = [id for id in IDS if list(done).count(id) > 1]
+    repeated = sorted({id for id in done if done.count(id) > 1})
     assert not repeated, f"done more than once: {repeated}"
 
 
@@ -66,10 +68,13 @@ def not_filled_in(function):
 
 if sys.argv[1] == "workload":
     for id in IDS:
-        retry(lambda: submit(id))
-        print(f"acknowledged {id}", flush=True)
+        result = retry(lambda: submit(id))
+        print(f"acknowledged {id if result is None else result}", flush=True)
         time.sleep(0.25)  # Spread the work over the storm.
 else:
+    acknowledged = [line.split(" ", 1)[1].strip() for line in sys.stdin if line.startswith("acknowledged ")]
+    if not acknowledged:
+        not_filled_in("submit")
     for attempts_left in reversed(range(7)):  # Give background jobs 30 seconds to finish.
         try:
             retry(audit)

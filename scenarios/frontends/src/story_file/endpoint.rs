@@ -18,10 +18,11 @@ impl<'a> Endpoint<'a> {
     /// Parses a text such as `http://localhost:8000/health`, `:8000` or `8000/tcp`. Without a scheme,
     /// the host must be a name for `node`, so that a log text such as `main.go:80` is no address.
     pub(super) fn parse(text: &'a str, node: &str) -> Option<Endpoint<'a>> {
+        let text = text.trim();
         if text.contains(char::is_whitespace) {
             return None;
         }
-        if let Some(Ok(port)) = text.strip_suffix("/tcp").map(str::parse) {
+        if let Ok(port) = text.trim_start_matches("tcp:").trim_end_matches("/tcp").parse() {
             return Some(Endpoint { host: "", port, path: None });
         }
         let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
@@ -33,12 +34,14 @@ impl<'a> Endpoint<'a> {
             (None, "https") => (authority, 443),
             (None, _) => return None,
         };
-        let is_local = ["", "localhost", "127.0.0.1", "0.0.0.0", "[::]", "[::1]", node].contains(&host);
+        let is_local = ["", "localhost", "127.0.0.1", "0.0.0.0", "[::]", "[::1]", node].contains(&host)
+            // Compose writes a published port as `80:8000`.
+            || host.parse::<u16>().is_ok();
         let is_http = scheme == "http" || scheme.is_empty() && !path.is_empty();
         (is_local || !scheme.is_empty()).then_some(Endpoint { host, port, path: is_http.then_some(path) })
     }
 
-    /// Connects to the port. For an HTTP URL, the status of a GET request must also be below 400.
+    /// Connects to the port. For an HTTP URL, the status of a GET request must also show success.
     pub(super) async fn probe(&self, address: IpAddr) -> io::Result<()> {
         let mut stream = TcpStream::connect(SocketAddr::new(address, self.port)).await?;
         let Some(path) = self.path else { return Ok(()) };
@@ -58,6 +61,8 @@ impl<'a> Endpoint<'a> {
         let start = String::from_utf8_lossy(&start);
         match start.strip_prefix("HTTP/").and_then(|rest| rest.split_once(' ')?.1.parse::<u16>().ok()) {
             Some(200..400) => Ok(()),
+            // Many APIs have no page at their root.
+            Some(400..500) if matches!(path, "" | "/") => Ok(()),
             Some(status) => Err(io::Error::other(format!("status {status}"))),
             None => Err(io::Error::other("the response is not HTTP")),
         }

@@ -22,6 +22,7 @@ pub(super) type Words = Spanned<Vec<String>>;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct File {
+    /// The version of the file format.
     format: Option<u32>,
     /// The virtual time for each phase in which the story waits.
     pub(super) deadline: Option<Time>,
@@ -33,6 +34,7 @@ pub(super) struct File {
     /// The switches of the timing model.
     #[serde(default)]
     pub(super) timing: super::timing::TimingTable,
+    /// The date at which the clocks start, such as "2026-01-31".
     pub(super) date: Option<Spanned<toml::Value>>,
     /// The file system model of all nodes: `ext4` (the default) or `posix`.
     pub(super) file_system: Option<FileSystem>,
@@ -42,8 +44,9 @@ pub(super) struct File {
     /// Whether a feature of Linux that is not simulated ends the run.
     #[serde(default)]
     pub(super) strict: bool,
-    /// The memory of each node that gives none.
+    /// The default memory limit of a node, such as "512M".
     pub(super) memory: Option<Spanned<String>>,
+    /// The path of a Compose file, whose services become nodes.
     pub(super) compose: Option<Spanned<String>>,
     /// The services of the Compose file that are left out.
     pub(super) exclude: Option<Spanned<Vec<String>>>,
@@ -51,13 +54,16 @@ pub(super) struct File {
     pub(super) ignore: Option<Spanned<Vec<String>>>,
     /// The Antithesis test templates to run. By default all, unless the story has its own clients.
     pub(super) templates: Option<Spanned<Vec<String>>>,
-    /// Where images are, by their names.
+    /// The locations of images, such as "docker-archive:FILE", by their names.
     #[serde(default)]
     pub(super) images: BTreeMap<String, Spanned<String>>,
+    /// The servers, which get the faults.
     #[serde(default)]
     pub(super) node: Vec<Group>,
+    /// The programs that use and check the servers.
     #[serde(default)]
     pub(super) client: Vec<Group>,
+    /// The faults to inject. Without this table there are none.
     pub(super) faults: Option<Faults>,
     /// Rules over the log lines of all nodes.
     #[serde(default)]
@@ -72,42 +78,66 @@ pub(super) struct File {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table with `name` and `run`")]
 pub(super) struct Group {
+    /// The host name, or the name of a service in the Compose file.
     pub(super) name: Spanned<String>,
+    /// The number of copies, which are numbered from 1.
     pub(super) count: Option<Spanned<u32>>,
+    /// The command, which must stay in the foreground.
     pub(super) run: Option<Words>,
+    /// The container image that is its root file system.
     pub(super) image: Option<Spanned<String>>,
-    /// The paths on the machine by those on the node.
+    /// The files and folders to copy: a list, or a table from paths on the node to paths on the host.
     #[serde(default)]
     pub(super) files: BTreeMap<String, Spanned<String>>,
+    /// Its environment variables.
     #[serde(default)]
     pub(super) env: BTreeMap<String, Spanned<String>>,
+    /// The paths on the host that it may read without a copy.
     #[serde(default)]
     pub(super) readable: Vec<Spanned<String>>,
+    /// The number of CPUs that it sees.
     pub(super) processors: Option<Spanned<u32>>,
+    /// Its memory limit, such as "512M".
     pub(super) memory: Option<Spanned<String>>,
+    /// Its user id, or "root".
     pub(super) user: Option<Spanned<toml::Value>>,
+    /// The keys that differ in the first copy.
     #[serde(default)]
     pub(super) first: First,
 
     // Of nodes.
+    /// The delay after which a node is restarted if it exits.
     pub(super) restart: Option<Spanned<Time>>,
+    /// Whether this node must finish with exit code 0.
     pub(super) job: Option<Spanned<bool>>,
+    /// A command that runs before a node's first start.
     pub(super) setup: Option<Words>,
+    /// A command that is repeated after each start of a node, until it succeeds.
     pub(super) started: Option<Words>,
+    /// The port, URL, log text or command that shows that a node is ready.
     pub(super) ready: Option<Spanned<Condition>>,
+    /// The port, URL, log text or command that shows that a node is the leader.
     pub(super) leader: Option<Spanned<Condition>>,
+    /// The command that replaces `run` in the fault `upgrades`.
     pub(super) upgrade: Option<Words>,
+    /// The commands of the fault `commands`, by name.
     #[serde(default)]
     pub(super) commands: BTreeMap<String, Words>,
 
     // Of clients.
+    /// When a client runs.
     pub(super) phase: Option<Spanned<Phase>>,
+    /// The node on which a client runs.
     pub(super) on: Option<Spanned<String>>,
+    /// A command that performs generated operations, in place of `run`.
     pub(super) adapter: Option<Words>,
+    /// An adapter's operations per second.
     pub(super) rate: Option<Spanned<f64>>,
     /// The virtual time that an adapter has for each operation.
     #[serde(rename = "op-timeout", alias = "timeout")]
     pub(super) timeout: Option<Spanned<Time>>,
+    /// A client of an earlier phase, whose standard output this client reads as its input.
+    pub(super) stdin_from: Option<Spanned<String>>,
     /// Whether this client is stopped when the storm ends.
     pub(super) workload: Option<Spanned<bool>>,
 
@@ -159,14 +189,21 @@ pub(super) enum Phase {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table, written [faults]")]
 pub(super) struct Faults {
+    /// The kinds of faults from which each seed chooses.
     pub(super) kinds: Option<Spanned<Vec<Kind>>>,
+    /// How long the faults last.
     pub(super) storm: Option<Spanned<Time>>,
+    /// The time from the start of the clients to the storm.
     pub(super) after: Option<Time>,
+    /// The time between the storm and the final reads and clients.
     pub(super) recovery: Option<Time>,
+    /// The number of nodes that may be down at once.
     pub(super) max_down: Option<Spanned<usize>>,
+    /// The nodes that get faults; all by default.
     pub(super) nodes: Option<Spanned<Vec<String>>>,
     /// The nodes that get no faults, such as mocks.
     pub(super) exempt: Option<Spanned<Vec<String>>>,
+    /// Fixed faults, in place of random ones.
     pub(super) sequence: Option<Spanned<Vec<Step>>>,
     /// How long a minority stays down after the other faults, while `progress` is checked.
     pub(super) minority_stays_down: Option<Spanned<Time>>,
@@ -176,12 +213,18 @@ pub(super) struct Faults {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table with `at`, `kind` and `nodes`")]
 pub(super) struct Step {
+    /// The time since the storm began.
     pub(super) at: Time,
+    /// The kind of the fault.
     pub(super) kind: Spanned<Kind>,
+    /// The names of its targets, or "leader" or "follower".
     pub(super) nodes: Spanned<Vec<String>>,
+    /// How long it lasts.
     #[serde(rename = "for")]
     pub(super) lasts: Option<Time>,
+    /// The other side of a partition.
     pub(super) from: Option<Spanned<Vec<String>>>,
+    /// The name of one of the node's `commands`.
     pub(super) command: Option<Spanned<String>>,
     /// A text that a node must print before this fault strikes.
     pub(super) on: Option<Spanned<String>>,
@@ -305,7 +348,8 @@ pub(super) fn parse(name: &str, bytes: &[u8]) -> Result<File, String> {
     let text = text.replace("\r\n", "\n");
     let located = |error: toml::de::Error| {
         let place = error.span().map(|span| format!(":{}", line(bytes, span.start))).unwrap_or_default();
-        format!("{name}{place}: {}", explained(error.message()))
+        let hint = error.span().and_then(|span| super::spelling::lookalike(&text, span.start));
+        format!("{name}{place}: {}{}", explained(error.message()), hint.unwrap_or_default())
     };
     let mut document = toml::de::DeTable::parse(&text).map_err(located)?;
     super::spelling::normalize(document.get_mut(), &text).map_err(|mistake| mistake.message(name, bytes))?;

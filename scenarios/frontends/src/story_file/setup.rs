@@ -86,6 +86,7 @@ impl Setup {
         }
         file.node.iter().try_for_each(validate_node)?;
         file.client.iter().try_for_each(validate_client)?;
+        file.client.iter().try_for_each(|client| validate_input(client, &file.client))?;
         let known: Vec<Host> = file.node.iter().flat_map(hosts).collect();
         let members = |table: &str, groups: &[Group]| -> Result<Vec<Member>, Mistake> {
             let member = |group: &Group, host| {
@@ -238,6 +239,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     forbid(node.on.as_ref(), "`on` is a key of [[client]]")?;
     forbid(node.adapter.as_ref(), "`adapter` is a key of [[client]]")?;
     forbid(node.workload.as_ref(), "`workload` is a key of [[client]]")?;
+    forbid(node.stdin_from.as_ref(), "`stdin-from` is a key of [[client]]")?;
     validate_pace(node)
 }
 
@@ -274,6 +276,17 @@ fn validate_client(client: &Group) -> Result<(), Mistake> {
         )?;
     }
     validate_pace(client)
+}
+
+fn validate_input(client: &Group, all: &[Group]) -> Result<(), Mistake> {
+    let Some(source) = &client.stdin_from else { return Ok(()) };
+    let why = "a client with `stdin-from` has no `on` or `adapter`";
+    forbid(client.on.as_ref(), why).and(forbid(client.adapter.as_ref(), why))?;
+    let phase = |group: &Group| value(&group.phase).unwrap_or(schema::Phase::Storm);
+    if all.iter().any(|it| it.name == *source && it.adapter.is_none() && phase(it) < phase(client)) {
+        return Ok(());
+    }
+    Err(Mistake::at(source, "`stdin-from` must name a [[client]] of an earlier phase that is not an adapter"))
 }
 
 fn validate_pace(group: &Group) -> Result<(), Mistake> {

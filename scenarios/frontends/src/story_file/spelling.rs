@@ -34,8 +34,8 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
     hyphenate_keys(table)?;
     for (key, value) in table.iter_mut() {
         match (key.get_ref().as_ref(), value.get_mut()) {
-            ("check", DeValue::Table(options)) => hyphenate_keys(options)?,
-            ("faults" | "first", DeValue::Table(inner)) => normalize(inner, text)?,
+            ("check" | "workload", DeValue::Table(options)) => hyphenate_keys(options)?,
+            ("faults" | "first" | "timing", DeValue::Table(inner)) => normalize(inner, text)?,
             ("node" | "client" | "sequence" | "invariant", DeValue::Array(items)) => {
                 for item in items.iter_mut() {
                     if let DeValue::Table(inner) = item.get_mut() {
@@ -60,6 +60,8 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
             }
             ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
             ("strict" | "job" | "workload", _) => unquote(value, text),
+            ("memory", _) => normalize_size(value)?,
+            ("per" | "workarounds", _) => string_to_list(value),
             ("kind", _) => hyphenate_kind(value),
             ("kinds", DeValue::Array(kinds)) => kinds.iter_mut().for_each(hyphenate_kind),
             ("kinds", _) => {
@@ -93,6 +95,27 @@ fn hyphenate_kind(value: &mut Value<'_>) {
             *name = hyphenated.into();
         }
     }
+}
+
+/// Accepts sizes as Compose writes them, such as `512m` and `2GB`.
+fn normalize_size(value: &mut Value<'_>) -> Result<(), Mistake> {
+    let DeValue::String(size) = value.get_mut() else { return Ok(()) };
+    if size.parse::<u64>().is_ok_and(|bytes| bytes < 1 << 20) {
+        return Err(Mistake::at(value, "`memory` needs a unit, as in \"512M\""));
+    }
+    let short = size.to_uppercase().trim_end_matches(['I', 'B']).to_owned();
+    if stormglass_harness::internal::bytes(&short).is_ok() {
+        *size = short.into();
+    }
+    Ok(())
+}
+
+/// Names a character in a line of invalid TOML that looks like a space or a quote, but is none.
+pub(super) fn lookalike(text: &str, offset: usize) -> Option<String> {
+    let start = text.get(..offset)?.rfind('\n').map_or(0, |at| at + 1);
+    let is_lookalike = |c: &char| c.is_whitespace() && !c.is_ascii() || "“”‘’\u{200b}".contains(*c);
+    let found = text[start..].lines().next()?.chars().find(is_lookalike)?;
+    Some(format!("; the line has the character U+{:04X}, so retype its spaces and quotes", u32::from(found)))
 }
 
 /// Returns whether a text is almost certainly a command line, which no server would print.

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::Test;
-use crate::executables::story;
+use crate::executables::{run, story};
 use crate::image_files::Project;
 use crate::shell::{call, command, finish};
 
@@ -12,6 +12,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("applications::one_list_has_all_remedies", one_list_has_all_remedies),
     ("applications::all_missing_images_are_listed", all_missing_images_are_listed),
     ("applications::services_are_excluded_exempt_or_workloads", services_are_excluded_exempt_or_workloads),
+    ("applications::an_audit_reads_the_output_of_a_workload", an_audit_reads_the_output_of_a_workload),
     ("applications::init_overwrites_nothing", init_overwrites_nothing),
     ("applications::init_reads_packages", init_reads_packages),
     ("applications::a_starter_passes_only_when_filled_in", a_starter_passes_only_when_filled_in),
@@ -28,6 +29,7 @@ const OBSTACLES: &str = "services:
     env_file: [a.env, b.env]
     volumes: ['data:/data', './a:/dev/a']
     secrets: [key]
+  db: { image: 'postgres:16' }
   mail-mock: { image: mail, ports: [80], deploy: { endpoint_mode: vip, mode: global } }
   proxy: { image: proxy, volumes: ['./engine.sock:/engine.sock', { type: bind, source: ./b.sock, target: /b }] }
 volumes: { data: { external: true, driver: nfs, driver_opts: { a: b } } }
@@ -53,6 +55,7 @@ fn one_list_has_all_remedies() {
     call(folder, "init").code(0).stdout("docker compose build");
     assert!(!call(folder, "compose story.toml").code(0).out.contains("proxy"));
     assert!(read(folder, "story.toml").contains("exempt = [\"mail-mock\"]"));
+    assert!(read(folder, "story.toml").contains("\"db\"\nready = 5432"));
     assert!(read(folder, "workload.py").contains("http://api:3000"));
 }
 
@@ -82,6 +85,14 @@ fn services_are_excluded_exempt_or_workloads() {
     project.call("fuzz s.toml --from 1 --seeds 6 -j1").code(0).stdout("crashes");
     project.write("compose.yaml", compose.replace("sleep 12", "sleep 2"));
     project.run().code(1).stdout("load");
+}
+
+fn an_audit_reads_the_output_of_a_workload() {
+    let toml = "[[client]]\nname = 'load'\ncount = 2\nworkload = true\nrun = 'sh c.sh {index}'\n\
+        [[client]]\nname = 'audit'\nrun = 'paste -sd+'\nstdin-from = 'load'\nphase = 'final'";
+    let Some(ran) = run(toml, "printf id; sleep $1; echo $1; echo noise >&2; sleep 999") else { return };
+    ran.code(0).stderr("audit: id1+id2\n");
+    run(&toml.replace("final", "storm"), "").unwrap().code(64).stderr("s.toml:9: `stdin-from` must name");
 }
 
 fn init_overwrites_nothing() {

@@ -30,7 +30,7 @@ fn other_spellings_mean_the_same() {
 }
 
 fn lists_numbers_and_aliases() {
-    let toml = "cpu_limit = '1m30s'\n[[node]]\nname = 'n'\ncount = '2'\nrun = 'sleep 99'\n\
+    let toml = "cpu_limit = '1m30s'\n[[node]]\nname = 'n'\ncount = '2'\nmemory = '512mb'\nrun = 'sleep 99'\n\
         [[client]]\nname = 'c'\nadapter = ['sh', '-c', '. ./c.*']\nfiles = ['c.sh']\nenv = ['A=b=c']\nop-timeout = '3 seconds'\nrate = '1'\n\
         [faults]\nkinds = 'power_losses'\nnodes = 'n2'\n[check]\nworkload = 'unique-ids'";
     let script = r#"echo $A >&2; while read line; do sleep 2.5; n=$((n + 1)); echo "{\"output\":$n}"; done"#;
@@ -58,7 +58,8 @@ fn ready_may_be_a_url() {
     let Some(ran) = with("http://localhost:80/health?a") else { return };
     ran.code(0).stderr("sent 204");
     with("http://{name}/typo").unwrap().code(2).stdout("status 404");
-    for ready in ["localhost:80", "tcp://web:80", "80/tcp", "http://docs.test"] {
+    with("http://web/").unwrap().code(0).stderr("sent 404");
+    for ready in ["localhost:80", "tcp://web:80", "80/tcp", "8080:80", "http://docs.test"] {
         assert!(!with(ready).unwrap().code(0).err.contains("sent"));
     }
 }
@@ -67,6 +68,8 @@ fn ambiguous_ones_are_refused_with_their_line() {
     for (rest, expected) in [
         ("run = 'echo $A'", "s.toml:23: no shell reads"),
         ("ready = 'curl -f localhost'", "s.toml:23: a string here is a URL or a text"),
+        ("memory = '512'", "s.toml:23: `memory` needs a unit"),
+        ("run = “true”", "U+201C"),
         ("env = ['A']", "s.toml:23: expected a table"),
         ("run = 'true'\ncount = 0", "s.toml:24: `count`"),
         ("run = 'true'\n[faults]\nmax-down = 1\nmax_down = 2", "s.toml:26: `max-down` is given twice"),

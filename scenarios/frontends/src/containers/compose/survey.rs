@@ -46,6 +46,7 @@ pub(crate) fn survey(path: &Path) -> Result<Survey, String> {
             name: node.key.clone(),
             image: service.image.clone().unwrap_or_default(),
             is_built: service.is_built,
+            has_command: service.command.is_some() || service.entrypoint.is_some(),
             has_healthcheck: service.healthcheck.test.is_some(),
             ports: ports.filter_map(|item| container_port(item, path)).collect(),
         });

@@ -40,6 +40,8 @@ pub(super) struct Member {
     pub(super) is_job: bool,
     /// Whether this client is stopped when the storm ends.
     pub(super) is_workload: bool,
+    /// The table of the clients whose output is its input.
+    pub(super) stdin_from: Option<String>,
     pub(super) announces: Announces,
     environment: BTreeMap<String, String>,
     /// By their paths on the node.
@@ -205,6 +207,7 @@ impl Member {
             is_service: group.is_service,
             is_job: value(&group.job).unwrap_or(false),
             is_workload: value(&group.workload).unwrap_or(false),
+            stdin_from: group.stdin_from.clone().map(Spanned::into_inner),
             announces: Announces::No,
             memory: group.memory.as_ref().or(file.memory.as_ref()).map(size).transpose()?,
             user: group.user.as_ref().map(user).transpose()?,

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use futures::FutureExt;
 use futures::future::{LocalBoxFuture, Shared, join_all};
 use stormglass_harness::internal::verdict::{End, Expectation, Gap, Process, Subject};
-use stormglass_sim::process::{Exit, Job, Program};
+use stormglass_sim::process::{Exit, Job, Program, Stream};
 use stormglass_sim::{NodeId, World, task};
 
 use super::Run;
@@ -53,21 +53,7 @@ impl Client {
                 task::spawn(adapter.work(pace, workload.clone())).map(drop).boxed_local(),
             );
         }
-        let mut program = notice_skip(run, member, run.program(member, &member.run));
-        if let Some(log) = &run.log {
-            program = log.clone().listen(&member.host.name, member.phase == Phase::Final, program);
-        } else {
-            let stage = run.stage.clone();
-            program = program.on_line(move |_, line| {
-                let operation = object_of(line).and_then(|line| Line::parse("", line, Role::Call).ok());
-                if operation.is_some_and(|line| line.fields.contains_key("op")) {
-                    stage.evidence(|evidence| {
-                        evidence.note("clients print operations, but the story has no [check] for them")
-                    });
-                }
-            });
-        }
-        let (program, hung) = HungClient::listen(run, member, program);
+        let (program, hung) = HungClient::listen(run, member, observed_program(run, member));
         // Only during the storm may a client go down with the node on which it runs.
         let may_be_stopped = member.is_workload || server.is_some() && member.phase == Phase::Storm;
         let expectation = if may_be_stopped { Expectation::Workload } else { Expectation::Job };
@@ -78,6 +64,10 @@ impl Client {
             expectation,
         ));
         server.inspect(|server| log.runs_on(*server));
+        let input = member
+            .stdin_from
+            .as_deref()
+            .map(|name| run.outputs.borrow().get(name).cloned().unwrap_or_default());
         let (run, stopped) = (run.clone(), was_stopped.clone());
         let program = output::on_end(program, move |end| {
             if member.is_workload && end.exit == Exit::Stopped && run.storm_ended_at.get().is_some() {
@@ -92,7 +82,12 @@ impl Client {
                 Client { job: Some(job.clone()), ..client(server, job.wait().map(drop).boxed_local()) }
             }
             None => {
+                let program = if input.is_some() { program.piped_stdin() } else { program };
                 let host = world.exec(&member.host.name, program);
+                if let Some(input) = input {
+                    world.write_stdin(host, input);
+                    world.close_stdin(host);
+                }
                 client(host, world.wait(host).map(drop).boxed_local())
             }
         };
@@ -112,6 +107,38 @@ impl Client {
     pub(super) fn has_ended(&self) -> bool {
         self.end.clone().now_or_never().is_some()
     }
+}
+
+/// Returns the program of a client, with the readers of its output.
+fn observed_program(run: &Rc<Run>, member: &'static Member) -> Program {
+    let mut program = notice_skip(run, member, run.program(member, &member.run));
+    if run.setup.clients.iter().any(|other| other.stdin_from.as_ref() == Some(&member.host.group)) {
+        program = keep_output(run, member, program);
+    }
+    if let Some(log) = &run.log {
+        program = log.clone().listen(&member.host.name, member.phase == Phase::Final, program);
+    } else {
+        let stage = run.stage.clone();
+        program = program.on_line(move |_, line| {
+            let operation = object_of(line).and_then(|line| Line::parse("", line, Role::Call).ok());
+            if operation.is_some_and(|line| line.fields.contains_key("op")) {
+                stage.evidence(|evidence| {
+                    evidence.note("clients print operations, but the story has no [check] for them")
+                });
+            }
+        });
+    }
+    program
+}
+
+/// Keeps a client's standard output for `stdin-from`, by whole lines so that copies do not mix theirs.
+fn keep_output(run: &Rc<Run>, member: &'static Member, program: Program) -> Program {
+    let run = run.clone();
+    program.on_line(move |stream, line| {
+        if stream == Stream::Stdout {
+            run.outputs.borrow_mut().entry(&member.host.group).or_default().extend([line, b"\n"].concat());
+        }
+    })
 }
 
 /// Records that a client has tested nothing if it prints the line with which TAP skips all tests.

@@ -213,6 +213,9 @@ impl Composer {
             self.was_interrupted.set(true);
         } else if timeout(self.run.setup.deadline, self.all_end()).await.is_err() {
             self.unfinished().iter().for_each(|command| self.skip(&command.name));
+            let note = "a test command exceeded the `deadline`; a request without a timeout can wait \
+                        indefinitely for a server that has lost power";
+            self.run.stage.evidence(|evidence| evidence.note(note));
         }
         self.running.borrow().iter().for_each(|it| it.job.kill());
         self.all_end().await;

@@ -57,6 +57,8 @@ struct Run {
     /// The last lines of each node and client.
     recent: RefCell<BTreeMap<&'static str, Recent>>,
     listeners: RefCell<BTreeMap<&'static str, Rc<Listener>>>,
+    /// The standard output of each table that a `stdin-from` names.
+    outputs: RefCell<BTreeMap<&'static str, Vec<u8>>>,
     storm_ended_at: Cell<Option<Duration>>,
     /// Whether all phases have ended.
     is_complete: Rc<Cell<bool>>,
@@ -82,6 +84,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
             log,
             recent: RefCell::default(),
             listeners: RefCell::default(),
+            outputs: RefCell::default(),
             storm_ended_at: Cell::default(),
             is_complete,
         })

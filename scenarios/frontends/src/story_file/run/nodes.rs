@@ -348,7 +348,7 @@ impl Node {
                 }
                 Some(Condition::Text(text)) if !start.has_printed_ready => {
                     let Some(endpoint) = Endpoint::parse(text, self.name()) else {
-                        self.obstacle.set(Some(format!("has not printed {text:?}")));
+                        self.obstacle.set(Some(format!("has not printed {text:?}; `ready` may also be a port, a URL or a command in a list")));
                         sleep(POLL).await;
                         continue;
                     };
