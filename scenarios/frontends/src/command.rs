@@ -12,12 +12,14 @@ use stormglass_harness::internal::{
     parse, parse_words, print_json, printable, recording,
 };
 
-use crate::{bundle, cargo, check, confirm, exec, init, inspect, maelstrom, story_file};
+use crate::{bundle, cargo, check, confirm, exec, generate, init, inspect, maelstrom, story_file};
 
 #[derive(Subcommand)]
 enum Command {
     /// Write a story with a starter workload and audit, for the application in a folder
     Init(init::Init),
+    /// Print shell completions, the man page, or the JSON Schema of story files
+    Generate(generate::Generate),
     /// Run one program under many seeds, in virtual time, and print the failing seeds
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
@@ -102,6 +104,7 @@ fn dispatch(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
     }
     match Command::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))? {
         Command::Init(init) => init.execute(),
+        Command::Generate(generate) => generate.execute(command_line()),
         Command::Exec(exec) => exec.execute(stories),
         Command::Inspect(inspect) => inspect.execute(stories),
         Command::Confirm(confirm) => confirm.execute(stories),

@@ -11,6 +11,7 @@ mod confirm;
 #[cfg_attr(not(feature = "containers"), path = "containers/absent.rs")]
 mod containers;
 mod exec;
+mod generate;
 mod generator;
 mod init;
 mod inspect;

@@ -1,0 +1,100 @@
+//! Follows the tutorial for applications: applies its edits, runs its commands and compares their output.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::Command;
+
+use crate::Test;
+use crate::executables::story;
+use crate::shell::{AS_COMMAND, finish};
+
+pub(crate) const TESTS: &[Test] = &[("tutorial::its_commands_work", its_commands_work)];
+
+/// The seed and the failure that the page shows. Both depend on the host's Python.
+const SHOWN_FINDING: &str = "story.toml-2";
+const SHOWN_ID: &str = "e0878a95f2";
+
+struct Reader<'a> {
+    folder: &'a Path,
+    seed: String,
+    id: String,
+}
+
+impl Reader<'_> {
+    /// Applies a diff in which each added line replaces the removed line before it.
+    fn edit(&self, diff: &str) {
+        let (name, lines) = diff.trim_start_matches("--- ").split_once('\n').unwrap();
+        let mut text = fs::read_to_string(self.folder.join(name)).unwrap();
+        let mut position = 0;
+        for line in lines.split_inclusive('\n') {
+            match line.split_at(1) {
+                ("-", old) => {
+                    position = text.find(old).expect(old);
+                    text.replace_range(position..position + old.len(), "");
+                }
+                ("+", new) => text.insert_str(position, new),
+                (_, context) => assert!(text.contains(context), "{context}"),
+            }
+        }
+        fs::write(self.folder.join(name), text).unwrap();
+    }
+
+    fn with_own_names(&self, text: &str) -> String {
+        text.replace(SHOWN_FINDING, &format!("story.toml-{}", self.seed)).replace(SHOWN_ID, &self.id)
+    }
+
+    /// Runs a command, but with as few runs as possible. In `shown`, `…` stands for any text.
+    fn run(&mut self, typed: &str, shown: &str) {
+        let seed = self.seed.split('-').next().unwrap();
+        let line = self
+            .with_own_names(typed)
+            .replace("--fail-fast", "--fail-fast -j1")
+            .replace(" shrink ", " shrink --budget 1 ")
+            .replace("--from 1 --seeds 30 --known", &format!("--from {seed} --seeds 1 --known"))
+            .replace("--time 10m", "--tries 1")
+            .replace("--seeds 30 --corpus corpus", "--from 1 --seeds 1");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &line]).current_dir(self.folder).env_clear().env(AS_COMMAND, "1");
+        shell.env("PATH", format!("{}:/usr/bin:/bin", self.folder.display()));
+        let ran = finish(shell.env("STORMGLASS_CACHE", self.folder.join("cache")));
+        let shows_bug = ["--fail-fast", " shrink ", "--html"].iter().any(|word| typed.contains(word));
+        let mut ran = ran.code(shows_bug.into());
+        if typed.contains("--fail-fast") {
+            let between =
+                |start, end| ran.out.split_once(start).unwrap().1.split(end).next().unwrap().to_owned();
+            self.seed = between("best finding findings/story.toml-", ".json");
+            self.id = between("  id ", ",");
+        }
+        for part in self.with_own_names(shown).split(['…', '\n']) {
+            ran = ran.stdout(part.trim());
+        }
+    }
+}
+
+fn its_commands_work() {
+    if !Path::new("/usr/bin/python3").exists() {
+        return println!("SKIPPED: python3 is not installed");
+    }
+    let Some(folder) = story("", "") else { return };
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    finish(Command::new("cp").arg("-r").arg(docs.join("examples/orders/.")).arg(folder.path())).code(0);
+    symlink(std::env::current_exe().unwrap(), folder.path().join("stormglass")).unwrap();
+    let mut reader = Reader { folder: folder.path(), seed: String::new(), id: String::new() };
+    for block in fs::read_to_string(docs.join("start/application.md")).unwrap().split("```") {
+        match block.split_once('\n') {
+            Some(("diff", diff)) => reader.edit(diff),
+            Some(("console", session)) => {
+                for (typed, shown) in session.split("$ ").filter_map(|part| part.split_once('\n')) {
+                    reader.run(typed, shown);
+                }
+            }
+            Some(("yaml", workflow)) => {
+                let mut steps = workflow.lines().filter_map(|line| line.trim().strip_prefix("- run: "));
+                reader.run(steps.find(|step| step.starts_with("stormglass")).unwrap(), "holds");
+            }
+            _ => {}
+        }
+    }
+    assert!(fs::read_to_string(folder.path().join("report.html")).unwrap().contains("done more than once"));
+}
