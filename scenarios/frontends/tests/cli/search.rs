@@ -66,7 +66,7 @@ fn faults_respect_their_kinds_and_max_down() {
             assert!((0..=1).contains(&down), "seed {seed}: {line}");
         }
     }
-    assert_eq!(Vec::from_iter(strategies), ["episodes", "events", "rotation"]);
+    assert_eq!(Vec::from_iter(strategies), ["catch-up", "episodes", "events", "rotation"]);
 }
 
 fn a_sequence_waits_for_a_line() {
@@ -104,18 +104,18 @@ fn a_delay_has_one_direction() {
 }
 
 fn the_mix_varies_unless_it_is_steady() {
-    let script = r#"while read -r line; do echo "$line" >&2; echo '{"type":"fail"}'; done"#;
+    let script = r#"while read -r line; do echo "$line" >&2; case $line in *get*) echo '{"output":null}';; *) echo {};; esac; done"#;
     for (table, varies) in
         [("", true), ("[workload]\nsteady = true", false), ("[workload]\nreads = 1\nwrites = 9", true)]
     {
-        let client = ADAPTER.replace("[check]\nworkload = 'set'", "rate = 30\n[check]\nmodel = 'kv'");
+        let client = ADAPTER.replace("[check]\nworkload = 'set'", "rate = 10\n[check]\nmodel = 'kv'");
         let Some(folder) = story(&format!("deadline = '1s'\n{client}{table}"), script) else { return };
         let is_uneven = |seed| {
             let logs = call(folder.path(), &format!("run s.toml --seed {seed} --logs")).err;
             let [reads, writes] = ["\"get\"", "\"put\""].map(|verb| {
                 logs.lines()
                     .filter(|it| it.contains("\"op\""))
-                    .take(200)
+                    .take(90)
                     .filter(|it| it.contains(verb))
                     .count()
             });

@@ -13,6 +13,7 @@
 //! A list of [`Strike`]s spells out the faults instead.
 
 mod aim;
+mod catch_up;
 mod crash_points;
 mod episodes;
 mod fault_plan;

@@ -35,6 +35,13 @@ enum Source {
     CatchUp,
 }
 
+/// Returns whether an event changes a PID file or a lock file. Many servers, such as PostgreSQL, need
+/// an operator if a crash leaves one empty. Aimed faults would cause that so often that it would hide
+/// all other failures, so only faults at random times and at syncs reach these files.
+pub(super) fn is_of_lock_file(event: &Event) -> bool {
+    matches!(&event.action, Action::Changes { path, .. } if path.ends_with(".pid") || path.ends_with(".lock"))
+}
+
 /// What a rule must know about earlier events.
 #[derive(Default)]
 pub(super) struct Past {
@@ -106,6 +113,8 @@ pub(crate) struct Rule {
     share: u64,
     /// The time of the storm at which it begins.
     pub(super) from: Duration,
+    /// Whether it ignores the shapes that occurred before it began.
+    pub(super) only_new: bool,
     /// The most responses to one shape.
     pub(super) repeats: u64,
     /// The duration of which the lengths of faults are shares.
@@ -151,12 +160,37 @@ impl Rule {
                     Source::CatchUp => 50 << dice.below(2),
                 },
                 from: onset + dice.duration(scale / 2, 4),
+                only_new: false,
                 repeats: dice.pick(&[1, 1, 3, 6])?,
                 scale,
                 weather: *weather,
             })
         };
         (0..count).filter_map(draw).collect()
+    }
+
+    /// Draws the rule for a server that returns at `from` and must catch up.
+    pub(super) fn for_return(
+        weather: &Weather,
+        dice: &mut Dice,
+        from: Duration,
+        scale: Duration,
+    ) -> Option<Rule> {
+        let mut sources = vec![Source::CatchUp, Source::CatchUp, Source::Disk, Source::Disk, Source::Log];
+        sources.retain(|source| !weather.allowed(source.responses()).is_empty());
+        let source = dice.pick(&sources)?;
+        let only_new = source != Source::CatchUp;
+        let share = if only_new { 12 << dice.below(2) } else { 100 };
+        Some(Rule {
+            source,
+            salt: dice.below(u64::MAX),
+            share,
+            from,
+            only_new,
+            repeats: 1,
+            scale,
+            weather: *weather,
+        })
     }
 
     pub(super) fn selects(&self, event: &Event, past: &Past, servers: &[NodeId]) -> bool {
@@ -170,7 +204,7 @@ impl Rule {
             }
             _ => false,
         };
-        is_of_source && Dice(self.salt ^ event.shape).percent(self.share)
+        is_of_source && !is_of_lock_file(event) && Dice(self.salt ^ event.shape).percent(self.share)
     }
 
     /// Returns the response to the `nth` occurrence of a selected shape.
@@ -194,7 +228,9 @@ impl Rule {
                 let others = servers.iter().filter(|server| **server != event.node);
                 Vec::from_iter([own].into_iter().chain(others.copied().map(Target::Node)))
             }
-            Some(peer) if choices.percent(50) => vec![Target::Node(peer)],
+            Some(peer) if choices.percent(if self.source == Source::CatchUp { 70 } else { 40 }) => {
+                vec![Target::Node(peer)]
+            }
             _ => vec![own],
         };
         let is_brief = choices.percent(if kind.restarts() || self.source == Source::Disk { 85 } else { 15 });
@@ -202,6 +238,8 @@ impl Rule {
             Kind::Holds => times.duration(MAX_HOLD, 4),
             _ if self.source == Source::Recovery => times.duration(self.scale / 400, 3),
             _ if is_brief => times.duration(self.scale / 50, 6),
+            // The others should move on so far that the interrupted transfer is outdated.
+            _ if self.source == Source::CatchUp => times.duration(self.scale * 3 / 5, 1),
             _ => times.duration(self.scale * 2 / 5, 2),
         };
         let shape = choices.pick(&[
@@ -245,6 +283,7 @@ impl fmt::Display for Rule {
             Source::Log => "log lines",
             Source::Network => "messages",
         };
-        write!(f, "faults at {} % of the kinds of {events}, after {}", self.share, span(self.from))
+        let new = if self.only_new { "new " } else { "" };
+        write!(f, "faults at {} % of the {new}kinds of {events}, after {}", self.share, span(self.from))
     }
 }

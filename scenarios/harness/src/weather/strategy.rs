@@ -8,7 +8,7 @@ use stormglass_sim::chance::Ratio;
 
 use super::reactions::Rule;
 use super::storm::stream;
-use super::{FaultPlan, Kind, Weather, rotation};
+use super::{FaultPlan, Kind, Strike, Weather, catch_up, rotation};
 use crate::support::dice::Dice;
 use crate::support::streams::STRATEGY;
 
@@ -24,6 +24,8 @@ pub(crate) enum Strategy {
     Events,
     /// A changing minority is always away, and faults follow events.
     Rotation,
+    /// One server falls far behind, and faults follow the events of its return.
+    CatchUp,
 }
 
 impl Strategy {
@@ -33,18 +35,32 @@ impl Strategy {
             Strategy::Episodes => "episodes",
             Strategy::Events => "events",
             Strategy::Rotation => "rotation",
+            Strategy::CatchUp => "catch-up",
         }
     }
 }
 
 impl FaultPlan {
+    /// Replaces the episodes by these strikes, if there are any. Kinds that only episodes plan are kept.
+    fn replace_episodes(&mut self, strategy: Strategy, strikes: Vec<Strike>) {
+        if strikes.is_empty() {
+            return;
+        }
+        self.strategy = Some(strategy);
+        self.strikes.retain(|it| {
+            matches!(it.kind, Kind::Upgrades | Kind::Commands | Kind::ClientPauses) || it.kind.destroys_data()
+        });
+        self.strikes.extend(strikes);
+        self.strikes.sort_by_key(|strike| strike.at);
+    }
+
     /// Draws a strategy, and adapts this plan of episodes to it.
     pub(super) fn apply_strategy(&mut self, weather: &Weather, world: World, servers: usize) {
         if world.is_before_format_5() {
             return;
         }
         self.strategy = Some(Strategy::Episodes);
-        let Some(random) = stream(world, STRATEGY).rarely_below(Ratio::percent(75), 1 << 52) else { return };
+        let Some(random) = stream(world, STRATEGY).rarely_below(Ratio::percent(80), 1 << 52) else { return };
         let dice = &mut Dice(random);
         let scale = self.lasts.min(MAX_SCALE);
         let onset = self.strikes.first().map_or(scale / 10, |first| first.at);
@@ -71,13 +87,20 @@ impl FaultPlan {
         }
         // The planned faults end early, so that the rules can also strike the recovery from them.
         let healed = onset + (self.lasts - onset) * 9 / 10;
-        let rotating = rotation::draw(weather, dice, onset..healed, scale, servers);
-        if dice.percent(50) && !rotating.is_empty() && !weather.every_kind {
-            self.strategy = Some(Strategy::Rotation);
-            self.strikes
-                .retain(|it| matches!(it.kind, Kind::Upgrades | Kind::Commands) || it.kind.destroys_data());
-            self.strikes.extend(rotating);
-            self.strikes.sort_by_key(|strike| strike.at);
+        match dice.below(8) {
+            _ if weather.every_kind => {}
+            0..3 => self.replace_episodes(
+                Strategy::Rotation,
+                rotation::draw(weather, dice, onset..healed, scale, servers),
+            ),
+            3..5 => {
+                let strikes = catch_up::draw(weather, dice, onset / 2, scale, servers);
+                if let Some(away) = strikes.first() {
+                    self.rules = Vec::from_iter(Rule::for_return(weather, dice, away.end(), scale));
+                }
+                self.replace_episodes(Strategy::CatchUp, strikes);
+            }
+            _ => {}
         }
         for strike in self.strikes.iter_mut().filter(|strike| strike.at < healed) {
             strike.lasts = strike.lasts.min(healed - strike.at);

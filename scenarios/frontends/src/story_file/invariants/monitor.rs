@@ -82,7 +82,7 @@ impl Monitor {
         }
         let earlier = all.entry(per.iter().map(value_of).collect()).or_default();
         if let Some(conflict) = self.conflict(earlier, &line) {
-            let violation = Violation::new("claim", name, conflict + &self.quote(&line));
+            let violation = Violation::new("claim", name, format!("{name}: {conflict}{}", self.quote(&line)));
             self.stage
                 .evidence(|it| it.identify(&violation, vec![Identity::Assertion { message: name.clone() }]));
             self.stage.end(Verdict::Safety, violation);
@@ -97,7 +97,7 @@ impl Monitor {
             Rule::AtMost { lines, within } => {
                 earlier.drain(..earlier.partition_point(|it| line.at - it.at > *within));
                 return (earlier.len() >= *lines).then(|| match earlier.front() {
-                    None => "a line matches".to_owned(),
+                    None => "this one does".to_owned(),
                     Some(first) => format!(
                         "{} lines match within {}; these are the first and the last{}",
                         earlier.len() + 1,

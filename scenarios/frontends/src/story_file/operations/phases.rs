@@ -14,7 +14,7 @@ use super::weights::Weights;
 use crate::generator::{Bias, Keys};
 
 /// The factor by which a burst raises the rate of operations.
-pub(crate) const BURST: u32 = 5;
+pub(crate) const BURST: u32 = 4;
 
 /// What the clients do at one time. The default is the story's own rate with an even mix.
 #[derive(Clone, Copy, Default)]
@@ -51,7 +51,12 @@ impl Phases {
         };
         Some(Phases {
             during: world.now()..world.now() + duration,
-            usual: Load { bias, follows_faults: dice.percent(50), ..Load::default() },
+            usual: Load {
+                bias,
+                follows_faults: dice.percent(50),
+                is_burst: dice.percent(10),
+                ..Load::default()
+            },
             length: Some(dice.duration(duration / 4, 2)).filter(|_| dice.percent(60)),
             salt: dice.below(u64::MAX),
         })

@@ -14,6 +14,7 @@ use super::{Cause, Due, Injector, POLL};
 use crate::support::units::span;
 use crate::weather::Kind;
 use crate::weather::partition::{Cut, Shape};
+use crate::weather::reactions::is_of_lock_file;
 
 /// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.
 const GRACE: Duration = Duration::from_secs(1);
@@ -285,6 +286,7 @@ impl Injector<'_> {
             let takes_any = due.strike.drawn.is_none() || due.random.is_multiple_of(2);
             let change = next_event(Box::new(move |event| {
                 event.node == node
+                    && !is_of_lock_file(event)
                     && matches!(event.action, Action::Changes { operation, .. } if takes_any || operation == DiskOperation::Sync)
             }));
             let Some(occurrence) = self.before(due.strike.end(), change).await else { return };

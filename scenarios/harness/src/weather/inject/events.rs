@@ -88,9 +88,19 @@ impl Injector<'_> {
     /// Responds to the events that a rule selects, until `end`.
     pub(super) async fn follow(&self, rule: &Rule, end: Duration) {
         let is_enabled = storm::stream(self.world, REACTIONS).chance(Ratio::ONE);
-        self.until(rule.from.min(end)).await;
-        self.past.borrow_mut().recovering.clear();
         let history = Rc::new(RefCell::new(BTreeMap::<u64, Responses>::new()));
+        let (past, known, servers) = (self.past.clone(), history.clone(), self.targets.servers.clone());
+        let only_new = rule.only_new;
+        let learn = move |event: &Event| {
+            if servers.contains(&event.node) {
+                past.borrow_mut().add(event, &servers);
+                if only_new {
+                    known.borrow_mut().entry(event.shape).or_default().count = u64::MAX;
+                }
+            }
+            false
+        };
+        self.before(rule.from.min(end), next_event(Box::new(learn))).await;
         let next = |_| {
             let (rule, history, servers) = (rule.clone(), history.clone(), self.targets.servers.clone());
             let past = self.past.clone();
