@@ -168,15 +168,24 @@ fn forks_share_mapped_files_and_segments() {
 
 #[test]
 fn several_processors_find_a_race_between_critical_sections() {
+    // Breakpoints sample this large program. With a single copy of the race, its layout would
+    // decide whether any of the seeds has one there.
+    macro_rules! five_copies {
+        ($code:expr) => {
+            _ = [$code, $code, $code, $code, $code]
+        };
+    }
     needs_tracing!();
     let program = node(|| {
         let (count, start) = (Mutex::new(0), Barrier::new(2));
         let add = || {
             start.wait();
-            for _ in 0..50 {
-                thread::yield_now();
-                let before = *count.lock().unwrap();
-                *count.lock().unwrap() = before + 1;
+            for _ in 0..2 {
+                five_copies!(five_copies!({
+                    thread::yield_now();
+                    let before = *count.lock().unwrap();
+                    *count.lock().unwrap() = before + 1;
+                }));
             }
         };
         thread::scope(|scope| _ = [scope.spawn(add), scope.spawn(add)]);
