@@ -27,6 +27,11 @@ impl Chance {
         if *overrides == self.overrides {
             return true;
         }
+        // These streams have no decisions, but have shaped the run from its start.
+        let rules = [Overrides::BEFORE_FORMAT_5, Overrides::FORCE_EXT4];
+        if rules.iter().any(|rule| overrides.calms(rule) != self.overrides.calms(rule)) {
+            return false;
+        }
         let done = self.drawn();
         if self.redrawn > 0 || overrides.is_empty() || overrides.redraws.iter().any(|it| it.after < done) {
             return false;
