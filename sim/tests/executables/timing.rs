@@ -3,6 +3,8 @@
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
 use std::ptr::null_mut;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Condvar, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
@@ -13,7 +15,7 @@ use stormglass_sim::time::ClockFault;
 use stormglass_sim::{Config, Schedule, Seed, Sim, time};
 
 use crate::programs::node;
-use crate::{Lines, run};
+use crate::{Lines, output, run};
 
 #[derive(Debug)]
 struct Timed {
@@ -188,4 +190,27 @@ fn only_searching_schedules_wake_threads_spuriously() {
     assert!((50..64).contains(&full_waits(searching.clone())));
     searching.overrides.calm(Overrides::SWITCHES);
     assert_eq!(full_waits(searching), 64);
+}
+
+#[test]
+fn a_rarely_active_thread_runs_between_two_critical_sections() {
+    static IS_TORN: AtomicBool = AtomicBool::new(false);
+    needs_tracing!();
+    let program = node(|| {
+        let (ask, asked) = mpsc::channel();
+        let observer = thread::spawn(move || asked.iter().filter(|()| IS_TORN.load(SeqCst)).count());
+        for round in 1..=640 {
+            thread::sleep(Duration::from_millis(10));
+            IS_TORN.store(true, SeqCst);
+            // SAFETY: a valid word. This is the call that releases a contended lock.
+            unsafe { libc::syscall(libc::SYS_futex, &0_u32, libc::FUTEX_WAKE, 1) };
+            IS_TORN.store(false, SeqCst);
+            if round % 20 == 0 {
+                ask.send(()).unwrap();
+            }
+        }
+        drop(ask);
+        assert!(observer.join().unwrap() >= 3);
+    });
+    output(program.processors(2));
 }

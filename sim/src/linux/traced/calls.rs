@@ -50,6 +50,7 @@ impl Thread {
         if has_waited && !self.caller(&*space).has_signal() {
             self.wake_up(call.number).await;
         }
+        self.after_call(call, &result).await;
         self.yield_to_compilers(call, &result).await;
         self.set_breakpoints();
         self.registers.rax = match result {

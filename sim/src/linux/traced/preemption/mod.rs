@@ -2,13 +2,14 @@
 //!
 //! [`sites`] finds the instructions of a file that may [`access`] shared memory, [`code`] sets breakpoints at some, and
 //! [`stalls`] decides what happens to a thread there and at its system calls. [`stacks`] and [`tracepoints`] tell
-//! the test where threads are.
+//! the test where threads are. [`handoffs`] aims stalls at the moments when threads wake each other.
 //!
 //! Generated code has no sites. A thread gets there by a hardware breakpoint at a return address, and then *walks*: it makes
 //! a random number of single steps.
 
 mod access;
 mod code;
+mod handoffs;
 mod sites;
 mod stacks;
 mod stalls;
@@ -56,6 +57,8 @@ pub(super) struct Preemption {
     /// When its last call began, and whether a timer has ended it.
     called_at: Cell<u64>,
     pub(super) has_timed_out: bool,
+    /// Whether it was stalled since its last call returned.
+    was_stalled: Cell<bool>,
     /// Its steps in generated code.
     walked: u64,
     /// The single steps that it makes when it continues.
@@ -114,7 +117,8 @@ impl Thread {
         let wakes = matches!(place, Place::WakeUp { .. });
         let has_slept = self.machine.now() >= self.preemption.called_at.get() + SHORTEST_TIMER;
         let is_timer = wakes && has_slept && self.preemption.has_timed_out;
-        let visit = stalls.visit(place, Interest { is_timer, ..self.interest(wakes, must_last) });
+        let aimed_ns = if wakes { self.late_wake() } else { None };
+        let visit = stalls.visit(place, Interest { is_timer, aimed_ns, ..self.interest(wakes, must_last) });
         self.trace_other_side(self.registers);
         if let Some(time) = visit.stall {
             self.stall(time, place).await;
@@ -124,6 +128,7 @@ impl Thread {
     async fn stall(&self, time: Duration, place: Place) {
         with_world(|world| Switch::Stall(time).record(world, self.process.node, self.kernel.tid));
         self.machine.handle.longest_stall.update(|longest| longest.max(time));
+        self.preemption.was_stalled.set(true);
         self.trace_stall(time, place);
         self.preempt(time).await;
     }
@@ -168,12 +173,14 @@ impl Thread {
 
     /// Returns whether a thread that runs alone neither keeps its breakpoints nor walks. In a long
     /// run of servers, those stops would cost as much as all system calls, and few lead to a stall.
-    /// A program with `max_stall` is being searched for races, so it keeps them.
     fn saves_stops(&self) -> bool {
-        self.machine.handle.program.max_stall.is_none()
-            && with_world(|world| {
-                world.executables.reached_breakpoints > DENSE_BREAKPOINTS && !world.is_before_format_5()
-            })
+        self.is_server() && with_world(|world| world.executables.reached_breakpoints > DENSE_BREAKPOINTS)
+    }
+
+    /// Returns whether the rules for long-running servers apply. A program with `max_stall` is a
+    /// test that is being searched for races, and has dense and long stalls instead.
+    fn is_server(&self) -> bool {
+        self.machine.handle.program.max_stall.is_none() && !with_world(|world| world.is_before_format_5())
     }
 
     /// Chooses a word on the stack that looks like a return into generated code. If it is none, it is just never reached.
@@ -224,6 +231,7 @@ impl Thread {
             has_rival: must_last || self.has_rival(),
             is_timer: false,
             is_sparse: false,
+            aimed_ns: None,
         }
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 
+use super::handoffs::RareWake;
 use crate::NodeId;
 use crate::engine::{WorldState, with_world};
 use crate::linux::quirks::python;
@@ -58,6 +59,8 @@ pub(super) struct Interest {
     pub(super) is_timer: bool,
     /// Whether this is one of few breakpoints, each of which has to stall more often.
     pub(super) is_sparse: bool,
+    /// The stall that [`handoffs`](super::handoffs) asks for. Three in four of these take place.
+    pub(super) aimed_ns: Option<u64>,
 }
 
 /// One arrival at a place.
@@ -114,6 +117,7 @@ pub(crate) struct Stalls {
     long: Credit,
     /// The time at which the last short stall ends.
     last_end: Cell<u64>,
+    pub(super) rare_wake: RareWake,
 }
 
 fn open(world: &mut WorldState, name: &str) -> StreamId {
@@ -173,6 +177,7 @@ impl Stalls {
                 short,
                 long,
                 last_end,
+                rare_wake: RareWake::default(),
             })
         })
     }
@@ -222,6 +227,10 @@ impl Stalls {
         mut dice: Dice,
         now: u64,
     ) -> u64 {
+        if let Some(nanos) = interest.aimed_ns {
+            let is_affordable = nanos <= self.short.left(SHORT_CREDIT / 2, 4, now);
+            return if is_affordable && dice.below(4) != 0 { nanos } else { 0 };
+        }
         let rarity = (1 + index / 4).min(64) * if interest.is_high { 1 } else { 4 };
         let long_rarity = if matches!(place, Place::WakeUp { .. }) { rarity } else { 2 * rarity };
         if self.longest > LONG
