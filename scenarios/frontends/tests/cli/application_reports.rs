@@ -159,7 +159,7 @@ fn a_hung_python_client_shows_its_stack() {
         call(folder.path(), "run s.toml --seed 1").code(2).stdout("c was in refund (c.sh:2)");
     }
     let Some(folder) = story("", blocked) else { return };
-    call(folder.path(), &format!("exec --seed 1 -- {PYTHON} -S c.sh")).code(2).stdout("line 2, in refund");
+    call(folder.path(), &format!("exec --seed 1 -- {PYTHON} -S c.sh")).code(2).stderr("line 2, in refund");
 }
 
 fn lost_values_are_listed() {
