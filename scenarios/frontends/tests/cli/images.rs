@@ -173,6 +173,6 @@ fn all_obstacles_are_named() {
     project.write("compose.yaml", compose);
     let errors = project.call("compose compose.yaml").code(64).err;
     let expected = ["`include`", "`ipc`", "`pid`", "set it", "missing key `image`", "`macvlan`"];
-    assert_eq!(errors.lines().count(), expected.len(), "{errors}");
-    assert!(errors.lines().zip(expected).all(|(line, word)| line.contains(word)), "{errors}");
+    assert_eq!(errors.matches("\n  remedy: ").count(), expected.len(), "{errors}");
+    assert!(errors.lines().step_by(2).zip(expected).all(|(line, word)| line.contains(word)), "{errors}");
 }
