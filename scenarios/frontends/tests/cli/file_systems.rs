@@ -64,7 +64,7 @@ fn a_stored_finding_keeps_its_model() {
 fn the_first_start_of_a_container_is_durable() {
     let compose = "configs: { script: { file: c.sh } }\nvolumes: { v: {} }\nservices:
   db: { image: 'oci:box', configs: [script], command: sh /script, volumes: ['v:/shared'], healthcheck: { test: test -e /up } }
-  c: { image: 'oci:box', command: sleep 5, volumes: ['v:/shared'] }\n";
+  c: { image: 'oci:box', command: sh -c 'sleep 5', volumes: ['v:/shared'] }\n";
     let script = "if mkdir /once; then sync; echo x >/f; echo x >/shared/f; fi
         grep x /f && grep x /shared/f || exit 3; echo >/up; sleep 999";
     for (setting, code) in [("", 0), ("test_first_start = true", 1)] {
