@@ -8,13 +8,16 @@ use serde::Serialize;
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::fs::FileSystem;
 
-use super::{BLIND_TRIES, Baseline, search};
+use super::{Baseline, search};
 use crate::campaign::{Finding, Workers};
 use crate::outcome::Verdict;
 use crate::support::error::CommandError;
 
 /// The real time after which no further try begins.
 const MAX_TIME: Duration = Duration::from_secs(30);
+
+/// The fewest tries that must pass, since a failure may be rarer under ext4 than its baseline says.
+const MIN_TRIES: u64 = 20;
 
 /// The result of trying a finding under the ext4 model.
 #[derive(Serialize)]
@@ -44,7 +47,7 @@ impl OnExt4 {
         let mut finding = finding.clone();
         finding.overrides.calm(Overrides::FORCE_EXT4);
         let needed = baseline.needed_tries();
-        let goal = needed.unwrap_or(0).max(BLIND_TRIES);
+        let goal = needed.unwrap_or(0).max(MIN_TRIES);
         let mut passed = 0;
         let mut fails = false;
         search(&finding, &mut workers.one(), 2 * goal, time.min(MAX_TIME), &mut |_, outcome| {
@@ -54,7 +57,7 @@ impl OnExt4 {
         })?;
         Ok(Some(match needed {
             _ if fails => OnExt4::Fails,
-            Some(needed) if passed >= needed => OnExt4::NotSeen { passed },
+            Some(_) if passed >= goal => OnExt4::NotSeen { passed },
             _ => OnExt4::Undecided { passed },
         }))
     }
