@@ -2,16 +2,16 @@
 
 use hunt::stores::canopydb::Canopydb;
 use stormglass::Stage;
-use stormglass::sim::fs::Fault;
+use stormglass::sim::fs::{Fault, FileSystem};
 
-use crate::one_fault::{Strike, one_fault};
+use crate::one_fault::{Strike, one_fault, one_fault_on};
 
 /// When the log moves to a new file, the old one is cut to its content, but not synced. After a power loss it has its zeros again.
 /// Recovery takes them for the end of the whole log, and ignores the newer file.
 #[stormglass::story(from = 20, seeds = 500)]
 #[should_panic(expected = "an acknowledged commit is missing")]
 async fn loses_commits_with_the_power(stage: Stage) {
-    one_fault::<Canopydb>(stage, 0, Strike::PowerLoss).await;
+    one_fault_on::<Canopydb>(FileSystem::Posix, stage, 0, Strike::PowerLoss).await;
 }
 
 /// Recovery takes any error of a read for the end of the log, and truncates the file there. Opening succeeds.

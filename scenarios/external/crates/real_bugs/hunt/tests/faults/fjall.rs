@@ -6,16 +6,17 @@ use std::time::Duration;
 use fjall::{Database, KeyspaceCreateOptions, Readable};
 use hunt::stores::fjall::Fjall;
 use stormglass::Stage;
+use stormglass::sim::fs::FileSystem;
 use stormglass::sim::time::sleep;
 
-use crate::one_fault::{Strike, one_fault};
+use crate::one_fault::{Strike, one_fault_on};
 
 /// With values in files of their own, a flush syncs the new file, but not the folder `blobs`, and then records the file in the
 /// manifest. After a power loss the file may be gone, and the whole database is unrecoverable.
 #[stormglass::story(from = 2, seeds = 500)]
 #[should_panic(expected = "Unrecoverable")]
 async fn does_not_open_after_losing_a_blob_file(stage: Stage) {
-    one_fault::<Fjall>(stage, 0b11, Strike::PowerLoss).await;
+    one_fault_on::<Fjall>(FileSystem::Posix, stage, 0b11, Strike::PowerLoss).await;
 }
 
 /// A batch takes a sequence number, inserts its rows, and then makes the number visible. But a flush or a compaction of any keyspace

@@ -8,7 +8,7 @@ use stormglass::sim::fs::Fault;
 use crate::one_fault::{Strike, one_fault};
 
 /// A commit writes its pages and the header that points to them, and only then syncs. A power loss may keep the header alone.
-#[stormglass::story(from = 29, seeds = 500)]
+#[stormglass::story(from = 91, seeds = 500)]
 #[should_panic(expected = "PANIC on store")]
 async fn is_damaged_by_a_power_loss(stage: Stage) {
     one_fault::<Jammdb>(stage, 0, Strike::PowerLoss).await;

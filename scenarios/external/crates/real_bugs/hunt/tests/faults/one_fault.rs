@@ -9,7 +9,7 @@ use std::time::Duration;
 use hunt::stores::{FOLDER, Store, model, sync_folders};
 use hunt::{Result, millis};
 use stormglass::Stage;
-use stormglass::sim::fs::{Disk, Fault, FaultRule};
+use stormglass::sim::fs::{Disk, Fault, FaultRule, FileSystem};
 use stormglass::sim::time::sleep;
 
 const COMMITS: u64 = 24;
@@ -35,6 +35,11 @@ struct Ledger {
 }
 
 pub async fn one_fault<S: Store>(stage: Stage, variant: u64, strike: Strike) {
+    one_fault_on::<S>(FileSystem::Ext4, stage, variant, strike).await;
+}
+
+pub async fn one_fault_on<S: Store>(model: FileSystem, stage: Stage, variant: u64, strike: Strike) {
+    stage.world().set_file_system(model);
     let (world, ledger) = (stage.world(), Arc::new(Ledger::default()));
     let own = ledger.clone();
     let node = world.process("store", move || {

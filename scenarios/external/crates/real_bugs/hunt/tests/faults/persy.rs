@@ -9,7 +9,7 @@ use crate::one_fault::{Strike, one_fault};
 
 /// A commit updates the addresses of its records and appends its end to the journal, without a sync in between. If a power loss keeps
 /// only the journal, recovery does not repeat the update, and frees the old pages, to which the addresses still point.
-#[stormglass::story(from = 29, seeds = 500)]
+#[stormglass::story(from = 46, seeds = 500)]
 #[should_panic(expected = "PANIC on store")]
 async fn is_damaged_by_a_power_loss(stage: Stage) {
     one_fault::<Persy>(stage, 0, Strike::PowerLoss).await;
