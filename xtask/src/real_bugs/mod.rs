@@ -47,7 +47,7 @@ pub(crate) struct RealBugs {
     #[arg(long, conflicts_with = "write")]
     build: bool,
 
-    /// Write the results to docs/reference/real-bugs.md, where other cases keep theirs
+    /// Write the results to docs/evaluation/real-bugs.md, where other cases keep theirs
     #[arg(long)]
     write: bool,
 

@@ -1,10 +1,10 @@
-//! The tables of `docs/reference/real-bugs.md`, in which a case keeps its row until it is measured again.
+//! The tables of `docs/evaluation/real-bugs.md`, in which a case keeps its row until it is measured again.
 
 use std::fs;
 
 use crate::{page, root};
 
-const PAGE: &str = "reference/real-bugs";
+const PAGE: &str = "evaluation/real-bugs";
 
 pub(super) struct Table {
     /// The name in the page's markers.
