@@ -20,10 +20,10 @@ int main(int unused, char **arguments) {
     pthread_t thread;
     int rounds = 0;
     pthread_create(&thread, 0, serve, 0);
-    // Busy threads that nap as the scheduler of Go does.
+    // Busy threads that nap as the scheduler of Go does. Unthrottled, they make over 100,000 rounds.
     if (arguments[1][0] == 'b') {
-        for (double end = now() + 1; now() < end; rounds++) sem_post(&asked), sem_wait(&answered), usleep(20);
-        return rounds > 3000;
+        for (double end = now() + 10; now() < end; rounds++) sem_post(&asked), sem_wait(&answered), usleep(20);
+        return rounds > 50000;
     }
     // One timer after many other places at which a thread can stall.
     for (; rounds < 100; rounds++) sem_post(&asked), sem_wait(&answered);
