@@ -158,9 +158,9 @@ impl Named {
                 changed.inspect(|names| print_note(format!("changed since {what} was written: {names}")));
                 if manifest.is_some() {
                     let paths = different.map(|paths| format!(", which differ: {paths}")).unwrap_or_default();
-                    print_note(format!(
-                        "using the current inputs; `--inputs recorded` uses the finding's{paths}"
-                    ));
+                    let advice =
+                        if wanted.is_none() { "; `--inputs recorded` uses the finding's" } else { "" };
+                    print_note(format!("using the current inputs{advice}{paths}"));
                 } else if inputs.is_some() && wanted.is_none() {
                     print_note(format!(
                         "using the current inputs: the folder {FOLDER} next to {what} lacks the recorded ones"
