@@ -185,7 +185,8 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
         }
     }
     overrides.points.retain(|stream, _| match stream.as_str().into() {
-        Happens(fault) => can_inject(fault),
+        // The script has the faults at events, whose streams have longer names.
+        plain @ Happens(fault) => can_inject(fault) && *stream == plain.to_string(),
         other => other != REACTIONS,
     });
 }

@@ -45,10 +45,22 @@ impl<'a> Traffic<'a> {
 
     /// Returns the candidate that has sent most; of equal ones the first.
     pub(super) fn busiest(&self, candidates: &[NodeId]) -> Option<NodeId> {
-        let (now, samples) = (self.sent(), self.samples.borrow());
-        let bytes = |node: &NodeId| {
-            self.targets.servers.iter().position(|server| server == node).map(|at| now[at] - samples[0][at])
+        candidates.iter().copied().rev().max_by_key(self.recent_bytes())
+    }
+
+    /// Returns the busiest candidate, unless another one has sent more than 70 % as much.
+    pub(super) fn dominant(&self, candidates: &[NodeId]) -> Option<NodeId> {
+        let bytes = self.recent_bytes();
+        let stands_out = |top: &NodeId| {
+            candidates.iter().all(|it| it == top || bytes(it) < bytes(top).map(|most| most / 10 * 7))
         };
-        candidates.iter().copied().rev().max_by_key(bytes)
+        self.busiest(candidates).filter(stands_out)
+    }
+
+    fn recent_bytes(&self) -> impl Fn(&NodeId) -> Option<u64> {
+        let (now, samples) = (self.sent(), self.samples.borrow());
+        move |node| {
+            self.targets.servers.iter().position(|server| server == node).map(|at| now[at] - samples[0][at])
+        }
     }
 }

@@ -1,23 +1,28 @@
 //! Records the random strikes of a simulated run, and repeats them by role in a real one.
 //!
 //! A real cluster may elect another leader, and its disk operations and messages are not announced.
-//! So a script has the time of each strike and the leader at that time. Fixed sequences and
-//! responses to log lines need no script, because they work in both kinds of runs.
+//! So a script has the time of each strike and the leader at that time. Fixed sequences need no
+//! script, because they work in both kinds of runs.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures::future::OptionFuture;
-use futures::stream::{self, StreamExt};
+use futures::future::{OptionFuture, join_all};
 use serde::{Deserialize, Serialize};
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::{Action, Event};
+use stormglass_sim::activity::{Action, Event, next_event};
 
 use super::{Cause, Due, Injector};
 use crate::weather::partition::Shape;
 use crate::weather::strike::{Drawn, Roles};
 use crate::weather::{Kind, Strike, Target};
+
+/// How much earlier or later than in the recorded run a log line may come.
+const LINE_TOLERANCE: Duration = Duration::from_millis(300);
+
+/// The words in which the dates of a real run may differ from the simulated ones.
+const DATE_WORDS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun AM PM";
 
 /// What a storm does about a script.
 #[derive(Clone)]
@@ -36,19 +41,35 @@ pub(crate) struct Entry {
     pub(crate) kind: Kind,
     /// Whether a disk operation or a message has triggered it.
     pub(crate) was_triggered: bool,
+    line: Option<Line>,
     at: Duration,
     lasts: Duration,
     targets: Vec<usize>,
     others: Vec<usize>,
     ranking: Vec<usize>,
     leader: Option<usize>,
-    /// Whether the story has named the leader. Otherwise it is the server that sends most.
+    /// Whether the story has named the leader. Otherwise it is the server that clearly sends most.
     is_leader_named: bool,
     /// The strikes of one episode have the same number, and return to the same servers.
     episode: u64,
     random: u64,
     shape: usize,
     divides_clients: bool,
+}
+
+/// The log line that has triggered a strike.
+#[derive(Clone, Serialize, Deserialize)]
+struct Line {
+    text: String,
+    printer: usize,
+    /// The time from the line to the strike.
+    delay: Duration,
+}
+
+/// Returns the first words of a log line that are the same in every run.
+fn constant_words(line: &str) -> impl Iterator<Item = &str> {
+    let varies = |word: &str| word.contains(char::is_numeric) || DATE_WORDS.split(' ').any(|it| it == word);
+    line.split(|c: char| !c.is_alphanumeric()).filter(move |word| !word.is_empty() && !varies(word)).take(12)
 }
 
 /// The servers of this run that stand for those of the recorded one.
@@ -104,21 +125,26 @@ impl Injector<'_> {
     /// Adds a strike to the script, if one is being recorded. That has no effect on the run.
     pub(super) fn add_to_script(&self, due: &Due) {
         let is_recording = matches!(self.shared.borrow().script, Some(Script::Record(_)));
-        let follows_line =
-            matches!(due.cause, Some(Cause::Event { event: Event { action: Action::Printed(_), .. }, .. }));
-        let Some(drawn) = due.strike.drawn.filter(|_| is_recording && !follows_line) else { return };
+        let Some(drawn) = due.strike.drawn.filter(|_| is_recording) else { return };
         let position = |node| self.targets.servers.iter().position(|server| *server == node);
         let positions = |nodes: Vec<NodeId>| nodes.into_iter().filter_map(position).collect();
         let named = self.leader.get().filter(|it| it.at >= self.began + due.strike.at).map(|it| it.node);
+        let line = match &due.cause {
+            Some(Cause::Event { event: Event { node, action: Action::Printed(text), .. }, at }) => {
+                position(*node).map(|printer| Line { text: text.clone(), printer, delay: self.now() - *at })
+            }
+            _ => None,
+        };
         let entry = Entry {
             kind: due.strike.kind,
-            was_triggered: due.cause.is_some(),
+            was_triggered: due.cause.is_some() && line.is_none(),
+            line,
             at: self.now(),
             lasts: self.left(&due.strike),
             targets: positions(due.nodes(&due.strike.targets)),
             others: positions(due.nodes(&due.strike.others)),
             ranking: positions(due.ranking.clone()),
-            leader: named.or_else(|| self.busiest_server()).and_then(position),
+            leader: named.or_else(|| self.traffic.dominant(&self.possible_leaders())).and_then(position),
             is_leader_named: named.is_some(),
             episode: drawn.roles.random,
             random: due.random,
@@ -130,10 +156,10 @@ impl Injector<'_> {
         }
     }
 
-    fn busiest_server(&self) -> Option<NodeId> {
+    fn possible_leaders(&self) -> Vec<NodeId> {
         let can_lead =
             |it: &NodeId| self.world.is_up(*it) && !self.world.is_paused(*it) && !self.is_in_minority(*it);
-        self.traffic.busiest(&Vec::from_iter(self.targets.servers.iter().copied().filter(can_lead)))
+        self.targets.servers.iter().copied().filter(can_lead).collect()
     }
 
     /// Injects the strikes of the script, if the storm follows one.
@@ -143,14 +169,37 @@ impl Injector<'_> {
         let mapping = RefCell::new(Mapping { servers, struck: BTreeSet::new(), episodes: BTreeSet::new() });
         let are_replicas =
             |one, other| tables.get(&self.world.name(one)) == tables.get(&self.world.name(other));
-        let wait_for = async |entry: Entry| {
-            self.until(entry.at).await;
+        let inject = async |mut entry: Entry| {
+            let head_start = entry.line.as_ref().map_or(Duration::ZERO, |line| line.delay + LINE_TOLERANCE);
+            self.until(entry.at.saturating_sub(head_start)).await;
             let find = self.shared.borrow().find_leader.clone().filter(|_| entry.is_leader_named);
             let named = OptionFuture::from(find.map(|find| find())).await.flatten();
-            let mut mapping = mapping.borrow_mut();
-            mapping.align(&entry, named.or_else(|| self.busiest_server()), are_replicas);
-            (!self.has_ended_early()).then(|| mapping.due(&entry))
+            mapping.borrow_mut().align(
+                &entry,
+                named.or_else(|| self.traffic.busiest(&self.possible_leaders())),
+                are_replicas,
+            );
+            if let Some(line) = entry.line.take() {
+                let printer = mapping.borrow().servers.get(line.printer).copied();
+                self.wait_for_line(line, printer, entry.at + LINE_TOLERANCE).await;
+                entry.at = self.now();
+            }
+            if !self.has_ended_early() {
+                let due = mapping.borrow().due(&entry);
+                self.strike(due).await;
+            }
         };
-        stream::iter(entries).filter_map(&wait_for).for_each_concurrent(None, |due| self.strike(due)).await;
+        join_all(entries.into_iter().map(&inject)).await;
+    }
+
+    /// Waits for a line like the recorded one and then for its delay, or else until `latest`.
+    async fn wait_for_line(&self, Line { text, delay, .. }: Line, printer: Option<NodeId>, latest: Duration) {
+        let is_alike = move |event: &Event| {
+            Some(event.node) == printer
+                && matches!(&event.action, Action::Printed(line) if constant_words(line).eq(constant_words(&text)))
+        };
+        if self.before(latest, next_event(Box::new(is_alike))).await.is_some() {
+            self.until(self.now() + delay).await;
+        }
     }
 }
