@@ -77,7 +77,7 @@ function legend(run) {
 function faults(view) {
   const all = new Map();
   for (const step of view.run.steps) if (step.look === 'fault' && step.first <= view.run.end) all.set(step.text, step);
-  const MOST = data.cluster?.is_explained_by_trail ? 1 : 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
+  const MOST = data.cluster?.is_explained_by_trail ? 3 : 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
   const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
   const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;
   if (data.summary) fact('All it takes', ...chips, element('span', { class: 'quiet' }, `${more}${rest}`));

@@ -13,7 +13,7 @@ use crate::page::words::{cut, time};
 use crate::support::log_line::Level;
 
 /// The number of rows that fit on the first screen.
-const SHOWN: usize = 15;
+const SHOWN: usize = 17;
 
 /// The maximum numbers of characters of a row, and before the value in it.
 const MAX_TEXT: usize = 400;
