@@ -102,7 +102,8 @@ impl Corpus {
         for tag in passed {
             let (path, finding) = &findings[tag];
             if may_be_stale(finding) {
-                let answer = verify(finding, &Attachments::read(path).reproduction, None, pool, SEARCH_TIME)?;
+                let answer =
+                    verify(finding, &Attachments::read(path).reproduction, None, pool, SEARCH_TIME, &drop)?;
                 print_note(format!("{}: {answer}", path.display()));
                 undecided += usize::from(matches!(answer, Answer::Undecided { .. }));
                 if let Some(fresh) = answer.finding() {

@@ -71,7 +71,7 @@ impl FixSearch {
         }
         progress.message("searching around the finding".to_owned());
         let pool = &mut workers.pool();
-        let answer = verify(finding, &baseline, self.tries, pool, left())?;
+        let answer = verify(finding, &baseline, self.tries, pool, left(), &|text| progress.message(text))?;
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(fresh) = answer.finding() else { return Ok(Verification { failure, answer, file: None }) };
         // A finding with recorded programs can be measured later.
@@ -112,7 +112,7 @@ impl Verification {
 
     pub(super) fn text(&self) -> String {
         let reason = "the recorded run no longer shows its failure, so similar runs were tried";
-        format!("{reason}\n  failure: {}\n{}", self.failure, self.answer_text())
+        format!("{reason}\n  searched for: {}\n{}", self.failure, self.answer_text())
     }
 
     fn answer_text(&self) -> String {

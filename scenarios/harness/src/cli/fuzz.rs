@@ -242,7 +242,7 @@ progress.aside(|| print_note(text));
     })?;
     drop(progress);
     if stop.get() {
-        print_line("stopped at the first failure (--fail-fast)")?;
+        print_line("started no more runs after the first failure (--fail-fast)")?;
     }
     pool.costs().describe().into_iter().for_each(print_note);
     Ok(())

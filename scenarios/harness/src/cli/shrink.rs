@@ -188,7 +188,7 @@ impl Shrink {
             let remaining = match (shrunk.finished, shrunk.environment_finished) {
                 (true, _) => "none of these can be removed",
                 (false, _) if effort.costly.is_some() && shrunk.faults_finished => {
-                    "no attempt without one of these faults had the failure"
+                    "the failure did not recur in any run that lacked one of these faults"
                 }
                 (false, _) if effort.time != Duration::MAX => {
                     "fewer may be enough: shrink the result again, or give more --time"

@@ -19,6 +19,9 @@ pub(crate) const STRATEGY: RandomStream<'static> = RandomStream::Weather("strate
 /// If this stream is calm, the only faults at events are those that overrides name.
 pub(crate) const REACTIONS: RandomStream<'static> = RandomStream::Weather("reactions");
 
+/// The stream that varies a generated workload. If it is calm, the workload is steady.
+pub const WORKLOAD_PHASES: &str = "workload phases";
+
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
 

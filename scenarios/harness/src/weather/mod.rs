@@ -42,7 +42,7 @@ pub(crate) use shift::SHIFTS;
 pub use strike::{Strike, Target};
 
 #[doc(hidden)]
-pub use crate::support::dice::Dice;
+pub use crate::support::{dice::Dice, streams::WORKLOAD_PHASES};
 
 /// See [`FaultPlan`].
 #[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]

@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use stormglass_harness::weather::Dice;
+use stormglass_harness::weather::{Dice, WORKLOAD_PHASES};
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
@@ -44,7 +44,7 @@ impl Phases {
         if weights.is_steady || world.is_before_format_5() {
             return None;
         }
-        let dice = &mut Dice(world.stream("workload phases").rarely_below(Ratio::percent(70), 1 << 52)?);
+        let dice = &mut Dice(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(70), 1 << 52)?);
         let bias = Bias {
             read_percent: weights.read_percent.or(dice.pick(&[None, None, Some(20), Some(60), Some(80)])?),
             keys: dice.pick(&[Keys::Few, Keys::Few, Keys::Hot, Keys::Many])?,

@@ -125,6 +125,7 @@ pub(crate) fn verify(
     wanted: Option<u64>,
     pool: &mut Pool,
     time: Duration,
+    progress: &dyn Fn(String),
 ) -> Result<Answer, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
@@ -145,6 +146,7 @@ pub(crate) fn verify(
         } else if other.is_none() && has_new {
             other = Some(Box::new(Finding::new(outcome, unit.overrides)));
         }
+        progress(format!("searching around the finding: {passed} of {goal} tries have passed"));
         let is_over = same.is_some() || passed >= goal || other.is_some() && tries >= goal;
         if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })?;

@@ -3,7 +3,7 @@
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
 use crate::campaign::{Unit, seed_of};
-use crate::support::streams::{REACTIONS, RandomStream, SHIFT};
+use crate::support::streams::{REACTIONS, RandomStream, SHIFT, WORKLOAD_PHASES};
 use crate::weather::SHIFTS;
 
 /// What a try takes over from the finding. Everything else comes from a new seed. In particular
@@ -27,7 +27,7 @@ impl Keeps {
         use RandomStream::*;
         match RandomStream::from(name) {
             REACTIONS => matches!(self, Keeps::Everything | Keeps::Faults),
-            Kind(_) | Weather(_) => self != Keeps::Nothing,
+            Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Keeps::Nothing,
             Happens(_) | StoryFault(_) | Servers => matches!(self, Keeps::Everything | Keeps::Faults),
             Timing(_) | Clients | Step(_) => self == Keeps::Everything,
             // The speed of a node belongs to its schedule.

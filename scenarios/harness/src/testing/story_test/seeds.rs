@@ -57,7 +57,8 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     }
     // With other code both are other runs, which may miss a bug that is still there.
     for Kept { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
-        let answer = verify(finding, &Attachments::read(path).reproduction, None, &mut pool, SEARCH_TIME)?;
+        let answer =
+            verify(finding, &Attachments::read(path).reproduction, None, &mut pool, SEARCH_TIME, &drop)?;
         if !matches!(answer, Answer::NotSeen { .. }) {
             print_note(format!("{}: {answer}", path.display()));
         }
