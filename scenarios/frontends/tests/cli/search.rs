@@ -13,6 +13,7 @@ pub(crate) const TESTS: &[Test] = &[
         a_crash_between_two_writes_is_found_and_verified,
     ),
     ("search::faults_respect_their_kinds_and_max_down", faults_respect_their_kinds_and_max_down),
+    ("search::faults_at_events_spare_a_pid_file", faults_at_events_spare_a_pid_file),
     ("search::a_sequence_waits_for_a_line", a_sequence_waits_for_a_line),
     ("search::a_hold_stops_only_one_thread", a_hold_stops_only_one_thread),
     ("search::a_delay_has_one_direction", a_delay_has_one_direction),
@@ -43,6 +44,15 @@ fn a_crash_between_two_writes_is_found_and_verified() {
         std::fs::write(folder.join("c.sh"), script.replace("echo 1 >state", write)).unwrap();
         call(folder, "replay min.json").code(code);
     }
+}
+
+fn faults_at_events_spare_a_pid_file() {
+    let script = "[ -e db.pid ] && [ ! -s db.pid ] && exit 1; echo starting; echo $$ >db.pid; exec sleep 999";
+    let Some(folder) = story(&format!("{SCRIPTED}[faults]\nkinds = ['crashes']\nstorm = '2s'"), script)
+    else {
+        return;
+    };
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 30 -j1").code(0);
 }
 
 fn faults_respect_their_kinds_and_max_down() {

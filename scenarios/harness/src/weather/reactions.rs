@@ -47,6 +47,8 @@ pub(super) fn is_of_lock_file(event: &Event) -> bool {
 pub(super) struct Past {
     /// The servers that a strike has restarted, and that have sent nothing since.
     pub(super) recovering: Vec<NodeId>,
+    /// The servers whose latest action, apart from printing, was a change to a lock file.
+    pub(super) at_lock_file: Vec<NodeId>,
     /// The messages between servers that rules have seen, and their total size.
     messages: usize,
     bytes: usize,
@@ -54,6 +56,10 @@ pub(super) struct Past {
 
 impl Past {
     pub(super) fn add(&mut self, event: &Event, servers: &[NodeId]) {
+        if !matches!(event.action, Action::Printed(_)) {
+            self.at_lock_file.retain(|node| *node != event.node);
+            self.at_lock_file.extend(is_of_lock_file(event).then_some(event.node));
+        }
         if let Action::Sent { to, bytes } = event.action {
             self.recovering.retain(|node| *node != event.node);
             if servers.contains(&to) {

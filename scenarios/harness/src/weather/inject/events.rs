@@ -18,7 +18,7 @@ use crate::support::terminal::printable;
 use crate::support::units::span;
 use crate::weather::reactions::Rule;
 use crate::weather::strike::{Moment, Trigger};
-use crate::weather::{Kind, Strike, storm};
+use crate::weather::{Kind, Strike, Target, storm};
 
 /// The longest wait of a planned strike for a sync or a message of its target.
 const MOMENT_TIMEOUT: Duration = Duration::from_millis(400);
@@ -142,6 +142,10 @@ impl Injector<'_> {
             let ranking = self.ranking(drawn.roles).await;
             let left =
                 end.checked_sub(self.now()).filter(|left| !left.is_zero() && !self.has_ended_early())?;
+            let is_target = |node: &NodeId| strike.targets.contains(&Target::Node(*node));
+            if strike.kind.restarts() && self.past.borrow().at_lock_file.iter().any(is_target) {
+                return None;
+            }
             // Each shape has its own decisions, so that `shrink` can remove one without shifting the others.
             let decisions =
                 self.world.stream(&format!("{}/{:08x}", RandomStream::Happens(fault), event.shape as u32));
