@@ -10,7 +10,7 @@ use crate::linux::kernel::scheduling::priority_range;
 const ENTRANCE: Result = Err(Failure::Native);
 
 calls! { |sys|
-    /// Namespaces and `CLONE_PARENT` are absent, and threads with descriptors or a working directory of their own.
+    /// Namespaces and `CLONE_PARENT` are unsupported, and threads with descriptors or a working directory of their own.
     Exec clone(_flags: u64) => ENTRANCE;
     #[cfg(target_arch = "x86_64")]
     Exec fork | vfork() => ENTRANCE;
@@ -36,7 +36,7 @@ calls! { |sys|
     Full setpgid(pid, group);
     Full setsid();
     /// Names, the signal at a parent's death, subreapers, capabilities, timer slack, and the flags dumpable, no new
-    /// privileges and no huge pages. Other options, such as seccomp, are absent (`EINVAL`).
+    /// privileges and no huge pages. Other options, such as seccomp, are unsupported (`EINVAL`).
     Partial prctl(option, second, third).await;
     /// Only `ADDR_NO_RANDOMIZE`, which always holds.
     Partial personality(persona);
@@ -62,11 +62,11 @@ calls! { |sys|
     Exec capset(header, sets);
 
     /// The limits on locked memory and pending signals are never reached. A linked process cannot lower those on memory,
-    /// processor time and threads.
+    /// CPU time and threads.
     Partial prlimit64(pid, resource, new, old);
     Full getrlimit(resource, out) => sys.prlimit64(0, resource, Ptr::NULL, out);
     Full setrlimit(resource, new) => sys.prlimit64(0, resource, new, Ptr::NULL);
-    /// Processor time, all of it as user time; waits; and the largest resident size that was read. Other counters are 0.
+    /// CPU time, all of it as user time; waits; and the largest resident size that was read. Other counters are 0.
     Partial getrusage(who, out).await;
     Full times(out).await;
     Full uname(out);
@@ -84,7 +84,7 @@ calls! { |sys|
     Full ioprio_get(which, who);
     Full ioprio_set(which, who, priority);
     Full sched_getscheduler(tid);
-    /// Real-time policies are absent (`EPERM`), as in a container.
+    /// Real-time policies are unsupported (`EPERM`), as in a container.
     Partial sched_setscheduler(tid, policy, priority);
     Full sched_getparam(tid, out: Ptr<i32>) => sys.task(tid).and_then(|_| sys.memory.put(out, &0));
     Full sched_setparam(tid, priority) => sys.sched_setscheduler(tid, sys.sched_getscheduler(tid)? as i32, priority);
@@ -93,7 +93,7 @@ calls! { |sys|
     Full sched_rr_get_interval(tid, out);
 
     Full brk | membarrier(_first: u64) => ENTRANCE;
-    /// `MADV_FREE` takes the pages at once. Memory faults (`MADV_HWPOISON`) are absent.
+    /// `MADV_FREE` takes the pages at once. Memory faults (`MADV_HWPOISON`) are unsupported.
     Partial madvise(_address: u64, _length: u64, advice) => sys.madvise(advice);
     /// No page is ever swapped out.
     Exec mincore(_address: u64, _length: u64) => ENTRANCE;
@@ -105,12 +105,12 @@ calls! { |sys|
         sys.process_vm(pid, &sys.memory.buffers(own, own_count)?, &sys.memory.buffers(other, other_count)?, flags, false);
     Exec process_vm_writev(pid, own: Ptr<_>, own_count, other: Ptr<_>, other_count, flags) =>
         sys.process_vm(pid, &sys.memory.buffers(own, own_count)?, &sys.memory.buffers(other, other_count)?, flags, true);
-    /// The objects of System V are lost when the node goes down. Listing them is absent.
+    /// The objects of System V are lost when the node goes down. Listing them is unsupported.
     Exec shmget(key, length, flags);
     Exec shmat(id, address, flags);
     Exec shmdt(address);
     Exec shmctl(id, command, status);
-    /// The objects of System V are lost when the node goes down. Listing them is absent.
+    /// The objects of System V are lost when the node goes down. Listing them is unsupported.
     Exec semget(key, count, flags);
     Exec semop(id, operations, count) => sys.semtimedop(id, operations, count, Ptr::NULL).await;
     Exec semtimedop(id, operations, count, timeout).await;

@@ -29,7 +29,7 @@ fn tables() -> String {
             Part::Sockets => "Sockets",
             Part::Waiting => "Time, events and signals",
             Part::Processes => "Processes and memory",
-            Part::Absent => "Absent subsystems",
+            Part::Absent => "Unsupported subsystems",
         };
         _ = write!(text, "\n## {title}\n\n| calls | support | note |\n| --- | --- | --- |\n");
         let mut rows: Vec<_> = lines.iter().copied().flatten().collect();
@@ -41,7 +41,7 @@ fn tables() -> String {
                 Support::Full => "full".to_owned(),
                 Support::Partial => "partial".to_owned(),
                 Support::Exec => "executables".to_owned(),
-                Support::Absent(number) => format!("absent: `{}`", error(number)),
+                Support::Absent(number) => format!("unsupported: `{}`", error(number)),
                 Support::Optional(number) => format!("optional: `{}`", error(number)),
             };
             _ = writeln!(text, "| {} | {support} |{} |", names.join(", "), first.note);

@@ -11,18 +11,18 @@ pub(super) struct Row {
     pub(super) call: Sysno,
     pub(super) support: Support,
     pub(super) arguments: usize,
-    /// What differs from Linux, or why the call is absent. The reference page shows it.
+    /// What differs from Linux, or why the call is unsupported. The reference page shows it.
     pub(super) note: &'static str,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Support {
     Full,
-    /// Some of its flags or commands are absent. The note names them.
+    /// Some of its flags or commands are unsupported. The note names them.
     Partial,
-    /// Simulated for executables, and absent for linked processes.
+    /// Simulated for executables, and unsupported for linked processes.
     Exec,
-    /// It fails with this error, and is [reported](crate::linux::kernel::failure::absent).
+    /// It fails with this error, and is [reported](crate::linux::kernel::failure::unsupported).
     Absent(c_int),
     /// It fails with this error without a report: libraries try it routinely, and fall back on a call that is simulated.
     Optional(c_int),

@@ -5,8 +5,8 @@ use crate::linux::kernel::memory::Buffer;
 use crate::linux::kernel::socket::{calls, messages, options};
 
 calls! { |sys|
-    /// TCP, UDP, local sockets, and for executables `NETLINK_ROUTE` to read links, addresses and routes. Other families and
-    /// protocols, and raw sockets, are absent.
+    /// TCP, UDP, Unix sockets, and for executables `NETLINK_ROUTE` to read links, addresses and routes. Other families and
+    /// protocols, and raw sockets, are unsupported.
     Partial socket(family, kind, protocol) => calls::socket(sys, family, kind, protocol);
     Full socketpair(family, kind, protocol, fds) => calls::socketpair(sys, family, kind, protocol, fds);
     Full bind(fd, address, length) => calls::bind(sys, fd, address, length).await;
@@ -17,12 +17,12 @@ calls! { |sys|
     Full getsockname(fd, address, length) => calls::getsockname(sys, fd, address, length);
     Full getpeername(fd, address, length) => calls::getpeername(sys, fd, address, length);
     Full shutdown(fd, how) => calls::shutdown(sys, fd, how);
-    /// Urgent data, TCP Fast Open, multicast and broadcast are absent, also in the other calls that send and receive.
+    /// Urgent data, TCP Fast Open, multicast and broadcast are unsupported, also in the other calls that send and receive.
     Partial sendto(fd, from, count, flags, address, length) =>
         messages::sendto(sys, fd, Buffer::new(from, count), flags, address, length).await;
     Full recvfrom(fd, to, count, flags, address, length) =>
         messages::recvfrom(sys, fd, Buffer::new(to, count), flags, address, length).await;
-    /// Control messages carry descriptors, credentials, and the source, class and hop limit of a datagram. Others are absent.
+    /// Control messages carry descriptors, credentials, and the source, class and hop limit of a datagram. Others are unsupported.
     Partial sendmsg(fd, header, flags) => messages::sendmsg(sys, fd, header, flags).await;
     Full recvmsg(fd, header, flags) => messages::recvmsg(sys, fd, header, flags).await;
     Full sendmmsg(fd, entries, count, flags) => messages::sendmmsg(sys, fd, entries, count, flags).await;
@@ -31,7 +31,7 @@ calls! { |sys|
     /// `tcpi_total_retrans`.
     Partial getsockopt(fd, level, name, value, length) => options::get(sys, fd, level, name, value, length);
     /// Reuse, buffers, low marks, timeouts, linger, keepalive, Nagle and cork, deferred accept, credentials, the queue of
-    /// errors, and the fields of IP headers. Others, such as filters, timestamps and `SO_BINDTODEVICE`, are absent
+    /// errors, and the fields of IP headers. Others, such as filters, timestamps and `SO_BINDTODEVICE`, are unsupported
     /// (`ENOPROTOOPT`).
     Partial setsockopt(fd, level, name, value, length) => options::set(sys, fd, level, name, value, length);
 }

@@ -15,7 +15,7 @@ calls! { |sys|
     /// Reading only. The clock claims to be synchronised, also under a fault.
     Partial clock_adjtime(clock, timex);
     Full nanosleep(time, rest) => sys.clock_nanosleep(libc::CLOCK_MONOTONIC, Flags::NONE, time, rest).await;
-    /// Sleeping on a clock of processor time is absent.
+    /// Sleeping on a clock of CPU time is unsupported.
     Partial clock_nanosleep(clock, flags, time, rest).await;
     #[cfg(target_arch = "x86_64")]
     Full alarm(seconds);
@@ -28,7 +28,7 @@ calls! { |sys|
     Full timer_getoverrun(id);
     Full timer_delete(id);
     Full timerfd_create(clock, flags);
-    /// `TFD_TIMER_CANCEL_ON_SET` is absent.
+    /// `TFD_TIMER_CANCEL_ON_SET` is unsupported.
     Partial timerfd_settime(fd, flags, new, old) => sys.set_timer(&*sys.timer_of_file(fd)?, flags, new, old);
     Full timerfd_gettime(fd, out) => sys.get_timer(&*sys.timer_of_file(fd)?, out);
 
@@ -44,7 +44,7 @@ calls! { |sys|
     #[cfg(target_arch = "x86_64")]
     Full select(count, read, write, except, timeout) => sys.select(count, [read, write, except], timeout).await;
     Full pselect6(count, read, write, except, timeout, mask) => sys.pselect6(count, [read, write, except], timeout, mask).await;
-    /// Requeueing to a lock with priority inheritance is absent, and for linked processes such locks are.
+    /// Requeueing to a lock with priority inheritance is unsupported, and for linked processes such locks are.
     Partial futex(word, operation, value, timeout, second, last).await;
 
     Full rt_sigaction(signal, new, old);
@@ -54,7 +54,7 @@ calls! { |sys|
     #[cfg(target_arch = "x86_64")]
     Full pause() => sys.rt_sigsuspend(Ptr::NULL).await;
     Full rt_sigtimedwait(set, info, timeout).await;
-    /// `SS_AUTODISARM` is absent.
+    /// `SS_AUTODISARM` is unsupported.
     Partial sigaltstack(new, old);
     Full signalfd4(fd, set, _size: usize, flags) => sys.signalfd4(fd, set, flags);
     Full kill(pid, signal) => sys.kill(pid, signal, Ptr::NULL);
