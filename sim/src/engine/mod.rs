@@ -5,6 +5,7 @@
 //! `sim/main_loop.rs`.
 
 pub(crate) mod activity;
+pub(crate) mod backtrace;
 pub(crate) mod candidates;
 pub(crate) mod caught;
 pub(crate) mod containers;

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::backtrace::{Frame, SIMULATOR, frames};
 use super::executor::{TaskInfo, TaskKey, Wait};
 use super::{ThreadContext, WorldState, lifecycle};
 use crate::model::network::Protocol;
@@ -225,24 +226,14 @@ pub(crate) fn primitive(backtrace: &str) -> Option<&'static str> {
 
 /// Returns the innermost function of a backtrace that is the program's own, with its line if that is known.
 pub(crate) fn place(backtrace: &str) -> Option<String> {
-    let Frame { function, file } = frames(backtrace).find(Frame::is_own)?;
+    let Frame { function, source } = frames(backtrace).find(Frame::is_own)?;
     let function = function.replace("::{{closure}}", "");
     let function = function.split("::{closure#").next().unwrap_or_default();
-    Some(file.map_or_else(
-        || function.to_owned(),
-        |file| match file.trim_start_matches("./") {
-            file if function.starts_with('{') => file.to_owned(),
-            file => format!("{function} ({file})"),
-        },
-    ))
-}
-
-/// The folder of this crate's sources.
-pub(crate) const SIMULATOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/");
-
-struct Frame<'a> {
-    function: &'a str,
-    file: Option<&'a str>,
+    Some(match source.trim_start_matches("./") {
+        "" => function.to_owned(),
+        file if function.starts_with('{') => file.to_owned(),
+        file => format!("{function} ({file})"),
+    })
 }
 
 impl Frame<'_> {
@@ -253,25 +244,16 @@ impl Frame<'_> {
         // Functions of C have no path, and with line tables alone neither have those that are inlined.
         let owner = match path.split_once("::") {
             Some((owner, _)) => owner,
-            None if self.file.is_some_and(|file| file.contains(".rs:")) => "",
+            None if self.source.contains(".rs:") => "",
             None => return false,
         };
-        let is_library = self.file.is_some_and(|file| {
-            file.contains("/registry/src/") || file.starts_with("/rustc/") || file.starts_with(SIMULATOR)
-        });
+        let is_library = self.source.contains("/registry/src/")
+            || self.source.starts_with("/rustc/")
+            || self.source.starts_with(SIMULATOR);
         let is_runtime = RUNTIME.split(' ').any(|name| name == owner)
             || FAMILIES.iter().any(|name| owner.starts_with(name));
         !is_library && !is_runtime && !owner.contains(' ')
     }
-}
-
-fn frames(backtrace: &str) -> impl Iterator<Item = Frame<'_>> {
-    let mut lines = backtrace.lines().map(str::trim).peekable();
-    std::iter::from_fn(move || {
-        let line = lines.next()?;
-        let function = line.split_once(": ").map_or(line, |(_, function)| function);
-        Some(Frame { function, file: lines.next_if(|line| line.starts_with("at ")).map(|line| &line[3..]) })
-    })
 }
 
 pub(super) fn describe(world: &WorldState, task: &TaskInfo) -> String {

@@ -2,14 +2,7 @@
 
 use std::backtrace::Backtrace;
 
-use crate::engine::waits::SIMULATOR;
-
-/// A call in a backtrace.
-struct Frame<'a> {
-    function: &'a str,
-    /// `PATH:LINE:COLUMN`; empty without debug information.
-    source: &'a str,
-}
+use crate::engine::backtrace::{Frame, SIMULATOR, frames};
 
 impl Frame<'_> {
     /// Returns whether this is code of the program or of a crate that it uses, and not of std, libc or the simulator.
@@ -49,16 +42,9 @@ pub(super) fn of(backtrace: &Backtrace) -> Option<String> {
 }
 
 fn in_text(backtrace: &str) -> Option<String> {
-    let mut frames: Vec<Frame<'_>> = Vec::new();
-    for line in backtrace.lines().map(str::trim) {
-        match (line.strip_prefix("at "), frames.last_mut()) {
-            (Some(source), Some(frame)) => frame.source = source,
-            _ => frames.push(Frame { function: line.split_once(" - ").map_or(line, |it| it.1), source: "" }),
-        }
-    }
-    let mut frames = frames.iter().filter(|frame| frame.is_of_program());
+    let mut frames = frames(backtrace).filter(Frame::is_of_program);
     let inner = frames.next()?;
-    let is_own = |frame: &&Frame<'_>| !frame.is_of_dependency() && !frame.source.is_empty();
+    let is_own = |frame: &Frame<'_>| !frame.is_of_dependency() && !frame.source.is_empty();
     Some(match frames.find(is_own).filter(|_| inner.is_of_dependency()) {
         Some(own) => format!("{}, called from {}", inner.describe(), own.describe()),
         None => inner.describe(),

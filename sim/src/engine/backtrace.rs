@@ -1,0 +1,23 @@
+//! Parses a printed backtrace, because stable Rust offers no other access to its frames.
+
+/// The folder of this crate's sources.
+pub(crate) const SIMULATOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/");
+
+/// A call in a backtrace.
+pub(crate) struct Frame<'a> {
+    pub(crate) function: &'a str,
+    /// `PATH:LINE:COLUMN`, or empty without debug information.
+    pub(crate) source: &'a str,
+}
+
+/// Returns the frames, innermost first. The short form of a frame is `3: function`, and the full
+/// form is `3: 0x55a1 - function`.
+pub(crate) fn frames(backtrace: &str) -> impl Iterator<Item = Frame<'_>> {
+    let mut lines = backtrace.lines().map(str::trim).peekable();
+    std::iter::from_fn(move || {
+        let line = lines.next()?;
+        let function = line.split_once(" - ").or_else(|| line.split_once(": ")).map_or(line, |it| it.1);
+        let source = lines.next_if(|line| line.starts_with("at ")).map_or("", |line| &line[3..]);
+        Some(Frame { function, source })
+    })
+}
