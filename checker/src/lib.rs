@@ -32,7 +32,7 @@
 //! history can be explained, not that the system is correct.
 //!
 //! Where to read on: [`Operation`] for time and unknown outcomes, [`Model`] for writing one, [`models`] for
-//! the existing ones, [`mod@format`] for files, [`mod@page`] for a verdict in a browser, the source of
+//! the existing ones, [`mod@format`] for files, the source of
 //! `wing_gong` for the search, [`online`] for a history that still grows, [`transactions`] for isolation
 //! levels, [`workloads`] for the checks of Maelstrom and Jepsen.
 

@@ -33,6 +33,7 @@ pub struct About<'a> {
 /// Returns the page as HTML, with clients by number.
 ///
 /// ```
+/// # #![expect(deprecated)]
 /// use stormglass_checker::page::{About, page};
 /// use stormglass_checker::{Operation, check, models::register::{Input, Output, Register}};
 ///
@@ -45,6 +46,8 @@ pub struct About<'a> {
 /// let html = page(&Register, &history, &verdict, &about);
 /// assert!(html.starts_with("<!doctype html>") && html.contains("NOT LINEARIZABLE"));
 /// ```
+#[deprecated(note = "`stormglass check --html` writes a more complete report")]
+#[expect(deprecated, reason = "it forwards to the other deprecated function")]
 pub fn page<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -55,6 +58,7 @@ pub fn page<M: Model>(
 }
 
 /// Returns the page as HTML, with the names of clients.
+#[deprecated(note = "`stormglass check --html` writes a more complete report")]
 pub fn page_with_clients<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],

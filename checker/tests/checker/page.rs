@@ -1,5 +1,7 @@
 //! The page of a verdict is complete, bounded, and safe to open.
 
+#![expect(deprecated, reason = "the released renderer must keep working")]
+
 use stormglass_checker::models::kv::{Input, Kv, Output};
 use stormglass_checker::page::{About, LARGEST, page};
 use stormglass_checker::{Budget, Operation, Verdict, Why, check};

@@ -10,7 +10,7 @@ use stormglass_checker::models::{
     priority_queue::PriorityQueue, queue::Queue, register::Register, set::Set, stack::Stack,
     versioned_kv::VersionedKv,
 };
-use stormglass_checker::page::{self, About, page};
+use stormglass_checker::page::{self, About};
 use stormglass_checker::{Budget, check_detailed, draw};
 
 /// A small budget, so that hard inputs end soon.
@@ -91,6 +91,8 @@ where
             assert!(!draw(model, history, counterexample, 80).is_empty());
         }
         let about = About { title: "h", model: "any", timed: recorded.timed };
-        assert!(page(model, history, &judgement.verdict, &about).len() <= page::LARGEST);
+        #[expect(deprecated, reason = "the released renderer must keep working")]
+        let html = page::page(model, history, &judgement.verdict, &about);
+        assert!(html.len() <= page::LARGEST);
     }
 }
