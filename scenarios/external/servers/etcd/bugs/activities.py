@@ -181,8 +181,10 @@ class Member:
                 fail(f"a lease of 60 s that nobody renews has {answer['TTL']} s left after {age:.0f} s")
 
     def grant(self) -> None:
-        if not self.is_renewed(self.call("lease/grant", TTL=60)["ID"]):
-            fail(f"{self.host} does not know the lease that it has just granted")
+        lease = self.call("lease/grant", TTL=60)["ID"]
+        member = Member(random.choice(HOSTS))
+        if not member.is_renewed(lease):
+            fail(f"{member.host} does not know the lease that {self.host} has just granted")
 
     def register(self, lease: int = 0) -> None:
         """Writes a key that expires."""
