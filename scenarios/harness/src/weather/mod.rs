@@ -8,7 +8,7 @@
 //! - In *rhythms* each kind recurs by itself, at a rate that is drawn log-uniformly. Most seeds of other nodes have them.
 //!
 //! Most seeds of executables add faults at events, such as a log line or a change of the disk. Some replace the episodes by a
-//! *rotation*, in which a changing minority is always away.
+//! *rotation*, in which a changing minority is always away, or by one long absence. `strategy.rs` chooses.
 //!
 //! A list of [`Strike`]s spells out the faults instead.
 
@@ -110,7 +110,6 @@ impl Weather {
     /// Returns whether a strategy may strike with this kind: it was added, or another one includes it.
     fn allows(&self, kind: Kind) -> bool {
         let is_included = match kind {
-            Kind::Crashes => self.has(Kind::CrashPoints),
             Kind::Holds => self.has(Kind::CrashPoints) || self.has(Kind::Stalls),
             Kind::Delays => self.has(Kind::SlowNodes),
             _ => false,

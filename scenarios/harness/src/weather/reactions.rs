@@ -71,6 +71,14 @@ impl Past {
 }
 
 impl Source {
+    /// Returns the responses that a weather allows. Crash points allow crashes only at changes of the disk.
+    fn allowed(self, weather: &Weather) -> Vec<Kind> {
+        let is_crash_point =
+            matches!(self, Source::Disk | Source::Recovery) && weather.has(Kind::CrashPoints);
+        let weather = if is_crash_point { weather.crashes() } else { *weather };
+        weather.allowed(self.responses())
+    }
+
     /// Returns the kinds of responses, each as often as it is likely.
     fn responses(self) -> &'static [Kind] {
         use Kind::*;
@@ -151,7 +159,7 @@ impl Rule {
     ) -> Vec<Rule> {
         let mut sources =
             vec![Source::Disk, Source::Disk, Source::Recovery, Source::Log, Source::Network, Source::CatchUp];
-        sources.retain(|source| !weather.allowed(source.responses()).is_empty());
+        sources.retain(|source| !source.allowed(weather).is_empty());
         let count = 1 + dice.below(3);
         let draw = |_| {
             let source = dice.pick(&sources)?;
@@ -183,7 +191,7 @@ impl Rule {
         scale: Duration,
     ) -> Option<Rule> {
         let mut sources = vec![Source::CatchUp, Source::CatchUp, Source::Disk, Source::Disk, Source::Log];
-        sources.retain(|source| !weather.allowed(source.responses()).is_empty());
+        sources.retain(|source| !source.allowed(weather).is_empty());
         let source = dice.pick(&sources)?;
         let only_new = source != Source::CatchUp;
         let share = if only_new { 12 << dice.below(2) } else { 100 };
@@ -218,7 +226,7 @@ impl Rule {
         // All occurrences get the same kind of response, with different times.
         let choices = &mut Dice(!(self.salt ^ event.shape));
         let times = &mut Dice(choices.below(u64::MAX) ^ nth);
-        let kind = choices.pick(&self.weather.allowed(self.source.responses()))?;
+        let kind = choices.pick(&self.source.allowed(&self.weather))?;
         let roles = Roles { random: times.below(u64::MAX), is_aimed: false, prefers_connected: true };
         let plain = Drawn::plain(roles);
         let strike =

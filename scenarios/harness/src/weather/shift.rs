@@ -22,7 +22,9 @@ impl FaultPlan {
         if choice.is_multiple_of(2) {
             let room = self.strikes.first().map_or(Duration::ZERO, |first| first.at);
             self.strikes.iter_mut().for_each(|strike| strike.at -= distance.min(room));
+            self.rules.iter_mut().for_each(|rule| rule.from = rule.from.saturating_sub(distance.min(room)));
         } else {
+            self.rules.iter_mut().for_each(|rule| rule.from += distance);
             self.strikes.retain(|strike| strike.at + distance < self.lasts);
             for strike in &mut self.strikes {
                 strike.at += distance;
