@@ -110,6 +110,8 @@ pub(super) struct Group {
     pub(super) restart: Option<Spanned<Time>>,
     /// Whether this node must finish with exit code 0.
     pub(super) job: Option<Spanned<bool>>,
+    /// The exit code with which this server ends a graceful stop, if that is not 0.
+    pub(super) stop_code: Option<Spanned<u32>>,
     /// A command that runs before a node's first start.
     pub(super) setup: Option<Words>,
     /// A command that is repeated after each start of a node, until it succeeds.

@@ -244,6 +244,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
 }
 
 fn validate_client(client: &Group) -> Result<(), Mistake> {
+    forbid(client.stop_code.as_ref(), "`stop-code` is a key of [[node]]")?;
     forbid(client.job.as_ref(), "`job` is a key of [[node]]: every client must finish")?;
     forbid(client.restart.as_ref(), "`restart` is a key of [[node]]: a client runs once")?;
     forbid(

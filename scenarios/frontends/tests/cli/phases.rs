@@ -10,6 +10,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("phases::scripts_find_the_tools_of_their_server", scripts_find_the_tools_of_their_server),
     ("phases::a_server_is_found_through_several_links", a_server_is_found_through_several_links),
     ("phases::each_fault_reaches_the_program", each_fault_reaches_the_program),
+    ("phases::a_server_may_declare_its_stop_code", a_server_may_declare_its_stop_code),
     ("phases::commands_run_on_the_leader", commands_run_on_the_leader),
     (
         "phases::an_adapter_finds_a_missing_sync_and_its_operations_shrink",
@@ -135,6 +136,20 @@ fn each_fault_reaches_the_program() {
         ("stalls", "wrote at 03"),
     ] {
         run(&format!("{node}{}", sequence(kind)), script).map(|ran| ran.code(0).stderr(expected));
+    }
+}
+
+fn a_server_may_declare_its_stop_code() {
+    let toml = format!(
+        "[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'up'\nstop-code = 1\n{}",
+        sequence("restarts")
+    );
+    for (script, code) in [
+        ("trap 'exit 1' TERM; echo up; sleep 99 & wait", 0),
+        ("trap 'exit 2' TERM; echo up; sleep 99 & wait", 1),
+        ("echo up; sleep 1; exit 1", 1),
+    ] {
+        run(&toml, script).map(|ran| ran.code(code));
     }
 }
 

@@ -291,7 +291,9 @@ impl Node {
     fn end(&self, end: End) -> End {
         let was_asked = matches!(self.run.stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
         let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);
+        let has_stop_code = self.member.stop_code.is_some_and(|code| end.exit == Exit::Code(code as i32));
         End {
+            exit: if was_asked && has_stop_code { Exit::Code(0) } else { end.exit },
             stop_signal: was_asked.then_some(signal),
             is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
             output: end.output + self.run.advice(),
