@@ -131,9 +131,28 @@ pub fn promises_are_kept(_: &Ghost, seen: &Observation) -> Result<(), String> {
 /// S11: all servers of a group have the same state after the same command, also if they have read it from a snapshot.
 pub fn replicas_agree(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Executed { group, index, has_effect, lease, prepared } = seen else { return Ok(()) };
-    let (found, expected) = ((*has_effect, *lease, *prepared), past.executed(*group, *index));
-    ensure(expected.is_none_or(|expected| expected == found), || {
-        format!("after command {index} of group {group} a server has {found:?}, and another one {expected:?}")
+    let Some((other_has_effect, other_lease, other_prepared)) = past.executed(*group, *index) else {
+        return Ok(());
+    };
+    ensure(*has_effect == other_has_effect, || {
+        format!("command {index} of group {group} took effect on one server, but not on another")
+    })?;
+    ensure(*prepared == other_prepared, || {
+        format!(
+            "after command {index} of group {group}, the number of prepared transactions is {prepared} on one \
+             server and {other_prepared} on another"
+        )
+    })?;
+    ensure(*lease == other_lease, || {
+        let [one, other] = [*lease, other_lease].map(|it| {
+            format!(
+                "server {} (id {}) in term {}, from {} until {}",
+                it.server, it.holder, it.term, it.from, it.until
+            )
+        });
+        format!(
+            "after command {index} of group {group}, one server gives the lease to {one}, and another to {other}"
+        )
     })
 }
 
