@@ -1,4 +1,4 @@
-//! Names the platforms on which existing programs run.
+//! Names the platforms on which linked processes and executables run.
 //!
 //! - `has_kernel`: Linux on x86-64 or aarch64, with a libc that is linked dynamically. Linked processes need it.
 //! - `has_tracer`: the same, on x86-64 only. Executables need it.

@@ -25,7 +25,8 @@ const SHORTEST_LABEL: usize = 6;
 pub(crate) fn draw(mut bars: Vec<Bar>, width: usize) -> String {
     bars.sort_by_key(|bar| (bar.call, bar.ret));
     let count = bars.len();
-    // A bar needs a column of its own unless it shares its times, so only the last ones can fit.
+    // Each bar needs a column of its own, unless it has the same times as another. So at most `width` bars
+    // fit, and the latest ones are kept.
     let mut latest = bars.split_off(count.saturating_sub(width.max(1)));
     bars.retain(|bar| bar.marked);
     bars.append(&mut latest);

@@ -9,13 +9,14 @@ use std::collections::BTreeSet;
 /// The maximum number of lost elements that are listed.
 const MAX_LISTED: usize = 20;
 
-/// Counts the elements that a set or list had acknowledged before a wrong read began, and that no read has from then on.
+/// Counts the lost elements of a set or list: those that were acknowledged before a wrong read began, and
+/// that neither this read nor a later one returns.
 pub fn lost_writes<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], culprit: usize) -> usize {
     lost_elements(model, history, culprit).len()
 }
 
-/// Lists those elements in one line. Returns `None` if there are none, or if there is only one and
-/// the wrong read is short enough to show that it is missing.
+/// Lists the lost elements in one line. Returns `None` if there are none, or if there is only one and the
+/// wrong read is short enough to show that it is missing.
 pub fn describe_lost_writes<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],

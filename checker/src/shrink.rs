@@ -35,8 +35,8 @@ const COST_PER_OPERATION: u64 = 8;
 /// The initial budget of states for one search. Undecided checks are retried with more once fewer replies are
 /// left.
 const FIRST_ALLOWANCE: u64 = 1_000;
-/// The part of [`MIN_STATES`] for searches that stay undecided. Each forgotten write can double the cost of
-/// a search, even in a history without concurrency, and then more searches rarely help.
+/// The share of [`MIN_STATES`] that may be spent on searches that stay undecided. Each forgotten write can
+/// double the cost of a search, even without concurrency, so further searches rarely help.
 const MIN_WASTE: u64 = 400_000;
 /// The number of states after which the cost of a search is looked at again.
 const SLICE: u64 = 16;
@@ -293,7 +293,8 @@ impl<'a> Minimizer<'a> {
         let Ok(mut search) = search_of_all(self.object, views, Fault::None, usize::MAX) else {
             return Finding::Undecided;
         };
-        // Large states and a model that looks ahead take time that the number of states does not show.
+        // The cost includes memory growth and the model's lookahead, because both take time that the number
+        // of explored states does not show.
         let size_at_start = search.remembered();
         let mut cost = 0;
         let mut status = Status::Paused;

@@ -212,7 +212,7 @@ pub mod property {
 ///
 /// # Candidates
 /// A candidate is a ready task, a message in flight, or a running timer. None happens before its time, but
-/// each may happen late: networks are slow at times, processes wait for a processor, and timers only
+/// each may happen late: networks are slow at times, processes wait for a CPU, and timers only
 /// guarantee a minimum. So a [`Strategy`] chooses among all events that are due within the run's *lateness*
 /// after the oldest candidate. Events that it does not choose are delayed, but never by more than that. So
 /// every order is one that a slow network and busy machines could produce. Each choice is a decision of the

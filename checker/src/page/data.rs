@@ -1,4 +1,4 @@
-//! The data that the page's script draws.
+//! The data that the HTML report's script draws.
 
 use super::points::points;
 use super::window::window;
@@ -17,12 +17,12 @@ const MOST: usize = 3000;
 const MOST_OF_WRONG: usize = 2000;
 /// The most keys that can be selected.
 const MOST_KEYS: usize = 300;
-/// The bytes for keys and operations, with `<` counted in its escaped form. The rest of the page fits in what
+/// The bytes for keys and operations, with `<` counted in its escaped form. The rest of the report fits in what
 /// remains.
 const CAPACITY: usize = LARGEST - (128 << 10);
 /// The most characters of one text.
 const LONGEST: usize = 160;
-/// The most operations whose states are computed for the page.
+/// The most operations whose states are computed for the report.
 const STEPS: usize = 20_000;
 /// The most possible states at one place, for models that are not deterministic.
 const STATES: usize = 8;
@@ -214,7 +214,7 @@ impl<'a, M: Model> Gatherer<'a, M> {
         drawn
     }
 
-    /// Reserves the bytes that an item needs on the page; `false` if there are not enough left.
+    /// Reserves the bytes that an item needs in the report; `false` if there are not enough left.
     fn fits(&mut self, one: &impl Serialize) -> bool {
         let json = serde_json::to_string(one).unwrap_or_default();
         let left = self.left.checked_sub(json.len() + 5 * json.matches('<').count() + 1);
@@ -223,7 +223,7 @@ impl<'a, M: Model> Gatherer<'a, M> {
     }
 }
 
-/// Returns the state after each operation of an order that explains a history, for pages of other crates.
+/// Returns the state after each operation of an order that explains a history, for reports of other crates.
 #[doc(hidden)]
 pub fn states_after<M: Model>(
     model: &M,

@@ -1,8 +1,8 @@
-//! Shows a verdict as a page for a browser: one HTML file without references to others.
+//! Shows a verdict as an HTML report: a single file that loads nothing else.
 //!
-//! Operations are bars, a row for each client and time to the right; dots are linearization points. The page
+//! Operations are bars, a row for each client and time to the right; dots are linearization points. The report
 //! pans and zooms, and shows one key at a time. Of a large history it contains the part around the violation,
-//! and says so: a page is never larger than [`LARGEST`].
+//! and says so: a report is never larger than [`LARGEST`].
 
 mod data;
 mod points;
@@ -16,10 +16,10 @@ use crate::verdict::Verdict;
 #[doc(hidden)]
 pub use data::states_after;
 
-/// The maximum size of a page in bytes.
+/// The maximum size of a report in bytes.
 pub const LARGEST: usize = 1 << 20;
 
-/// Facts about the history that the page shows with the verdict.
+/// Facts about the history that the report shows with the verdict.
 #[derive(Clone, Copy, Debug)]
 pub struct About<'a> {
     /// The name of the file.
@@ -30,7 +30,7 @@ pub struct About<'a> {
     pub timed: bool,
 }
 
-/// Returns the page as HTML, with clients by number.
+/// Returns the report as HTML, with clients by number.
 ///
 /// ```
 /// # #![expect(deprecated)]
@@ -57,7 +57,7 @@ pub fn page<M: Model>(
     page_with_clients(model, history, verdict, about, &ClientNames::default())
 }
 
-/// Returns the page as HTML, with the names of clients.
+/// Returns the report as HTML, with the names of clients.
 #[deprecated(note = "`stormglass check --html` writes a more complete report")]
 pub fn page_with_clients<M: Model>(
     model: &M,

@@ -1,4 +1,4 @@
-// Draws the page and reacts to the pointer and the keyboard.
+// Draws the HTML report and reacts to the pointer and the keyboard.
 
 const $ = id => document.getElementById(id);
 const canvas = $('view'), brush = canvas.getContext('2d');

@@ -36,12 +36,14 @@ enum Walk {
 /// the shortest one so far.
 const EFFORT: u64 = 20_000_000;
 
-/// The number of edges that it may still follow once it has a cycle: a constant, and more for each edge of
-/// the graph. Without this limit, one long cycle would be walked again from each of its transactions.
+/// The number of edges that the search may still follow after it has found a cycle: a constant, plus an
+/// amount for each edge of the graph. Without this limit, one long cycle would be walked again from each of
+/// its transactions.
 const EFFORT_TO_SHORTEN: u64 = 200_000;
 const EFFORT_TO_SHORTEN_PER_EDGE: u64 = 8;
 
-/// The size of a component above which that effort may not be enough to start from every transaction.
+/// In a component larger than this, the search may run out of effort before it has started from every
+/// transaction.
 const LARGE_COMPONENT: usize = 100;
 
 /// Returns the shortest cycle of every kind that the level forbids.
@@ -213,10 +215,10 @@ fn shortest(graph: &Graph, walk: Walk, beyond: Beyond) -> Option<Vec<EdgeIndex>>
     best
 }
 
-/// Estimates how far back in the history a dependency of this transaction leads. Every cycle has such a
-/// step, and a long one, as of a stale read, is most likely the cause.
+/// Estimates how far back in the history a dependency of this transaction points. Every cycle has a backward
+/// edge, and a long one, such as that of a stale read, is the most likely cause.
 fn step_back(graph: &Graph, transaction: NodeIndex) -> usize {
-    // One successor stands for all of a joint, which keeps the cost linear.
+    // Follow only the first successor of a joint, so that the cost stays linear.
     let past_joint =
         |node| if graph.is_joint(node) { graph.edges.neighbors(node).next() } else { Some(node) };
     let earliest = graph.edges.neighbors(transaction).filter_map(past_joint).min();

@@ -106,7 +106,7 @@ pub fn check(workload: Workload, history: &[Operation], settings: &Settings) -> 
             without[0].expected(format!("a key in every operation, or in none; another has the key {key}"))
         );
     }
-    // These two only change the state of a client of `kafka`.
+    // These two operations only change the local state of a `kafka` client.
     let is_local = |operation: &Operation| matches!(&*operation.f, "assign" | "crash");
     if history.iter().all(|operation| operation.answer().is_none() || is_local(operation)) {
         run.undecided("no operation succeeded, so there is nothing to check");

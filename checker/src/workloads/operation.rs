@@ -90,7 +90,7 @@ impl Operation {
         }
     }
 
-    /// Whether it has a key, and failed with Maelstrom's error that this key does not exist.
+    /// Returns whether the operation has a key and failed with Maelstrom's error for a missing key.
     pub fn found_no_key(&self) -> bool {
         self.key.is_some() && self.error.as_ref().and_then(Refusal::of) == Some(Refusal::KeyDoesNotExist)
     }

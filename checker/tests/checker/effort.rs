@@ -6,7 +6,7 @@ use stormglass_checker::models::bank::{Bank, Input, Output};
 use stormglass_checker::transactions::{self, Level, Op, Transaction};
 use stormglass_checker::{Budget, Model, Next, Operation, Seen, check, draw};
 
-/// A bank that panics when the checker has asked it too much.
+/// A bank model that panics when the checker has called it too often.
 struct Metered {
     bank: Bank,
     work_left: Cell<usize>,

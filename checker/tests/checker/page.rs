@@ -1,4 +1,4 @@
-//! The page of a verdict is complete, bounded, and safe to open.
+//! The HTML report of a verdict is complete, bounded, and safe to open.
 
 #![expect(deprecated, reason = "the released renderer must keep working")]
 

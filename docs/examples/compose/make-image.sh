@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the image oci:image:v1 of this machine's etcd, without an engine or privileges.
+# Makes the image oci:image:v1 of the host's etcd, without an engine or privileges.
 # Debian: apt-get install etcd-server busybox-static umoci
 set -eu
 root=$(mktemp -d)

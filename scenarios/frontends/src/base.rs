@@ -16,7 +16,7 @@ pub(crate) struct Base {
     /// The image as the file names it, and its digests.
     pub(crate) image: String,
     pub(crate) digests: String,
-    /// The Compose file, its files of variables, and what the service mounts of this machine.
+    /// The Compose file, its files of environment variables, and what the service mounts of the host.
     pub(crate) sources: Vec<Named>,
     pub(crate) root: Arc<Tree>,
     pub(crate) container: Container,
@@ -38,7 +38,7 @@ pub(crate) struct Base {
     pub(crate) subnet: Option<Ipv4Addr>,
 }
 
-/// A file or folder of this machine.
+/// A file or folder of the host.
 #[derive(Clone)]
 pub(crate) struct Named {
     /// What a finding calls it, which is the same in each copy of the project.
@@ -52,7 +52,7 @@ pub(crate) type Services = BTreeMap<String, Vec<Base>>;
 /// The parts of a Compose file that a story uses.
 #[derive(Default)]
 pub(crate) struct Selection {
-    /// The services that are active whatever their profiles.
+    /// The services that run even if their Compose profiles are not active.
     pub(crate) wanted: Vec<String>,
     /// The services that are left out.
     pub(crate) exclude: Vec<String>,
@@ -89,7 +89,7 @@ pub(crate) fn toml_list(items: impl IntoIterator<Item = impl AsRef<str>>) -> Str
     toml::Value::Array(items.into_iter().map(|item| item.as_ref().into()).collect()).to_string()
 }
 
-/// The place that has the first content of a path in a container.
+/// The source of the initial content of a path in a container.
 enum Backing<'a> {
     Host(PathBuf),
     Image(&'a Tree),
@@ -121,7 +121,7 @@ impl Base {
         self.root.resolve(Path::new(&self.folder).join(path).to_str()?)
     }
 
-    /// Adds a file of this machine to its root.
+    /// Adds a file of the host to its root.
     pub(crate) fn add_file(&mut self, target: &Path, source: &Path) -> Result<(), String> {
         let wrong = || format!("cannot copy {} to {}", source.display(), target.display());
         let source = Source::Machine(source.to_str().ok_or_else(wrong)?.to_owned());
@@ -144,7 +144,7 @@ impl Base {
         self.candidates(program).any(|path| self.root.get(&path).is_some() || is_mounted(&path))
     }
 
-    /// Returns the files of this machine that may have the content of what a word names.
+    /// Returns the files of the host that may have the content of what a word names.
     pub(crate) fn stored(&self, word: &str) -> impl Iterator<Item = PathBuf> {
         self.candidates(word).filter_map(|path| match self.backing(&path)? {
             Backing::Host(path) => Some(path),
@@ -153,7 +153,7 @@ impl Base {
         })
     }
 
-    /// Looks up a path without links.
+    /// Looks up a path that contains no symbolic links.
     fn backing(&self, path: &str) -> Option<Backing<'_>> {
         let mount = self.container.mount_of(path)?;
         let part = if let Storage::Shared { subpath, .. } = &mount.storage { subpath } else { "" };

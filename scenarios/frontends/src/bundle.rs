@@ -82,7 +82,7 @@ fn members(manifest: &Manifest) -> BTreeSet<String> {
     hashes.map(|hash| format!("{FOLDER}/{hash}")).chain([FINDING.to_owned()]).collect()
 }
 
-/// Refuses streams, and gzip files that are not bundles.
+/// Fails if the output is a stream, or an existing gzip file that is not a bundle.
 fn check_replaceable(output: &Path) -> io::Result<()> {
     if is_stdout(output) || output.exists() && !output.is_file() {
         return Err(io::Error::other("a bundle can only be written to a regular file"));

@@ -16,7 +16,7 @@ use crate::{bundle, cargo, check, confirm, exec, generate, init, inspect, maelst
 
 #[derive(Subcommand)]
 enum Command {
-    /// Write a story with a starter workload and audit, for the application in a folder
+    /// Write a first story for the application in a folder, with a starter workload and a final check
     Init(init::Init),
     /// Print shell completions, the man page, or the JSON Schema of story files
     Generate(generate::Generate),
@@ -24,7 +24,7 @@ enum Command {
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
     Check(Box<check::Check>),
-    /// Stop a run of executables at a moment, and run a command on a node or copy its files
+    /// Stop a run of executables at a given time, and run a command on a node or copy its files
     Inspect(Box<inspect::Inspect>),
     /// Run a finding on the real kernel, in private namespaces, and count how often it fails in the same way
     Confirm(Box<confirm::Confirm>),
@@ -33,7 +33,7 @@ enum Command {
     ConfirmRun,
     /// Pack a finding with its programs and files so that it replays on another host, or list a bundle
     Bundle(bundle::Bundle),
-    /// Print a Compose file as Stormglass reads it, in JSON, or list its obstacles with their remedies
+    /// Print a Compose file as Stormglass reads it, in JSON, or list its unsupported settings and what to do
     Compose {
         /// The Compose file, or a story file that names one. Its images are not needed
         file: PathBuf,

@@ -96,7 +96,8 @@ pub(crate) struct Shape {
 /// The registers of `lin-kv` hold values below this.
 const VALUES: u64 = 5;
 
-/// The weight of the operations on a register before its clients take a new one, which bounds the checker's search.
+/// The total weight of operations after which clients move on to a new register. This bounds the checker's
+/// search.
 const REGISTER_WEIGHT: u64 = 400;
 
 /// The weight that an unknown outcome adds to each register of its group. An operation weighs 1.
@@ -135,7 +136,7 @@ pub(crate) struct Bias {
 struct Slot {
     key: u64,
     used: u64,
-    /// The value of a register if all operations so far have succeeded in their order.
+    /// The value that a register would have if all operations so far had succeeded in order.
     expected: Option<u64>,
 }
 
@@ -152,7 +153,7 @@ pub(crate) struct Generator {
     slots: Vec<Slot>,
     next_key: u64,
     next_element: u64,
-    /// The number of operations so far, which is also a value that no other operation has.
+    /// The number of operations so far. It also serves as a unique value to write.
     operations: u64,
     /// The keys that the final reads cover.
     written: BTreeSet<u64>,
@@ -240,8 +241,8 @@ impl Generator {
         }
     }
 
-    /// Counts a write to a register, and returns a new key if the write is to have its own. That is
-    /// every third write at first and fewer later, so that a long run still has few final reads.
+    /// Counts a write to a register, and returns a fresh key if this write should get a key of its own. At
+    /// first every third write does, and later fewer, so that a long run still needs few final reads.
     fn single_write_key(&mut self) -> Option<u64> {
         self.register_writes += 1;
         if self.register_writes < self.next_single_write {
@@ -308,7 +309,7 @@ impl Generator {
         if self.bias.keys == Keys::Hot { slots - 1 } else { dice.skewed(slots) }
     }
 
-    /// Decides whether an operation only reads, if the bias has a say in that.
+    /// Decides whether an operation only reads. Returns `None` if the bias sets no share of reads.
     fn biased_read(&self, dice: &mut Dice) -> Option<bool> {
         self.bias.read_percent.map(|percent| dice.percent(percent))
     }

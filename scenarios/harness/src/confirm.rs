@@ -20,7 +20,7 @@ use crate::support::{prefix, test_program};
 use crate::weather::{Entry, Script};
 use crate::{Story, recording, run};
 
-/// How much of a fault a real run has.
+/// How completely a fault can be injected on the real kernel.
 #[derive(PartialEq)]
 enum Injection {
     Full,
@@ -185,7 +185,8 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
         }
     }
     overrides.points.retain(|stream, _| match stream.as_str().into() {
-        // The script has the faults at events, whose streams have longer names.
+        // Faults that events trigger have longer stream names. They are left out here, because the script has
+        // them.
         plain @ Happens(fault) => can_inject(fault) && *stream == plain.to_string(),
         other => other != REACTIONS,
     });
@@ -193,7 +194,8 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
 
 /// Returns the faults of a run that are not known to be injected in full.
 fn missing_faults(outcome: &Outcome, taken: &[Decision]) -> BTreeSet<MissingFault> {
-    // The counts lack the cause of a crash, and the decisions of the weather lack single messages.
+    // Both sources are needed: the counts do not name the cause of a crash, and the weather's decisions omit
+    // faults of single messages.
     let decided = taken.iter().filter_map(|decision| match decision.stream.as_str().into() {
         RandomStream::Happens(fault) => Some(fault.noun.to_owned()),
         _ => None,

@@ -1,4 +1,4 @@
-//! The harness of Stormglass: stories, campaigns, replay, reduction of failures, pages and the commands. It knows no
+//! The harness of Stormglass: stories, campaigns, replay, reduction of failures, HTML reports and the commands. It knows no
 //! built-in system. Tests depend on it under the name `stormglass`; the crate of that name re-exports it, and adds the front
 //! ends.
 //!
@@ -28,7 +28,7 @@ pub use stormglass_checker as checker;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.
 ///
 /// The test runs the function with many seeds, on all cores. When the function returns, its clients have a minute of virtual time
-/// to finish. A failure is reduced, explained on a page, and kept in a file that later tests run first. The variable
+/// to finish. A failure is reduced, explained in an HTML report, and kept in a file that later tests run first. The environment variable
 /// `STORMGLASS_SEED` makes the test run one seed only.
 ///
 /// Settings are its arguments, as in `story(edition = 2, seeds = 500)`. The manual lists them in

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 
-/// The variable with the [`Copied`] crates, as JSON.
+/// The environment variable with the [`Copied`] crates, as JSON.
 pub(crate) const VARIABLE: &str = "STORMGLASS_MUTANTS_CRATES";
 
 /// A crate with its copy.

@@ -35,7 +35,7 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// Starts a browser; `None`, with a note, if there is none on this machine.
+    /// Starts a browser; `None`, with a note, if there is none on the host.
     pub(crate) fn start() -> Option<Browser> {
         let Some(program) = installed() else {
             eprintln!("no Chromium is installed: nothing was tested");

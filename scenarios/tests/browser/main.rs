@@ -1,4 +1,4 @@
-//! The pages that `--html` writes, in a headless Chromium. Without one, nothing is tested.
+//! The HTML reports that `--html` writes, in a headless Chromium. Without one, nothing is tested.
 
 mod chromium;
 
@@ -23,13 +23,13 @@ fn stormglass(folder: &Path, arguments: &[&str]) -> Option<String> {
 const LOST_REPLY: &str = "kv/lost_reply:1:err-version-after-resend";
 const TWO_HOLDERS: &str = "kv/two_lock_holders:24:maybe-takes-lock";
 
-/// Returns a browser and the page of a run that fails.
+/// Returns a browser and the HTML report of a run that fails.
 fn page_of_a_failure(folder: &Path, run: &str) -> Option<(Browser, PathBuf)> {
     let browser = Browser::start()?;
     let run = ["replay", run, "--html", "page.html"];
     let printed = stormglass(folder, &run)?;
     let page = folder.join("page.html");
-    assert!(printed.contains("page:    file://"), "the terminal has a link: {printed}");
+    assert!(printed.contains("report:  file://"), "the terminal has a link: {printed}");
     Some((browser, page))
 }
 
@@ -47,7 +47,7 @@ fn a_page_opens_without_errors_and_explains_a_failure() {
     let causes = browser.evaluate(causes);
     assert!(causes.as_str().is_some_and(|causes| causes.contains("Put")), "{causes}");
 
-    // A fold opens, and the page says how much is shown.
+    // A fold opens, and the HTML report says how much is shown.
     let rows = "document.querySelectorAll('.steps li:not(.fold)').length";
     let before = browser.evaluate(rows).as_u64();
     browser.evaluate("document.querySelector('.steps .fold button').click()");
@@ -130,7 +130,7 @@ fn hostile_text_stays_text() {
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 }
 
-/// A history has the same page: its operations with what contradicts what.
+/// A history has the same HTML report: its operations with what contradicts what.
 #[test]
 fn a_cycle_of_transactions_is_drawn() {
     let Some(mut browser) = Browser::start() else { return };
@@ -166,7 +166,7 @@ fn a_campaign_has_a_page_that_links_to_its_failures() {
     assert!(needed.as_str().is_some_and(|facts| facts.contains("All it takes")), "{needed}");
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 
-    // One part of a campaign has the same page, which says what is missing.
+    // One shard of a campaign has the same HTML report, which says what is missing.
     let part =
         "fuzz kv/lost_reply --bug err-version-after-resend --seeds 3 --from 1 --shard 1/2 --json part.json";
     let merge = "merge part.json --html merged";
@@ -175,7 +175,7 @@ fn a_campaign_has_a_page_that_links_to_its_failures() {
     }
     browser.open(&folder.path().join("merged/index.html"));
     let header = browser.evaluate("document.querySelector('header').textContent");
-    assert!(header.as_str().is_some_and(|header| header.contains("parts are missing: 2/2")), "{header}");
+    assert!(header.as_str().is_some_and(|header| header.contains("shards are missing: 2/2")), "{header}");
     assert_eq!(browser.evaluate("document.querySelectorAll('#failures a').length"), 1);
 }
 

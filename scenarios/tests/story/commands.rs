@@ -57,7 +57,7 @@ fn gdb_stops_at_breakpoints_and_at_the_failure() {
     words.extend(commands.iter().flat_map(|command| ["-ex", command]));
     let ran = run(folder.path(), &words).has(0, &["rust_panic", "stormglass_failure"]);
     let frames = ran.text.lines().filter(|line| line.starts_with('#') && line.contains("parse_reply"));
-    assert!(frames.count() >= 2 && !ran.text.contains("can change this machine"), "{}", ran.text);
+    assert!(frames.count() >= 2 && !ran.text.contains("can change the host"), "{}", ran.text);
 }
 
 #[test]

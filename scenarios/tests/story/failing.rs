@@ -84,7 +84,7 @@ async fn is_refused(stage: Stage) {
     stage.world().process("server", || ());
 }
 
-/// Fails in half of the seeds. `EDITED` stands for an edit after which these are the other half.
+/// Fails in half of the seeds. Setting `EDITED` simulates a code change after which the other half fails.
 #[stormglass::story(seeds = 1, from = 1, shrink = "1ms")]
 #[ignore = "part of other tests"]
 async fn a_coin_decides(stage: Stage) {

@@ -18,7 +18,7 @@ fn a_failure_is_reduced_explained_and_kept() {
     let test = |variables| test(folder.path(), variables, "a_put_is_durable");
     let first = test(&[])
         .has(FAILED, &["NOT LINEARIZABLE", "all it takes: one power loss", "its directory was never synced"]);
-    let page = fs::read_to_string(first.after("page:    file://")).unwrap();
+    let page = fs::read_to_string(first.after("report:  file://")).unwrap();
     assert!(page.contains("power loss"));
     let (file, _) = first.after("kept:").split_once(',').unwrap();
     let (variable, command) = first.after("replay:").split_once(' ').unwrap();

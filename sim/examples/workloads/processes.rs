@@ -1,4 +1,4 @@
-//! Calls and heartbeats between existing programs: processes with tokio's runtime and sockets.
+//! Calls and heartbeats between linked processes, which use tokio's runtime and sockets.
 #![expect(clippy::disallowed_methods, reason = "processes use tokio directly")]
 
 use std::sync::Arc;

@@ -98,8 +98,8 @@ impl WorldState {
     }
 }
 
-/// At the end of a run, forgets the panics that have become findings, and makes one of the first
-/// other panic if the run asks for that.
+/// At the end of a run, drops the panics that have already become findings. If caught panics are failures,
+/// the first remaining one becomes a finding.
 pub(crate) fn settle(context: &ThreadContext) {
     let first = {
         let WorldState { caught, findings, event_limit, .. } = &mut *context.world.borrow_mut();
@@ -111,7 +111,7 @@ pub(crate) fn settle(context: &ThreadContext) {
         if !caught.are_findings || caught.panics.is_empty() {
             return;
         }
-        // No step is running that the limit could abort.
+        // Lift the event limit, because no step is running that it could abort.
         *event_limit = u64::MAX;
         std::mem::take(&mut caught.panics).swap_remove(0)
     };

@@ -64,8 +64,8 @@ pub struct Event {
     pub shape: u64,
 }
 
-/// An event that was awaited. If it precedes a change of the disk, the thread that makes the change
-/// is held until this is dropped.
+/// An event that a caller has waited for. If it announces a disk change, the thread that makes the change is
+/// blocked until this value is dropped.
 pub struct Occurrence {
     /// The event.
     pub event: Event,
@@ -81,7 +81,7 @@ struct Waiter {
 /// The waiters of a world.
 pub(crate) struct Waiters {
     waiting: Vec<Weak<Waiter>>,
-    /// Whether anything has ever waited. Until then no event is built.
+    /// Whether any caller has ever waited for an event. Until then, no events are built.
     is_used: bool,
 }
 
@@ -103,7 +103,7 @@ pub fn next_event(matches: Box<dyn Fn(&Event) -> bool>) -> impl Future<Output = 
     })
 }
 
-/// Hashes the first words of a text that have no digit.
+/// Hashes the first words of a text, skipping those that contain a digit.
 fn shape_of(text: &str, max_words: usize) -> u64 {
     let words = text.split(|c: char| !c.is_alphanumeric());
     let constant = words.filter(|word| !word.is_empty() && !word.contains(|c: char| c.is_ascii_digit()));
@@ -111,7 +111,8 @@ fn shape_of(text: &str, max_words: usize) -> u64 {
 }
 
 impl WorldState {
-    /// Hands an event to its waiters. Returns, for each of them, a future that ends with its hold.
+    /// Delivers an event to its waiters. For each of them, returns a future that completes when the waiter
+    /// releases the event.
     fn announce(&mut self, event: &Event) -> Vec<oneshot::Receiver<()>> {
         let mut holds = Vec::new();
         self.event_waiters.waiting.retain(|waiter| {
@@ -137,7 +138,7 @@ impl WorldState {
         let state = &mut self.nodes[node.index()];
         *state.observed.sends.entry(state.starts).or_default() += 1;
         if self.event_waiters.is_used {
-            // Sizes within a factor of about 1.4 are alike.
+            // Sizes within a factor of about 1.4 get the same shape.
             let shape = mix(bytes.saturating_mul(bytes).checked_ilog2().unwrap_or(0).into());
             self.announce(&Event { node, action: Action::Sent { to, bytes }, shape });
         }
@@ -189,7 +190,7 @@ impl DiskOperation {
     }
 }
 
-/// Announces a change of a disk, and waits for as long as it is held.
+/// Announces a disk change, and waits until all waiters have released it.
 pub(crate) async fn announce_change(node: NodeId, operation: DiskOperation, path: Rc<str>) {
     let own = mix(shape_of(&path, usize::MAX) ^ operation as u64);
     let previous =

@@ -1,4 +1,4 @@
-//! What a world notes about its executables: the features that they have missed, and what they have cost this machine.
+//! What a world notes about its executables: the features that they have missed, and what they have cost the host.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ pub struct Report {
     pub exceeded: Option<Resource>,
     /// Each feature once, with the first program that has asked for it.
     pub absent: Vec<AbsentFeature>,
-    /// The programs, by falling processor time. Unlike the run itself, these figures vary.
+    /// The programs, by falling CPU time. Unlike the run itself, these figures vary.
     pub usage: Vec<Usage>,
     /// The loop that has ended the run, if [`Sim::pause_in`](crate::Sim::pause_in) may get another run past it.
     pub endless_loop: Option<EndlessLoop>,
@@ -69,7 +69,7 @@ impl Default for Timing {
     }
 }
 
-/// A resource of this machine.
+/// A resource of the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
     /// See [`Sim::limit_processor_time`](crate::Sim::limit_processor_time).
@@ -98,7 +98,7 @@ pub struct Usage {
     pub node: String,
     /// The path of the program, or of the link or script by which it was started.
     pub program: String,
-    /// Real processor time, with that of the simulator for its calls.
+    /// Real CPU time, with that of the simulator for its calls.
     pub processor_time: Duration,
     /// The most bytes that one of its processes was seen to use.
     pub memory: u64,
@@ -106,7 +106,7 @@ pub struct Usage {
 
 /// A loop without system calls that changes something in each round, and did not end by itself.
 ///
-/// The processor time of the run that has found it counts towards the limit of a run that pauses in it.
+/// The CPU time of the run that has found it counts towards the limit of a run that pauses in it.
 #[derive(Clone, Copy, Debug, Eq, Serialize, Deserialize)]
 pub struct EndlessLoop {
     /// The index of the node.
@@ -116,7 +116,7 @@ pub struct EndlessLoop {
     pub(crate) since: u64,
     /// An instruction that it keeps reaching.
     pub(crate) address: u64,
-    /// The processor time of the run that has found it. It varies, so comparisons ignore it.
+    /// The CPU time of the run that has found it. It varies, so comparisons ignore it.
     pub(crate) cost: Duration,
 }
 
@@ -130,7 +130,7 @@ pub(crate) struct Accounts {
     pub(crate) containers: Containers,
     pub(crate) report: Report,
     pub(crate) time_limit: Option<Duration>,
-    /// The processor time of the world's thread that is accounted for.
+    /// The CPU time of the world's thread that is accounted for.
     pub(crate) own_time: Option<Duration>,
     /// The loops in which threads pause.
     pub(crate) loops: Vec<EndlessLoop>,
@@ -149,7 +149,7 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
-    /// Returns the processor time of this run so far.
+    /// Returns the CPU time of this run so far.
     pub(crate) fn processor_time(&self) -> Duration {
         self.report.usage.iter().map(|usage| usage.processor_time).sum()
     }

@@ -41,12 +41,14 @@ impl WorldState {
         };
         self.with_disk(node, |disk, _, _| {
             disk.set_file_system(chosen.unwrap_or(FileSystem::Ext4));
-            // An existing test may expect that a retry succeeds after a single failed sync.
+            // Unless the test has chosen a model, the disk stays writable: an existing test may expect a
+            // retry to succeed after a failed sync.
             disk.stays_writable = chosen.is_none();
         });
     }
 
-    /// Returns the model that allows what power losses and failed syncs have done to programs.
+    /// Returns the file system model that is needed to explain the effects of this run's power losses and
+    /// failed syncs.
     pub(crate) fn file_system_relied_on(&self) -> Option<FileSystem> {
         self.file_systems
             .nodes

@@ -44,7 +44,7 @@ pub struct Traffic {
 pub struct FailedAttempt {
     /// The node that refused it, if the address exists.
     pub server: Option<NodeId>,
-    /// A sentence without a full stop.
+    /// The description of the attempt, as a sentence without a full stop.
     pub text: String,
 }
 

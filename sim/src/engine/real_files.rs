@@ -1,6 +1,6 @@
-//! Which files of this machine the code in a world may change.
+//! Which files of the host the code in a world may change.
 //!
-//! Nodes have disks of their own, so they may change none. The files of the test are those of this machine, but the test
+//! Nodes have disks of their own, so they may change none. The files of the test are those of the host, but the test
 //! also drops values that nodes have handed to it, and the destructor of such a value means a file of its node. So once there is
 //! a node, the test keeps full rights only to what it has created in this world.
 
@@ -12,7 +12,7 @@ use crate::guard::changes::{Change, Permission, RealFile};
 use crate::guard::{self, Owner};
 use crate::model::disk::Disk;
 
-/// What a world knows about the files of this machine.
+/// What a world knows about the files of the host.
 pub(crate) struct RealFiles {
     /// The files and folders that the code of this world has created.
     created: BTreeSet<PathBuf>,
@@ -60,7 +60,7 @@ pub(crate) fn permission(change: Change, file: &dyn Fn() -> RealFile) -> Option<
     in_world.flatten()
 }
 
-/// Returns whether a change by the test may come from a value of a node. `found` is what this machine has at the path.
+/// Returns whether a change by the test may come from a value of a node. `found` is what the host has at the path.
 fn may_be_meant_for_a_node(
     world: &WorldState,
     change: Change,
@@ -91,7 +91,7 @@ fn explain(files: &mut RealFiles, path: &Path) {
     if !std::mem::replace(&mut files.has_explained, true) {
         eprintln!(
             "stormglass: the test may not change {}: the call may come from the destructor of a node's value. If the test \
-             means this machine's file, change it outside of the world or in `guard::suspend`",
+             means the host's file, change it outside of the world or in `guard::suspend`",
             path.display()
         );
     }

@@ -109,14 +109,14 @@ pub(crate) fn limit() {
     found(FindingKind::Limit, message, None);
 }
 
-/// Reports that the run has used up its processor time.
+/// Reports that the run has used up its CPU time.
 pub(crate) fn out_of_time(limit: std::time::Duration) {
     let message = CONTEXT.with(|context| {
         context.node.set(NodeId::WORLD);
         let world = &mut *context.world.borrow_mut();
         world.executables.report.exceeded = Some(super::executables::Resource::Time);
         let (now, events) = (std::time::Duration::from_nanos(world.now), world.events);
-        format!("{limit:?} of processor time took the run to {now:.2?} of virtual time, in {events} events")
+        format!("{limit:?} of CPU time took the run to {now:.2?} of virtual time, in {events} events")
     });
     found(FindingKind::Limit, message, None);
 }

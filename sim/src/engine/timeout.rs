@@ -1,4 +1,4 @@
-//! Enforces the limit on processor time for runs of native nodes. For executables, `linux/traced/meter.rs` does that.
+//! Enforces the limit on CPU time for runs of native nodes. For executables, `linux/traced/meter.rs` does that.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -6,14 +6,14 @@ use std::time::Duration;
 use super::WorldState;
 use crate::linux::fork::processor_time;
 
-/// Reading the processor time is a system call, so it is only done every N events. N doubles from the first value to the second.
+/// Reading the CPU time is a system call, so it is only done every N events. N doubles from the first value to the second.
 const FIRST_INTERVAL: u64 = 64;
 const LONGEST_INTERVAL: u64 = 8192;
 
 pub(crate) struct Timeout {
     /// The main loop calls `check_limits` once the event count exceeds this value.
     pub(crate) next_check: Cell<u64>,
-    /// The process's processor time when this run first read it. The run's usage is measured from here.
+    /// The process's CPU time when this run first read it. The run's usage is measured from here.
     began: Cell<Option<Duration>>,
 }
 
@@ -36,7 +36,7 @@ impl WorldState {
         is_over
     }
 
-    /// Returns the limit on processor time, if the run has passed it.
+    /// Returns the limit on CPU time, if the run has passed it.
     pub(crate) fn expired_timeout(&self) -> Option<Duration> {
         // Linked processes run in a fork, where only the campaign's longer limit on real time applies. Users' tests may rely on that.
         let is_native = self.executables.report.usage.is_empty() && !crate::guard::is_fork();

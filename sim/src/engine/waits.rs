@@ -16,7 +16,7 @@ const SOCKETS: usize = 4;
 /// For how long a failed attempt counts in any case, in nanoseconds.
 const RECENT: u64 = 10_000_000_000;
 
-/// The name of the thread that runs the tokio runtime of an ordinary node.
+/// The name of the thread that runs the tokio runtime of a native node.
 pub(crate) const RUNTIME_THREAD: &str = "tokio";
 
 /// One line of the report on a run that does not end.

@@ -1,4 +1,4 @@
-//! Changes of this machine's files, about which a world decides.
+//! Changes of the host's files, about which a world decides.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -28,7 +28,7 @@ pub(crate) enum Permission {
     RefusedOnThreads,
 }
 
-/// A file of this machine that a call names.
+/// A file of the host that a call names.
 pub(crate) struct RealFile {
     /// The absolute path, without links above its last part.
     pub(crate) path: PathBuf,

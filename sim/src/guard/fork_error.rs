@@ -13,7 +13,7 @@ pub enum ForkError {
     #[error("the process of the world ended early ({0})")]
     Ended(String),
     /// The code of a process in the world runs without blocking. Contains its name and where it was started. With a
-    /// duration of zero, an ordinary node has blocked the thread of the world, and the text says where.
+    /// duration of zero, a native node has blocked the thread of the world, and the text says where.
     #[error("{}", hangs(.0, *.1))]
     Hangs(String, Duration),
 }

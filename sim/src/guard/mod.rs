@@ -14,9 +14,9 @@
 //! |---|---|
 //! | `clock_gettime`, `gettimeofday`, `time` | the node's clocks; clocks of used CPU time are refused |
 //! | `clock_getres` | 1 ns |
-//! | `getrusage` | nothing is used; for processes, as much processor time as `clock` says |
+//! | `getrusage` | nothing is used; for processes, as much CPU time as `clock` says |
 //! | `getrandom`, `getentropy`, also through `syscall`; `arc4random`, `rand`, `random`, `drand48` | the node's own random stream |
-//! | `sched_getaffinity`, `sysconf` for processors | one processor |
+//! | `sched_getaffinity`, `sysconf` for CPUs | one CPU |
 //! | `gethostname`, `uname` | the node's name, and the same system on all machines |
 //! | `clock_nanosleep`, `nanosleep`, `usleep`, `sleep`, `poll` without files | refused, and returns at once |
 //! | a futex wait with a timeout (`Condvar::wait_timeout`, `park_timeout`, …) | refused, `ETIMEDOUT` |
@@ -30,16 +30,16 @@
 //! std draws the keys of `RandomState` once per thread and increments them for each map. For the same
 //! iteration order in every run, a world needs a thread that no other world has used: [`on_fresh_thread`].
 //!
-//! # This machine
-//! After [`refuse_files`], which the harness `stormglass` calls, and in a world with processes, nodes cannot change this
-//! machine. On x86-64 that includes system calls within libc and in inline assembly: one that would change a file, start a
+//! # The host
+//! After [`refuse_files`], which the harness `stormglass` calls, and in a world with processes, nodes cannot change the
+//! host. On x86-64 that includes system calls within libc and in inline assembly: one that would change a file, start a
 //! program, signal another process or open a socket is trapped and refused by name. Without the trap (before Linux 5.11,
 //! under a debugger or valgrind) the program says so once.
 //!
 //! Destructors that run after their node has crashed or the world has ended, also those of thread-local variables, get
 //! `EACCES` without a finding.
 //!
-//! The files of the test itself are those of this machine. But it also drops values that nodes have handed to it, so for files
+//! The files of the test itself are those of the host. But it also drops values that nodes have handed to it, so for files
 //! that it has not created in this world, it gets `EACCES` and a note on the standard error when it
 //!
 //! - removes or renames one, once there is a node;
@@ -52,8 +52,8 @@
 //! Linux on x86-64 and aarch64 with a dynamically linked glibc or musl is covered ([`COVERED`]). Elsewhere
 //! the functions here do nothing, and such calls go unnoticed.
 //!
-//! For ordinary nodes some calls are not answered on any platform, because they do not pass a libc function that a program can
-//! define: processor instructions (`rdtsc`, `rdrand`), system calls in inline assembly (the default of
+//! For native nodes some calls are not answered on any platform, because they do not pass a libc function that a program can
+//! define: CPU instructions (`rdtsc`, `rdrand`), system calls in inline assembly (the default of
 //! `rustix`), and calls within libc itself.
 //!
 //! Some calls are left as they are: the identity of the process and the thread (`getpid`, `gettid`,
@@ -100,7 +100,7 @@ pub const COVERED: bool = cfg!(has_kernel);
 #[doc(hidden)]
 pub const BLOCKED: i32 = 75;
 
-/// The report of [`on_watched_thread`] and [`in_fork`] when an ordinary node calls `exit`.
+/// The report of [`on_watched_thread`] and [`in_fork`] when a native node calls `exit`.
 #[doc(hidden)]
 pub const EXIT: &str = "std::process::exit: a node ends the program";
 

@@ -14,7 +14,8 @@ pub fn warn_of_platform() {
     });
 }
 
-/// Returns the notice for a platform. One without processes has no simulated kernel to bypass.
+/// Returns the notice for a platform. A platform without linked processes has no simulated kernel that code
+/// could bypass.
 fn notice(architecture: &str, has_processes: bool) -> Option<String> {
     (has_processes && architecture != "x86_64").then(|| {
         format!(

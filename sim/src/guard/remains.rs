@@ -1,5 +1,5 @@
 //! What the code of a world leaves behind: values and thread-local variables whose destructors run when their node's disk and
-//! network are out of reach. They must not change this machine instead.
+//! network are out of reach. They must not change the host instead.
 
 use std::cell::Cell;
 
@@ -39,7 +39,7 @@ impl Drop for Becomes {
     }
 }
 
-/// Keeps the next world on this thread from changing this machine: its nodes, their destructors, and the destructors of their
+/// Keeps the next world on this thread from changing the host: its nodes, their destructors, and the destructors of their
 /// thread-local variables when the thread ends. The [module](super) says what the test itself may do.
 ///
 /// A node that tries to change a file is refused. The harness `stormglass` then gives nodes a disk instead: see
@@ -51,12 +51,12 @@ pub fn refuse_files() {
     _ = BEFORE_WORLD.try_with(|_| ());
 }
 
-/// Returns whether the world of this thread must not change this machine. The threads of processes belong to such a world.
+/// Returns whether the world of this thread must not change the host. The threads of processes belong to such a world.
 pub(crate) fn is_guarded() -> bool {
     REFUSES_FILES.get()
 }
 
-/// Makes this thread, which a world has started for a process, part of a world that must not change this machine.
+/// Makes this thread, which a world has started for a process, part of a world that must not change the host.
 pub(crate) fn join_guarded_world() {
     REFUSES_FILES.set(true);
 }
@@ -68,7 +68,7 @@ pub(crate) fn end_world() {
     }
 }
 
-/// Calls `drop` as code of the owner of what it drops, whichever node is running. The value of a node cannot change files of this machine.
+/// Calls `drop` as code of the owner of what it drops, whichever node is running. The value of a node cannot change files of the host.
 pub(crate) fn as_owner(owner: Owner, drop: impl FnOnce()) {
     struct Restored(Option<Owner>);
     impl Drop for Restored {

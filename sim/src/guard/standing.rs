@@ -93,7 +93,7 @@ pub fn inside<R>(f: impl FnOnce() -> R) -> R {
 }
 
 /// Runs code of the simulator that is called from node code, such as a panic hook, a backtrace or a log, or code of the test
-/// that is meant to reach this machine. The previous state is restored afterwards, also after a panic.
+/// that is meant to reach the host. The previous state is restored afterwards, also after a panic.
 #[inline]
 pub fn suspend<R>(f: impl FnOnce() -> R) -> R {
     let _restored = Restored::after(Standing::Outside);

@@ -1,4 +1,4 @@
-//! The answers of this machine, as JSON lines that a command, its workers and their forks append to one file.
+//! The answers of the host, as JSON lines that a command, its workers and their forks append to one file.
 //!
 //! An answer is written before it is used, so a run that is killed leaves its inputs too. It is written only if it is new,
 //! so the file does not grow with the number of seeds.

@@ -1,4 +1,4 @@
-//! Everything that a run of executables takes from this machine. Not a stable interface.
+//! Everything that a run of executables takes from the host. Not a stable interface.
 //!
 //! The kernel and the front ends read through these functions. By default they only ask the machine. After [`start`], a
 //! [`Recording`] answers first, and what the machine answers is written to a journal, from which a finding gets its recording.
@@ -97,7 +97,8 @@ pub fn has_gaps() -> bool {
     with_state(|state| state.journal.has_gaps()) == Some(true)
 }
 
-/// Keeps what `read` reads out of findings. A recording that has it still answers.
+/// Runs `read` without recording its inputs in findings. An existing recording still answers the queries that
+/// it contains.
 pub fn without_journal<R>(read: impl FnOnce() -> R) -> R {
     let before = with_state(|state| std::mem::replace(&mut state.is_noting, false));
     let result = read();

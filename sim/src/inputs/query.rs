@@ -17,7 +17,7 @@ const S_IFLNK: u32 = 0o120_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Query {
-    /// An absolute path, or the name of a variable or a value.
+    /// An absolute path, or the name of an environment variable or a value.
     pub name: String,
     pub kind: Kind,
 }
@@ -93,7 +93,7 @@ impl Query {
         from_text(&self.name).into()
     }
 
-    /// Asks this machine.
+    /// Asks the host.
     pub fn ask(&self) -> Answer {
         let path = self.path();
         let answer = match self.kind {

@@ -1,4 +1,4 @@
-//! What existing programs need: the simulated Linux, and the ways into it.
+//! What linked processes and executables need: the simulated Linux, and the ways into it.
 //!
 //! `kernel` answers system calls. They come from `linked` processes, whose calls of libc `interpose` catches, or from
 //! `traced` executables. `fork` gives a run an operating system process of its own, and watches it.

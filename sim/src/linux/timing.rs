@@ -53,20 +53,22 @@ pub(super) const MAX_CLOCK_LEAD: Duration = Duration::from_micros(20);
 
 /// The number of useful calls that a node can make without rest before they count as load.
 pub(super) const WORK_ALLOWANCE_CALLS: u64 = 250_000;
-/// The rest that restores one call of the allowance.
+/// The idle time that restores one call of the allowance.
 pub(super) const REST_PER_WORK_CALL: Duration = Duration::from_micros(100);
-/// What a handoff takes from the allowance. Threads often compute between handoffs.
+/// The number of calls that a handoff costs from the allowance, since threads often compute between handoffs.
 pub(super) const HANDOFF_COST_CALLS: u64 = 6;
-/// The part of each idle period that is no rest. Schedulers sleep this briefly while they have work.
+/// The part of each idle period that does not count as rest, because schedulers sleep this briefly even while
+/// they have work.
 pub(super) const MIN_REST: Duration = Duration::from_micros(100);
 
 // The rate limit of a node.
 
-/// In the long run, a node makes one call in this time.
+/// The sustained rate limit: on average, a node may make one call per interval.
 pub(super) const SUSTAINED_CALL_INTERVAL: Duration = Duration::from_micros(40);
 /// How far a node may be ahead of that rate.
 pub(super) const BURST_CALLS: u64 = 25_000;
-/// The refund for a missing file. A starting program searches for many, which ends by itself.
+/// The number of calls that are refunded when a file is not found. A starting program looks for many files,
+/// but that phase ends by itself.
 pub(super) const MISSING_FILE_REFUND_CALLS: u64 = 8;
 /// The refund for a write to a file: one call for itself, and one for background threads.
 pub(super) const FILE_WRITE_REFUND_CALLS: u64 = 2;
@@ -83,7 +85,7 @@ pub(super) const MAX_DOUBLINGS: u64 = 11;
 /// Up to this many doublings, a handoff is about as fast as on Linux. Further ones also slow the
 /// node's other calls, or else the running thread would take over the work of those that wake up.
 pub(super) const FREE_HANDOFF_DOUBLINGS: u64 = 2;
-/// The rest that makes up for one handoff.
+/// The idle time that cancels one counted handoff.
 pub(super) const REST_PER_HANDOFF: Duration = Duration::from_micros(20);
 /// The size from which a transfer counts as I/O, and not as a notification.
 pub(super) const MIN_IO_BYTES: i64 = 512;
@@ -99,10 +101,10 @@ pub(super) const MAX_POLL_GAP: Duration = Duration::from_micros(100);
 
 // Loops without system calls.
 
-/// A spinning thread pauses for as long as it has so far, within these limits.
+/// Each pause of a spinning thread is as long as its earlier pauses together, within these limits.
 pub(super) const MIN_SPIN_PAUSE: Duration = Duration::from_micros(16);
 pub(super) const MAX_SPIN_PAUSE: Duration = Duration::from_millis(4);
-/// The number of pauses after which a parked thread runs although no other thread has.
+/// The number of pauses after which a parked thread runs again, even if no other thread has run.
 pub(super) const MAX_PARKED_PAUSES: u32 = 64;
 /// The number of rounds between the pauses of a loop that counts.
 pub(super) const ROUNDS_PER_PAUSE: u32 = 64;

@@ -17,7 +17,7 @@ pub(crate) type ReportReader = Rc<dyn Fn(u64, &[u8])>;
 pub struct Container {
     /// One of them is at `/`.
     pub mounts: Vec<Mount>,
-    /// The paths of this machine that no mount shows.
+    /// The paths of the host that no mount shows.
     pub hidden: Vec<String>,
     /// The ids with which the program starts.
     pub account: Account,
@@ -74,7 +74,7 @@ pub struct Mount {
 pub enum Source {
     /// An empty directory.
     Empty,
-    /// A path of this machine, without links.
+    /// A path of the host, without links.
     Machine(String),
     /// An image, or a part of one.
     Image(Arc<Tree>),
@@ -120,7 +120,7 @@ pub enum Content {
     File {
         /// In bytes.
         size: u64,
-        /// The file of this machine that has them.
+        /// The file of the host that has them.
         stored: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Existing programs on simulated nodes, unmodified.
+//! Linked processes and executables: unmodified programs on simulated nodes.
 //!
 //! [`World::process`] runs a program that uses tokio, threads and sockets directly. It gets a
 //! real tokio runtime on the node's clock, and a simulated kernel answers its system calls:
@@ -121,7 +121,7 @@ pub fn needs_threads(message: &str) -> bool {
         "std::fs",
         "std::process::exit",
         "epoll_create1",
-        "it would change this machine; create the node",
+        "it would change the host; create the node",
     ];
     guard::COVERED && calls.iter().any(|call| message.contains(call))
 }
@@ -134,7 +134,7 @@ pub use linked::point;
 pub(crate) type AnyMain = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 
 impl World {
-    /// Creates a node that runs an existing program, and starts it. The [module](self) says what is
+    /// Creates a linked process, a node that runs unmodified Rust code, and starts it. The [module](self) says what is
     /// simulated.
     ///
     /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again

@@ -30,7 +30,7 @@ use broken_steps::panicked;
 use main_loop::drive;
 
 /// A simulated world on this thread. A thread can have one at a time. Dropping it ends the world and runs all
-/// destructors. Those of nodes cannot change files of this machine that were there before the world.
+/// destructors. Those of nodes cannot change files of the host that were there before the world.
 ///
 /// ```
 /// use stormglass_sim::{Seed, Sim, time};
@@ -201,7 +201,7 @@ impl Sim {
         CONTEXT.with(|context| waits::all(context, &stacks, None))
     }
 
-    /// Ends a run with a finding when this process and the executables have used this much real processor time. The
+    /// Ends a run with a finding when this process and the executables have used this much real CPU time. The
     /// finding says how far the run came, and which executable has used most. In a fork, it only limits a run with executables.
     pub fn limit_processor_time(&mut self, limit: Duration) {
         with_world(|world| world.executables.time_limit = Some(limit));

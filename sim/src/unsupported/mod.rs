@@ -1,4 +1,4 @@
-//! Takes the place of the module `linux` on the platforms that cannot run existing programs. `build.rs` names them.
+//! Takes the place of the module `linux` on the platforms that cannot run linked processes. `build.rs` names them.
 
 pub(crate) mod fork;
 pub(crate) mod linked;

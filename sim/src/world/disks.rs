@@ -33,9 +33,9 @@ impl World {
     /// Sets the file system model of all executables and linked processes, including later ones.
     /// [`Disk::set_file_system`] sets that of a single node of any kind.
     ///
-    /// The default is [`FileSystem::Ext4`] without one rule, which applies only after this call and
-    /// in stories of edition 2: a failed sync of a directory makes the disk read-only, until the
-    /// fault is removed or the node restarts.
+    /// The default is [`FileSystem::Ext4`], except for one rule that applies only after this call and in
+    /// stories of edition 2: a failed sync of a directory makes the disk read-only, until the fault is
+    /// removed or the node restarts.
     pub fn set_file_system(self, model: FileSystem) {
         with_shared_world(|world| world.set_file_system(model));
     }

@@ -30,7 +30,7 @@ enum Op {
     FinishSync,
     SyncDir(usize),
     ProcessCrash,
-    /// Lets this many seconds pass since the start, unless they have.
+    /// Waits until this many seconds have passed since the start.
     Wait(u8),
     PowerLoss(u64),
 }

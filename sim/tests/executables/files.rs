@@ -27,7 +27,7 @@ fn project() -> TempDir {
     folder
 }
 
-/// Asserts that a script prints the same in a world as on this machine, without privileges, and changes nothing real.
+/// Asserts that a script prints the same in a world as on the host, without privileges, and changes nothing real.
 #[track_caller]
 fn is_as_on_linux(script: &str) {
     let (folder, script) = (project(), format!("export LC_ALL=C; umask 022; exec 2>&1; {script}; echo end"));

@@ -1,4 +1,4 @@
-//! What a node is as a machine: its absent features, processor, memory and pace.
+//! What a node is as a machine: its unsupported features, CPU, memory and pace.
 
 use std::arch::asm;
 use std::hint::black_box;

@@ -13,7 +13,7 @@ use stormglass_sim::{Config, Seed, Sim, World, guard, time};
 
 use crate::probe::{Probe, Transcript, skip};
 
-/// With this variable, the test of a probe only runs it and prints what it says.
+/// With this environment variable, the test of a probe only runs it and prints what it says.
 const SERVE: &str = "STORMGLASS_RUN_PROBE";
 /// Sets the number of random sequences of each subject.
 pub(crate) const SEQUENCES: &str = "STORMGLASS_SEQUENCES";
@@ -77,12 +77,12 @@ pub(crate) struct Run {
     pub(crate) lines: Vec<String>,
 }
 
-/// Runs a probe through each entrance that this machine has.
+/// Runs a probe through each entrance that the host has.
 pub(crate) fn worlds(probe: Probe) -> Vec<Run> {
     [Run { entrance: "a linked process", lines: linked(probe, 1) }].into_iter().chain(traced(probe)).collect()
 }
 
-/// Runs a probe as an executable, if this machine allows it.
+/// Runs a probe as an executable, if the host allows it.
 pub(crate) fn traced(probe: Probe) -> Vec<Run> {
     static CAN_TRACE: LazyLock<bool> = LazyLock::new(|| {
         let _alone = alone();

@@ -1,4 +1,4 @@
-//! A world answers as Linux does: each probe runs on this machine and in a world, and must say the same.
+//! A world answers as Linux does: each probe runs on the host and in a world, and must say the same.
 //!
 //! A probe says only what all file systems and supported versions of Linux agree on, for any user. It stays in its
 //! folder and on loopback, and waits for events rather than for a time.

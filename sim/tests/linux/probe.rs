@@ -4,13 +4,13 @@ use std::fmt::Debug;
 
 use crate::entrance::{self, Run};
 
-/// Defines a test whose code must say the same on this machine and in a world.
+/// Defines a test whose code must say the same on the host and in a world.
 macro_rules! probe {
     ($name:ident, $(needs $condition:path,)? |$t:ident| $body:block) => {
         #[test]
         fn $name() {
             $(if !$condition() {
-                return crate::probe::skip(stringify!($name), concat!(stringify!($condition), " is false on this machine"));
+                return crate::probe::skip(stringify!($name), concat!(stringify!($condition), " is false on the host"));
             })?
             let name = concat!(module_path!(), "::", stringify!($name));
             crate::probe::Probe { name, body: |$t| $body }.compare();
@@ -89,7 +89,7 @@ fn differences(machine: &[String], world: &[String]) -> String {
         .collect()
 }
 
-/// Says that this machine cannot run a probe, although the output of passing tests is captured.
+/// Says that the host cannot run a probe, although the output of passing tests is captured.
 pub(crate) fn skip(name: &str, why: &str) {
     use std::io::Write;
     _ = writeln!(std::io::stderr(), "SKIPPED: {name}: {why}");

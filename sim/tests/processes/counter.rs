@@ -13,7 +13,7 @@ use crate::run;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn count() -> u64 {
-    // SAFETY: every x86-64 processor has the instruction.
+    // SAFETY: every x86-64 CPU has the instruction.
     unsafe { _rdtsc() }
 }
 

@@ -1,4 +1,4 @@
-//! Processes that abort or get a fault of the processor.
+//! Processes that abort or get a fault of the CPU.
 
 use std::hint::black_box;
 use std::time::Duration;

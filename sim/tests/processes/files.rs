@@ -55,7 +55,7 @@ fn std_fs_behaves_as_on_linux() {
     let first = run();
     assert!(first.is_ok(), "{first:?}");
     assert_eq!(first, run());
-    assert!(!std::path::Path::new("/data").exists(), "nothing was written to this machine");
+    assert!(!std::path::Path::new("/data").exists(), "nothing was written to the host");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What nodes leave behind does not change this machine, and the test keeps its own files.
+//! What nodes leave behind does not change the host, and the test keeps its own files.
 
 use std::cell::RefCell;
 use std::fs;

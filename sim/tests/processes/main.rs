@@ -1,4 +1,4 @@
-//! Existing programs in a world: real tokio runtimes, threads and sockets.
+//! Linked processes in a world: real tokio runtimes, threads and sockets.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,

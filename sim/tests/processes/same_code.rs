@@ -1,4 +1,4 @@
-//! The same code on this machine and in a world: its output must be equal.
+//! The same code on the host and in a world: its output must be equal.
 
 use std::fmt::Debug;
 use std::fs::{self, File};
@@ -15,7 +15,7 @@ use crate::in_fork;
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Runs the code on loopback and in a folder of this machine, and in a world, and compares the outputs.
+/// Runs the code on loopback and in a folder of the host, and in a world, and compares the outputs.
 fn on_both(code: fn() -> Vec<String>) {
     let here = in_fork(LIMIT, || {
         let folder = tempfile::tempdir().unwrap();
@@ -35,7 +35,7 @@ fn on_both(code: fn() -> Vec<String>) {
     let [here, simulated] = [here, simulated].map(|output| String::from_utf8(output.unwrap()).unwrap());
     assert!(here.lines().count() > 3, "{here}");
     for (here, simulated) in here.lines().zip(simulated.lines()) {
-        assert_eq!(here, simulated, "left: on this machine, right: in a world");
+        assert_eq!(here, simulated, "left: on the host, right: in a world");
     }
     assert_eq!(here.lines().count(), simulated.lines().count());
 }
@@ -65,7 +65,7 @@ fn connections() -> Vec<String> {
     add(line("a port twice", TcpListener::bind(("0.0.0.0", address.port())).map(drop)));
     drop(listener);
     add(line("nothing listens", TcpStream::connect(("127.0.0.1", address.port())).map(drop)));
-    add(line("not an address of this machine", TcpListener::bind("192.0.2.1:0").map(drop)));
+    add(line("not an address of the host", TcpListener::bind("192.0.2.1:0").map(drop)));
 
     let (mut near, mut far) = pair();
     far.write_all(b"late").unwrap();

@@ -47,7 +47,7 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// A master at port 7000 of this machine, without caches. A memcached server has failed after 100 ms, and the holder of a lease
+    /// A master at port 7000 of this host, without caches. A memcached server has failed after 100 ms, and the holder of a lease
     /// after 1 s. Rows stay in the gutter for 10 s.
     fn default() -> Self {
         let backoff = Backoff { first: Duration::from_millis(10), most: Duration::from_millis(500) };

@@ -175,7 +175,8 @@ fn refuted(
 /// Returns the violation with as few conflicting replies as possible. `each` is the budget for dropping one
 /// of them, a small multiple of the cost of finding the violation.
 fn minimized(object: &dyn Object, mut kept: Vec<usize>, each: Budget, fault: ForkFault) -> Forks {
-    /// The budget of all searches in states times operations, since each state looks at every operation.
+    /// The budget of all searches together. It counts states multiplied by operations, because each state
+    /// examines every operation.
     const WORK: u64 = 10_000_000;
     /// The cost of creating a search.
     const SETUP_STATES: u64 = 16;

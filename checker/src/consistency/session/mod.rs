@@ -92,7 +92,8 @@ pub struct SessionViolation {
 }
 
 impl SessionViolation {
-    /// Returns the description with other words for the operations, such as [`Explainer::name`](crate::Explainer::name).
+    /// Describes the violation, and uses `operation` to name each operation, for example with
+    /// [`Explainer::name`](crate::Explainer::name).
     pub fn describe(&self, operation: impl Fn(usize) -> String) -> String {
         sentence(&operation, &self.guarantees, &self.steps)
     }

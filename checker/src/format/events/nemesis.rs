@@ -12,7 +12,8 @@ pub struct NemesisEvent {
     pub f: String,
     /// Its value as text, unless that is `nil`.
     pub value: Option<String>,
-    /// Its time on the clock of the operations. Without a `:time`, it is that of the event before it.
+    /// The time of the event, on the same clock as the operations. An event without a `:time` gets the time
+    /// of the previous one.
     pub time: u64,
 }
 
@@ -30,7 +31,7 @@ impl Nemesis {
         self.now = (self.now + 1).max(time.unwrap_or(0));
     }
 
-    /// Adds an event in EDN or JSON. A malformed one is no error, since it cannot change a verdict.
+    /// Adds an event in EDN or JSON. A malformed event is not an error, since it cannot change a verdict.
     pub(super) fn add_map(&mut self, line: u64, map: &Value) {
         let Some(f) = map.get("f") else { return };
         let time = map.get("time").and_then(Value::whole).and_then(|time| u64::try_from(time).ok());

@@ -1,4 +1,4 @@
-//! Addresses on the command line, and free ports of this machine.
+//! Addresses on the command line, and free ports of this host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -96,7 +96,7 @@ impl LoadCommand {
     }
 }
 
-/// Returns a probe that records a history by this machine's clock.
+/// Returns a probe that records a history by this host's clock.
 pub fn recorder<G: Ghost>() -> Probe<G> {
     let clock = Stopwatch::start();
     Probe::new(move || clock.elapsed())

@@ -164,7 +164,7 @@ pub fn run(
     }
 }
 
-/// Runs a task on this machine. Returns its result, or `None` if Ctrl-C came first.
+/// Runs a task on this host. Returns its result, or `None` if Ctrl-C came first.
 pub fn until_ctrl_c<T>(task: impl Future<Output = T>) -> io::Result<Option<T>> {
     real::block_on(async {
         select! {

@@ -17,7 +17,7 @@ use clap::Args;
 use serde::Deserialize;
 use stormglass_harness::internal::{CommandError, CommandResult};
 
-/// The variables for the wrapper of rustc: this program, the folder of the build, and the user's own wrapper.
+/// The environment variables for the wrapper of rustc: this program, the folder of the build, and the user's own wrapper.
 const PROGRAM: &str = "STORMGLASS_POINTS_PROGRAM";
 const FOLDER: &str = "STORMGLASS_POINTS_FOLDER";
 const WRAPPER: &str = "STORMGLASS_POINTS_WRAPPER";
@@ -67,7 +67,7 @@ impl Cargo {
         self.arguments.first()?.to_str()?.strip_prefix('+')
     }
 
-    /// Returns the command of a tool of the toolchain, which a variable may name.
+    /// Returns the command of a tool of the toolchain, which an environment variable may name.
     fn tool(&self, variable: &str, name: &str) -> Command {
         let named = env::var_os(variable).filter(|_| self.toolchain().is_none());
         let mut command = Command::new(named.unwrap_or_else(|| name.into()));
@@ -129,7 +129,7 @@ fn link_doctests(cargo: &mut Command, runtime: &Path) {
     let flag = format!("-Clink-arg={}", runtime.display());
     let plain =
         || env::var("RUSTDOCFLAGS").map(|flags| flags.split_whitespace().collect::<Vec<_>>().join("\x1f"));
-    // Either variable hides the flags of cargo's configuration, so none is set without need.
+    // Either environment variable hides the flags of cargo's configuration, so none is set without need.
     match env::var(ENCODED).or_else(|_| plain()) {
         Ok(flags) if flags.contains(&flag) => cargo,
         Ok(flags) if flags.is_empty() => cargo.env(ENCODED, flag),

@@ -1,4 +1,4 @@
-//! All models of the command as one type, so that the readers, checks, explanations and pages are compiled once.
+//! All models of the command as one type, so that the readers, checks, explanations and HTML reports are compiled once.
 //!
 //! [`AnyModel`] forwards every method of [`Model`]. [`Lines::decode`] has no receiver and so cannot be
 //! forwarded: read histories with [`AnyModel::decoder`].
@@ -15,7 +15,8 @@ use stormglass_checker::{Model, Next, Phrase, Role, Seen};
 
 use super::program::Program;
 
-/// A variant of [`AnyModel`]. The methods unwrap its states and operations; those of another variant are a bug.
+/// A model that is a variant of [`AnyModel`]. The methods unwrap its states and operations. Passing those of
+/// another variant is a bug.
 trait Member: Lines + Sized {
     fn state<'a>(&self, state: &'a State) -> &'a Self::State;
     fn input<'a>(&self, input: &'a Input) -> &'a Self::Input;
@@ -73,7 +74,7 @@ macro_rules! any_model {
             }
         })+
 
-        /// Evaluates an expression with the model inside.
+        /// Evaluates an expression with the concrete model that an [`AnyModel`] wraps.
         macro_rules! with {
             ($any:expr, $model:ident => $body:expr) => { match $any { $(AnyModel::$name($model) => $body,)+ } };
         }

@@ -9,7 +9,7 @@ use super::Level;
 /// What is wrong with a history, without the values and times of one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AnomalyClass {
-    /// The operations on objects do not have this level.
+    /// The operations on objects violate this consistency level.
     Level(Level),
     /// An anomaly of transactions.
     Isolation(Phenomenon),
@@ -27,7 +27,8 @@ impl AnomalyClass {
         (0..classes.len()).filter(is_separate).filter_map(|at| classes[at].identity()).collect()
     }
 
-    /// Returns the identity of the failure, unless the claim of the check says all that is known.
+    /// Returns the identity of the failure. A violated level has none, because the claim of the check already
+    /// names it.
     fn identity(self) -> Option<Identity> {
         let class = match self {
             AnomalyClass::Level(_) => return None,

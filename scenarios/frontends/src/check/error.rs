@@ -1,4 +1,4 @@
-//! Why the options of a check do not go together, and why a history cannot be checked.
+//! The errors of a check: conflicting options, and histories that cannot be checked.
 
 use std::{fmt, io};
 
@@ -125,12 +125,12 @@ pub(crate) enum CheckError {
     Empty(String),
     /// The initial state does not fit the model or the history.
     Initial(String),
-    /// The model program has failed. The text continues "the model program".
+    /// The model program has failed. The text completes a sentence that begins with "the model program".
     Program(String),
 }
 
 impl CheckError {
-    /// Returns the message with its place in a file.
+    /// Returns the message, prefixed with the location in the file.
     pub(super) fn in_file(&self, file: &str) -> String {
         match self {
             CheckError::Invalid { line, .. } => format!("{file}:{line}: {self}"),

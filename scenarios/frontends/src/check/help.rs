@@ -45,7 +45,7 @@ Workloads, with the verdicts of Maelstrom's and Jepsen's checkers. A store folde
   bank                    every read has the --total, and no balance is negative
   set, set-full           no acknowledged element is lost: by the last read, or by all reads
   counter                 every read lies between the acknowledged and the attempted adds
-  total-queue             every acknowledged element comes out, and no other than was enqueued
+  total-queue             every acknowledged element comes out, and nothing that was not enqueued
   long-fork               no two reads see two writes in opposite orders
 
 A --model-program answers each line of its input with one line. No "output" is an unknown outcome.

@@ -8,7 +8,7 @@ use super::Against;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Level {
-    /// One order explains all operations and keeps real time
+    /// One order explains all operations and respects their real-time order
     Linearizable,
     /// One order explains all operations and keeps the order of each client
     Sequential,
@@ -35,15 +35,15 @@ pub(crate) enum Level {
     RepeatableRead,
     /// Transactions: each reads one snapshot, and concurrent ones write different keys
     SnapshotIsolation,
-    /// Transactions: the same, and a snapshot has its client's earlier commits
+    /// Transactions: snapshot isolation, and a snapshot has its client's earlier commits
     StrongSessionSnapshotIsolation,
-    /// Transactions: the same, and a snapshot has all commits that returned before
+    /// Transactions: snapshot isolation, and a snapshot has all commits that returned before
     StrongSnapshotIsolation,
     /// Transactions: one serial order explains all reads
     Serializable,
-    /// Transactions: the same, and it keeps the order of each client
+    /// Transactions: serializable, in an order that respects each client's own
     StrongSessionSerializable,
-    /// Transactions: the same, and it keeps real time
+    /// Transactions: serializable, in an order that respects real time
     StrictSerializable,
 }
 
@@ -120,7 +120,7 @@ impl Level {
         }
     }
 
-    /// Returns whether the level goes with a model.
+    /// Returns whether a model can be checked at this level.
     pub(super) fn suits(self, model: Against) -> bool {
         match self {
             Level::Convergence => matches!(model, Against::AppendList | Against::Set),
@@ -128,7 +128,7 @@ impl Level {
         }
     }
 
-    /// Returns the levels that go with a model.
+    /// Returns the levels at which a model can be checked.
     pub(super) fn all_of(model: Against) -> Vec<Level> {
         Level::value_variants().iter().copied().filter(|level| level.suits(model)).collect()
     }

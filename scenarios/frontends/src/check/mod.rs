@@ -97,7 +97,7 @@ impl Check {
         for history in &histories {
             let result = self.history(history);
             if result.outcome == Outcome::Unreadable {
-                // A text of the file in the message cannot begin a line.
+                // Escape line breaks, so that text quoted from the file cannot pose as a line of output.
                 print_note(result::safe(
                     &result.sentence.as_deref().unwrap_or_default().replace('\n', "\\n"),
                 ));
@@ -117,7 +117,8 @@ impl Check {
         Ok(results.iter().map(|result| result.outcome).max().map_or(0, Outcome::exit_code))
     }
 
-    /// Checks one history. Arguments that do not go with its run make only this one unreadable.
+    /// Checks one history. If the arguments do not suit it, it is reported as unreadable, and the other
+    /// histories are still checked.
     fn history(&self, History { file, error, test }: &History) -> FileResult {
         let unreadable = |error| FileResult::unreadable(file, self.spec.level(), error);
         let spec = match (error, self.spec_for(test)) {

@@ -33,7 +33,7 @@ pub(crate) enum Against {
 }
 
 impl Against {
-    /// Returns the model, or `None` for transactions. A bank has no money yet.
+    /// Returns the model, or `None` for transactions. The initial balances of a bank are set later.
     pub(super) fn object(self, missing_is_empty: bool) -> Option<AnyModel> {
         Some(match self {
             Against::Kv => AnyModel::Kv(if missing_is_empty { Kv::lab() } else { Kv::default() }),

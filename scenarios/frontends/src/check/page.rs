@@ -1,4 +1,4 @@
-//! `--html`: the page of a checked history.
+//! `--html`: the HTML report of a checked history.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use super::result::{FileResult, Outcome};
 use super::transactions::in_words;
 use super::{CheckSpec, Verdict};
 
-/// Returns the operations of a file, for its page.
+/// Returns the operations of a file, for its HTML report.
 pub(super) fn operations<M: Lines>(model: &M, file: &File<M>) -> Vec<Operation> {
     let operation =
         |(operation, line): (&stormglass_checker::Operation<M::Input, M::Output>, &u64)| Operation {
@@ -30,7 +30,7 @@ pub(super) fn operations<M: Lines>(model: &M, file: &File<M>) -> Vec<Operation> 
     file.history.operations.iter().zip(&file.history.lines).map(operation).collect()
 }
 
-/// Returns the transactions of a file, for its page.
+/// Returns the transactions of a file, for its HTML report.
 pub(super) fn transactions(file: &Imported<Recorded>) -> Vec<Operation> {
     let transaction =
         |(number, transaction): (usize, &stormglass_checker::transactions::Transaction)| Operation {
@@ -44,7 +44,7 @@ pub(super) fn transactions(file: &Imported<Recorded>) -> Vec<Operation> {
     file.history.transactions.iter().enumerate().map(transaction).collect()
 }
 
-/// Returns the operations of a workload, for its page.
+/// Returns the operations of a workload, for its HTML report.
 pub(super) fn of_workload(file: &Imported<workloads::Recorded>) -> Vec<Operation> {
     let operation = |operation: &workloads::Operation| Operation {
         client: file.clients.show(operation.client),
@@ -87,7 +87,7 @@ fn faults(events: &[NemesisEvent]) -> Vec<Operation> {
         faults.push(Operation {
             client: "nemesis".to_owned(),
             call: *call,
-            // A plain `start` may also restart a node that was killed.
+            // Only `start-NAME` begins a lasting fault, since a plain `start` may restart a killed node.
             returned: (!f.starts_with("start-")).then_some(end.max(*call)),
             text: value.map_or_else(|| f.clone(), |value| format!("{f} {value}")),
             line: *line,
@@ -98,7 +98,7 @@ fn faults(events: &[NemesisEvent]) -> Vec<Operation> {
 }
 
 impl CheckSpec {
-    /// Returns the page of a result.
+    /// Returns the HTML report of a result.
     pub(super) fn page(
         &self,
         level: Level,

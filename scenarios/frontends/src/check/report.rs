@@ -37,7 +37,7 @@ pub(crate) struct Anomaly {
 /// The result of checking the history of a run.
 pub(crate) struct Report {
     pub(crate) conclusion: Conclusion,
-    /// The anomalies that occurred and are no violation.
+    /// The anomalies that occurred but are allowed.
     pub(crate) allowed: Vec<Anomaly>,
     /// What might explain a violation.
     pub(crate) remarks: Vec<String>,
@@ -46,7 +46,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Records that the check with this name has run, and what it has let pass.
+    /// Records that the named check has run, and which anomalies it has tolerated.
     pub(crate) fn record(&self, check: &str, evidence: &mut Evidence) {
         if !matches!(self.conclusion, Conclusion::Undecided { .. }) {
             evidence.check_ran(check);
@@ -144,8 +144,8 @@ impl CheckSpec {
         }
     }
 
-    /// Returns whether the check takes the end of a history for the final state, so that it could fail
-    /// the beginning of a valid history.
+    /// Returns whether the check treats the end of a history as the final state. Such a check could reject a
+    /// prefix of a valid history.
     pub(crate) fn needs_complete_history(&self) -> bool {
         match self.own_workload() {
             None => self.level() == Level::Convergence,

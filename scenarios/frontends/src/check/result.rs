@@ -65,7 +65,7 @@ pub(super) struct FileResult {
     pub(super) summary: Option<super::workloads::Summary>,
     /// An order that explains the history, or the longest prefix that can be explained.
     pub(super) order: Vec<usize>,
-    /// The operations that the page shows first, where none contradict each other.
+    /// The operations that the HTML report shows first, where none contradict each other.
     #[serde(skip)]
     pub(super) focus: Vec<usize>,
     /// The kinds of violations, the most serious first, if the check tells several apart.
@@ -79,7 +79,7 @@ pub(super) struct FileResult {
     pub(super) counterexample: Option<Box<Counterexample>>,
     #[serde(skip)]
     pub(super) lost_writes: Option<String>,
-    /// The page, if one is wanted.
+    /// The HTML report, if one is wanted.
     #[serde(skip)]
     pub(super) page: Option<String>,
     #[serde(skip)]

@@ -52,7 +52,7 @@ pub(crate) struct CheckSpec {
     /// Skip these fields of JSON lines. Any other unknown field is an error
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(super) ignore_fields: Vec<String>,
-    /// States to explore at most before the result is "undecided"
+    /// Maximum number of states to explore before the result is "undecided"
     #[arg(long, value_name = "N")]
     pub(super) budget: Option<u64>,
     /// Memory for the search before the result is "undecided", such as 500M or 4G. Default: 200M, and 1G for
@@ -97,14 +97,15 @@ impl Written {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum FailedCas {
-    /// It did not take place, and says nothing
+    /// It was not executed, so it says nothing about the value
     NotExecuted,
     /// It found another value, unless it has an :error other than precondition-failed
     Compared,
 }
 
 impl CheckSpec {
-    /// Returns the defaults for the history of a simulated run. The subject is still missing.
+    /// Returns the default options for the history of a simulated run. The caller still has to set the model
+    /// or workload.
     pub(super) fn of_run() -> CheckSpec {
         CheckSpec {
             subject: Subject::default(),
@@ -141,7 +142,7 @@ impl CheckSpec {
         self.level.unwrap_or(Level::Linearizable)
     }
 
-    /// Checks that the options go together.
+    /// Checks that the options do not conflict.
     pub(super) fn validate(&self) -> Result<(), SpecError> {
         self.suits_workload()?;
         self.suits_program()?;
@@ -164,7 +165,8 @@ impl CheckSpec {
         }
     }
 
-    /// Returns the built-in model of objects, if the check has one. A bank has no money yet.
+    /// Returns the built-in model of objects, if the check has one. The initial balances of a bank are set
+    /// later.
     pub(super) fn object_model(&self) -> Option<AnyModel> {
         let is_built_in = self.own_workload().is_none() && !self.has_program();
         self.model.object(self.missing_is_empty).filter(|_| is_built_in)

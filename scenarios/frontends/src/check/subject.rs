@@ -52,13 +52,13 @@ impl BuiltIn {
 #[derive(Args, Clone, Default)]
 #[group(multiple = false)]
 pub(super) struct Subject {
-    /// The object, or the kind of transactions, that the history is about
+    /// The data type, or the kind of transactions, to check the history against
     #[arg(long = "model", id = "model", value_name = "MODEL", value_parser = Named(EnumValueParser::<Against>::new()))]
     pub(super) model: Option<Against>,
     /// The workload of Maelstrom or Jepsen whose check applies. Default in a store folder: that of the run
     #[arg(long, value_name = "NAME", value_parser = Named(workloads()))]
     pub(super) workload: Option<Workload>,
-    /// A shell command that is the model: it answers questions about states in JSON lines
+    /// A shell command that implements the model: it answers questions about states in JSON lines
     #[arg(long, value_name = "CMD")]
     pub(super) model_program: Option<String>,
 }
@@ -111,7 +111,7 @@ pub(super) fn model_of(workload: Workload) -> Option<Against> {
 }
 
 impl CheckSpec {
-    /// Adds what the run of a history says about its test, and checks that all options go together.
+    /// Fills in the options that the stored test of a history implies, and checks that no options conflict.
     pub(super) fn completed(mut self, test: &Test) -> Result<CheckSpec, SpecError> {
         if !self.subject.is_given() {
             self.subject.workload = Some(test.workload.ok_or(SpecError::NoSubject)?);

@@ -15,7 +15,7 @@ use super::{BuiltIn, CheckSpec, SpecError, Test};
 /// The keys that have been read so far.
 pub(crate) struct CheckTable<'a> {
     spec: CheckSpec,
-    /// The folder of the story file, at which paths begin.
+    /// The folder of the story file, against which relative paths are resolved.
     folder: &'a Path,
 }
 
@@ -86,7 +86,7 @@ impl<'a> CheckTable<'a> {
         Ok(())
     }
 
-    /// Returns the specification, if the keys go together.
+    /// Returns the specification, or an error if the keys conflict.
     pub(crate) fn finish(mut self) -> Result<CheckSpec, SpecError> {
         let Subject { model, workload, model_program } = &self.spec.subject;
         if [model.is_some(), workload.is_some(), model_program.is_some()].iter().filter(|is| **is).count() > 1
@@ -103,7 +103,8 @@ impl<'a> CheckTable<'a> {
             return Err(SpecError::RulesWithoutWorkload { subject: spec.subject_name() });
         }
         spec.rules.allow.extend(allowed);
-        // Maelstrom never cuts off a client, but a story does. `forbid` takes precedence.
+        // Unanswered operations are allowed, because a story, unlike Maelstrom, may cut off a client.
+        // `forbid` overrides this.
         spec.rules.allow.push(Kind::Unanswered);
         Ok(spec)
     }

@@ -33,7 +33,7 @@ impl CheckSpec {
             return Err(CheckError::Empty(format!("expected transactions that committed; {what}")));
         }
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
-        // The page shows what the file says; the initial state is then taken out of the reads.
+        // The HTML report shows what the file says; the initial state is then taken out of the reads.
         let drawn = self.wants_page.then(|| page::transactions(&imported));
         let apply = |initial| initial_reads::apply(initial, keys, &mut imported.history);
         let mut result = match self.initial.as_ref().map(apply).transpose().map(Option::unwrap_or_default) {

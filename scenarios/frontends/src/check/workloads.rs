@@ -18,10 +18,10 @@ use super::{AnomalyClass, CheckError, CheckSpec, Source, SpecError, page};
 
 #[derive(Args, Clone, Default)]
 pub(super) struct Rules {
-    /// Anomalies of the workload that are no violation, such as negative-balance
+    /// Anomalies of the workload to tolerate, such as negative-balance
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
     pub(super) allow: Vec<Kind>,
-    /// Anomalies that are a violation although the workload allows them, such as stale
+    /// Anomalies to report as violations although the workload allows them, such as stale
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
     pub(super) forbid: Vec<Kind>,
     /// The sum of all balances (workload bank)

@@ -84,7 +84,11 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
     let words = base.command.iter().chain(base.health.iter().flatten());
     let has_zero =
         words.chain(base.environment.keys()).chain(base.environment.values()).any(|it| it.contains('\0'));
-    if has_zero { Err("arguments and variables cannot have a zero byte".to_owned()) } else { Ok(base) }
+    if has_zero {
+        Err("arguments and environment variables cannot have a zero byte".to_owned())
+    } else {
+        Ok(base)
+    }
 }
 
 fn environment(service: &Service, image: &Image, home: String) -> BTreeMap<String, String> {
@@ -147,7 +151,7 @@ fn login(given: &str, added: &[String], image: &Image) -> Result<Login, String> 
     let (users, groups) = (image.text("/etc/passwd"), image.text("/etc/group"));
     let (name, given_group) = given.split_once(':').unwrap_or((given, ""));
     let user = number(if name.is_empty() { "0" } else { name }, "user", &users)?;
-    // Several names may share a number.
+    // Look the user up by name first, because several names may share a user ID.
     let row = rows(&users)
         .find(|row| row[0] == name)
         .or_else(|| rows(&users).find(|row| row[2].parse() == Ok(user)))

@@ -1,6 +1,6 @@
 //! Commands that compile before they test.
 //!
-//! `go test` and `cargo test` run once on this machine, with a hook that only records how each test program is called. These
+//! `go test` and `cargo test` run once on the host, with a hook that only records how each test program is called. These
 //! programs then run under the seeds.
 
 use std::ffi::OsStr;
@@ -24,7 +24,8 @@ printf '%s\0' "$(pwd -P)" "$@" >"$call/words"
 env -0 >"$call/environment"
 case $1 in */go-build*) cp "$1" "$call/program" ;; esac
 "#;
-/// How the variables begin that the recorder's shell, rustup and cargo add for their own use.
+/// The prefixes of the environment variables that the recorder's shell, rustup and cargo add for their own
+/// use.
 const OF_TOOLS: [&str; 13] = [
     "_=",
     "PWD=",
@@ -42,7 +43,7 @@ const OF_TOOLS: [&str; 13] = [
 ];
 /// The options of cargo and go that may precede the subcommand and take a value.
 const TAKE_A_VALUE: [&str; 4] = ["--color", "--config", "-C", "-Z"];
-/// How the variables begin that cargo sets for every test.
+/// The prefixes of the environment variables that cargo sets for every test.
 const OF_CARGO: [&str; 5] =
     ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_BIN_EXE_", "OUT_DIR=", "LD_LIBRARY_PATH="];
 /// How cargo's options begin that select targets.
@@ -78,7 +79,7 @@ fn find_subcommand(arguments: &[String]) -> Option<usize> {
     (0..arguments.len()).find(|index| !arguments[*index].starts_with(['+', '-']) && !is_value(*index))
 }
 
-/// Returns whether cargo sets a variable for every test.
+/// Returns whether cargo sets an environment variable for every test.
 pub(super) fn is_of_cargo(name: &str) -> bool {
     OF_CARGO.iter().any(|start| format!("{name}=").starts_with(start))
 }

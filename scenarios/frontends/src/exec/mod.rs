@@ -43,7 +43,7 @@ pub(crate) struct Exec {
     /// Number of seeds
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// First seed, as a number, or a text from which it is drawn [default: a new seed, which is printed]
+    /// First seed, as a number, or a text from which it is derived [default: a new seed, which is printed]
     #[arg(long, value_name = "N | TEXT", value_parser = parse_first_seed)]
     from: Option<u64>,
     /// Run this seed alone, and show the program's output
@@ -61,10 +61,10 @@ pub(crate) struct Exec {
     /// Longest time for which a thread stalls or wakes up late; 0 for an idle machine [default: 500ms]
     #[arg(long, value_name = "TIME", value_parser = duration_or_zero)]
     max_stall: Option<Duration>,
-    /// The program's standard input; - waits for that of this command [default: what is redirected into this command]
+    /// The program's standard input; - waits for the end of this command's input [default: what is redirected into this command]
     #[arg(long, value_name = "FILE", value_parser = input_file())]
     stdin: Option<PathBuf>,
-    /// Keep what the program writes to a file or folder, in the first seed and in each that fails
+    /// Save what the program writes to this file or folder, for the first seed and for each failing seed
     #[arg(long, value_name = "PATH")]
     keep: Vec<PathBuf>,
     /// Folder for findings, HTML reports and kept files. The program does not see it
@@ -148,8 +148,8 @@ impl Exec {
                 None => !is_mostly_untested(self.seeds, &self.many_seeds(stories, command, &mut report)?),
             };
         }
-        // A filter need only match in one program. As the hook of `go test`, this command does not
-        // see the other packages.
+        // A test filter only has to match in one of the programs. When this command runs as the hook of `go
+        // test`, it cannot check that, because it does not see the other packages.
         if !has_tested && commands[0].builder != Some(Builder::GoHook) {
             report.verdict = report.verdict.max(Verdict::Undecided);
         }
@@ -219,7 +219,8 @@ impl Exec {
     /// Stdout is the program's alone.
     fn one_seed(&self, command: &Command, seed: u64) -> Result<Outcome, CommandError> {
         let unit = command.unit(seed)?;
-        // The worker writes the trace, and it does not have the streams of this process.
+        // The trace passes through a temporary file, because the worker that writes it does not share the
+        // streams of this process.
         let scratch = self.trace.as_ref().map(|_| tempfile::NamedTempFile::new()).transpose()?;
         let trace = scratch.as_ref().map(|file| file.path().to_owned());
         let mut pool = self.workers.one().with_streams();

@@ -32,7 +32,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Counts a run. As in a campaign, runs that tested nothing matter only by their number.
+    /// Counts a run. As in a campaign, a run that tested nothing is counted but does not set the verdict.
     pub(super) fn count(&mut self, outcome: &Outcome) {
         let tested = outcome.tested();
         if tested.untested_runs() == 0 {
@@ -66,7 +66,7 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &Outcome) -> bool {
             Identity::Exit { .. } | Identity::Signal { .. } => {
                 format!("FAILED: {}", failure_title(&identity, outcome))
             }
-            // Without a digest, the headline has no time.
+            // Removing the digest keeps the time of this particular run out of the headline.
             _ => failure_headline(&Outcome { digest: None, ..outcome.clone() }),
         };
         match kinds.iter_mut().find(|kind| kind.key == key) {

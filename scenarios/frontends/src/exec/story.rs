@@ -164,7 +164,8 @@ impl Command {
         }
     }
 
-    /// Lists the failed tests after the program's last lines, and singles out the one of this command.
+    /// Appends the failed tests to the program's last lines. If this command is about one of them, only that
+    /// test identifies the failure.
     fn describe(&self, mut end: End, shows_output: bool, hints: &str) -> End {
         if shows_output {
             end.output.clear();

@@ -2,7 +2,7 @@
 
 use crate::output::without_colors;
 
-/// How the lines begin in which a runner says that it found no test.
+/// The prefixes of the lines in which a test runner says that it found no test.
 const NONE_FOUND: [&str; 7] = [
     // CTest, Jest, Vitest, Surefire, PHPUnit and dotnet.
     "No tests were found",
@@ -50,7 +50,7 @@ impl TestCount {
         let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(200)]));
         let line = line.trim().trim_matches(['=', ' ']);
         if let Some(skipped) = Summary("OK (skipped=", ")").count(line) {
-            // unittest has counted them as tests that ran.
+            // unittest includes skipped tests in the number of tests that ran.
             self.tests = self.tests.saturating_sub(skipped);
             self.has_empty_suite = true;
         }
@@ -66,7 +66,7 @@ impl TestCount {
         self.tests = self.tests.saturating_add(count.unwrap_or(0));
     }
 
-    /// Returns whether a runner has reported, and none has run a test.
+    /// Returns whether at least one runner has printed a summary, and no runner has run a test.
     pub(super) fn is_zero(&self) -> bool {
         self.has_empty_suite && self.tests == 0
     }

@@ -1,4 +1,4 @@
-//! The start of a story for a Compose file.
+//! Writes the first part of a story for a Compose file.
 
 use std::path::Path;
 
@@ -31,7 +31,7 @@ fn store_port(service: &Outline) -> Option<u16> {
         "rabbitmq" => 5672,
         _ => return None,
     };
-    // With a command and no port, it may be a job that only uses the image's client.
+    // A service with its own command and no port may be a job that only uses the image's client program.
     let is_server = service.ports.contains(&usual) || service.ports.is_empty() && !service.has_command;
     is_server.then_some(usual)
 }

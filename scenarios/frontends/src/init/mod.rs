@@ -30,7 +30,7 @@ pub(crate) struct Init {
     /// The port on which the application serves requests [default: from the Compose file or the command]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// The language of the starter [default: javascript for a Node.js application, otherwise python]
+    /// The language of the starter workload [default: javascript for a Node.js application, otherwise python]
     #[arg(long)]
     language: Option<Language>,
     /// The command that starts the server. With it, no Compose file or package is read

@@ -1,4 +1,4 @@
-//! The start of a story for a server that runs without an image.
+//! Writes the first part of a story for a server that runs without an image.
 
 use std::fs;
 use std::path::Path;

@@ -33,7 +33,7 @@ pub(crate) struct Maelstrom {
     words: Vec<OsString>,
 }
 
-/// Tests nodes that are written for Maelstrom, in virtual time
+/// Test nodes that are written for Maelstrom, in virtual time
 #[derive(Parser)]
 #[command(no_binary_name = true, bin_name = "stormglass maelstrom", after_help = EXIT_CODES)]
 struct Line {
@@ -72,7 +72,7 @@ struct Test {
     /// Write an HTML report of the run to FILE
     #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
-    /// Folder below which each test gets one for its files
+    /// Folder in which each test gets a subfolder for its files
     #[arg(long, value_name = "DIR", default_value = "store")]
     store: PathBuf,
     /// Print each node's standard error after the run

@@ -89,7 +89,7 @@ impl History {
     }
 }
 
-/// Returns whether a read has shown the state of its node. The error that a key is missing does.
+/// Returns whether a read has shown the state of its node. The error for a missing key counts as an answer.
 pub(super) fn is_answered(read: &Operation) -> bool {
     read.answer().is_some() || read.found_no_key()
 }

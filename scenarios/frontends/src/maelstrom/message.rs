@@ -114,7 +114,7 @@ impl rpc::Request for Packet {
     const NAME: &'static str = "message";
 }
 
-/// Traces and pages show the body, beginning with its type.
+/// Traces and HTML reports show the body, beginning with its type.
 impl Serialize for Packet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let message = serializer.is_human_readable().then(|| Message::parse(self.0.as_bytes()));

@@ -61,7 +61,7 @@ pub(super) fn needs_shell(bin: &Path) -> bool {
     is_read && !head.starts_with(b"#!") && !head.contains(&0)
 }
 
-/// Checks that this machine can run the program.
+/// Checks that the host can run the program.
 pub(super) fn check(settings: &Settings) -> Result<(), String> {
     Program::new(&settings.bin).find().map_err(|error| format!("--bin: {error}"))?;
     process::check_tracing()

@@ -37,7 +37,7 @@ pub(super) struct Ending {
     store: Store,
     journal: Rc<RefCell<Journal>>,
     clients: Vec<Client>,
-    /// What the checks saw and let pass.
+    /// The anomalies that the checks found and tolerated.
     tolerated: RefCell<Vec<String>>,
 }
 
@@ -67,11 +67,12 @@ impl Ending {
             return journal.breach.clone();
         }
         if settings.rate == 0.0 && !settings.has_final_reads() {
-            // No operations were asked for: the test is that the nodes run and print only messages.
+            // No operations were requested, so the test only checks that the nodes run and print valid
+            // messages.
             return None;
         }
         if !journal.is_complete {
-            // Without its end a history shows neither what is lost nor what is unanswered.
+            // An incomplete history cannot show which writes are lost or which requests stay unanswered.
             return workload(&self.stage, journal, settings, tolerated)
                 .filter(|found| found.verdict == Verdict::Safety);
         }
@@ -93,7 +94,8 @@ impl Ending {
 
     fn write(&self) -> io::Result<()> {
         let journal = self.journal.borrow();
-        // Only the first run of the test's seed: `shrink` and pages make others with the same seed.
+        // Only the first run with the test's seed writes files, because `shrink` and HTML reports make
+        // further runs with the same seed.
         let Some(messages) = journal.messages.as_ref().filter(|_| !self.store.has_results()) else {
             return Ok(());
         };
@@ -166,7 +168,8 @@ fn availability(figures: &Figures, settings: &Settings) -> Found {
     Some(Objection::new(Verdict::Liveness, Violation::new("claim", "enough operations succeed", witness)))
 }
 
-/// Maelstrom checks only the final reads that succeeded, so a node passes by not answering.
+/// Checks that the final reads were answered. Maelstrom checks only those that succeeded, so there a node can
+/// pass by not answering.
 fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
     let unanswered = journal.history.abandoned_reads;
     let answered =
@@ -238,7 +241,8 @@ fn is_wrong(kind: Kind) -> bool {
     kind != Kind::Stale
 }
 
-/// Returns what a report has against the history, and adds the rest to `tolerated`.
+/// Returns the report's reason for not passing the history, if any, and adds the allowed anomalies to
+/// `tolerated`.
 fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated: &mut Vec<String>) -> Found {
     for anomaly in report.allowed.iter().filter(|anomaly| is_wrong(anomaly.kind)) {
         tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));

@@ -27,7 +27,7 @@ pub(crate) struct Settings {
     /// Arguments of the program
     #[arg(value_name = "ARGS")]
     pub(super) args: Vec<String>,
-    /// A variable of the program's environment, besides PATH and a few others that it inherits
+    /// Set an environment variable of the program, besides PATH and a few others that it inherits
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     pub(super) env: Vec<String>,
     /// A file or folder that the program may read, besides those around it, the current folder and PATH
@@ -82,7 +82,7 @@ pub(crate) struct Settings {
     /// Number of keys in use at a time, for transactions and kafka
     #[arg(long, value_name = "N", default_value = "10", value_parser = value_parser!(u64).range(1..=100_000))]
     pub(super) key_count: u64,
-    /// Most operations in a transaction
+    /// Maximum number of operations in a transaction
     #[arg(long, value_name = "N", default_value = "4", value_parser = value_parser!(u64).range(1..=100_000))]
     pub(super) max_txn_length: u64,
     /// Writes to a key before another one replaces it, for transactions and kafka
@@ -91,7 +91,7 @@ pub(crate) struct Settings {
     /// For txn-rw-register, the number that the nodes answer for a missing key instead of null
     #[arg(long, value_name = "N", value_parser = value_parser!(i64).range(..=0), allow_negative_numbers = true)]
     pub(super) initial: Option<i64>,
-    /// Most messages of one node in a virtual second; more end the run as unknown
+    /// Maximum messages per node and virtual second; beyond it the run ends with the result `unknown`
     #[arg(long, value_name = "N", default_value = "10000")]
     pub(super) message_limit: u64,
     /// Also fail on what Maelstrom lets pass, such as unanswered final reads and messages that no poll returned
@@ -119,7 +119,7 @@ pub(super) enum Distribution {
 }
 
 impl Settings {
-    /// Adds the working directory and the inherited variables of this process.
+    /// Adds the working directory and the inherited environment variables of this process.
     pub(crate) fn inheriting(mut self) -> Result<Settings, String> {
         self.folder = std::env::current_dir().map_err(|error| format!("the current folder: {error}"))?;
         self.env.splice(..0, super::surroundings::inherited());

@@ -46,7 +46,7 @@ impl Store {
             }
         };
         let store = Store { folder: root.join(&name), test: Test { format: FORMAT, seed, settings } };
-        // The settings include environment variables.
+        // The file is private because the settings include environment variables, which may be secret.
         write_private(&store.folder.join(TEST), &serde_json::to_vec_pretty(&store.test)?)?;
         link(&name, &root.join("latest"));
         link(Path::new(&number.to_string()), &root.join(workload).join("latest"));

@@ -1,11 +1,11 @@
-//! What a node gets from this machine. Under Maelstrom it gets everything, so wrappers rely on `PATH` and on files outside of
+//! What a node gets from the host. Under Maelstrom it gets everything, so wrappers rely on `PATH` and on files outside of
 //! their own folder.
 
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Component, Path, PathBuf};
 
-/// The variables that a node inherits: those that find and configure interpreters. Others may hold secrets, and the
+/// The environment variables that a node inherits: those that find and configure interpreters. Others may hold secrets, and the
 /// settings of a test are saved.
 const INHERITED: &str = "PATH HOME LD_LIBRARY_PATH RUST_LOG RUST_BACKTRACE GODEBUG GOGC PYTHONPATH PYTHONHOME PYTHONUNBUFFERED \
                          VIRTUAL_ENV PYENV_ROOT PYENV_VERSION RUBYLIB RUBYOPT GEM_HOME GEM_PATH RBENV_ROOT RBENV_VERSION \
@@ -14,12 +14,12 @@ const INHERITED: &str = "PATH HOME LD_LIBRARY_PATH RUST_LOG RUST_BACKTRACE GODEB
 /// The folders that the simulator provides itself.
 const SIMULATED: [&str; 4] = ["/dev", "/proc", "/run", "/sys"];
 
-/// Returns `NAME=VALUE` for each inherited variable that is set.
+/// Returns `NAME=VALUE` for each inherited environment variable that is set.
 pub(super) fn inherited() -> impl Iterator<Item = String> {
     INHERITED.split(' ').filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?)))
 }
 
-/// Returns the top folders of these paths, and of those in the values of these variables.
+/// Returns the top folders of these paths, and of those in the values of these environment variables.
 pub(super) fn top_folders<'a>(
     paths: impl IntoIterator<Item = &'a Path>,
     variables: &'a [String],

@@ -49,7 +49,8 @@ impl LastError {
         }
         if let Some((_, place)) = text.strip_prefix("thread '").and_then(|it| it.split_once(" panicked at "))
         {
-            // One panic often causes others, for example by poisoning a lock.
+            // Keep the first of consecutive panics, because one often causes others, for example by poisoning
+            // a lock.
             if self.report.message.is_none() || self.age > 0 {
                 let file = place.split(':').next().and_then(|path| path.rsplit('/').next());
                 self.begin(None, Expected::Message);

@@ -13,14 +13,14 @@ use crate::stack::top_functions;
 
 const SIGABRT: i32 = 6;
 
-/// The signals that a thread causes itself, so that its stack says why: SIGILL, SIGTRAP, SIGABRT,
+/// The signals that a thread causes itself, so that its stack shows the cause: SIGILL, SIGTRAP, SIGABRT,
 /// SIGBUS, SIGFPE and SIGSEGV.
 const CRASHES: [i32; 6] = [4, 5, SIGABRT, 7, 8, 11];
 
 /// The number of bytes of a line that are read.
 const MAX_LINE: usize = 2000;
 
-/// A reader of one start of a program.
+/// Collects the symptoms of a failure from one start of a program.
 #[derive(Default)]
 pub(super) struct SymptomReader {
     tests: FailedTests,
@@ -36,7 +36,7 @@ struct Crash {
 }
 
 impl SymptomReader {
-    /// Makes a program feed a reader, which the caller takes at each end of the program.
+    /// Connects a program to a reader. The caller takes the reader's contents whenever the program ends.
     pub(super) fn attach(reader: &Rc<RefCell<SymptomReader>>, program: Program) -> Program {
         let of_lines = reader.clone();
         let of_signals = reader.clone();
@@ -50,7 +50,8 @@ impl SymptomReader {
     }
 
     fn read(&mut self, stream: Stream, line: &[u8]) {
-        // These are operations and messages, which are most of what some programs print.
+        // Skip JSON lines without a log level. They are operations or messages, which make up most of the
+        // output of some programs.
         if stream == Stream::Stdout
             && line.starts_with(b"{")
             && memchr::memmem::find(line, b"level\"").is_none()
@@ -77,7 +78,7 @@ impl SymptomReader {
             Some(crash) => crash.signal == SIGABRT,
             None => matches!(exit, Exit::Code(1..) | Exit::Signal(SIGABRT)),
         };
-        // Only a program that chooses to end says why.
+        // The output explains the end only if the program ended deliberately.
         if !is_deliberate {
             return Origin { message: None, frames };
         }

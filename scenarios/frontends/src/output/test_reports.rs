@@ -111,7 +111,7 @@ impl TestReports {
 
 impl Section {
     fn assertion(&self) -> Option<String> {
-        // Of a chain of exceptions, pytest prints the one that ended the test last.
+        // In a chain of exceptions, the last one that pytest prints is the one that ended the test.
         let of_pytest = self.lines.rsplit(|it| it != "E" && !it.starts_with("E  ")).find(|it| !it.is_empty());
         let lines = match of_pytest {
             Some(lines) => Vec::from_iter(lines.iter().map(|line| line[1..].trim())),

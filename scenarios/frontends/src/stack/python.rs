@@ -92,7 +92,8 @@ pub(crate) fn describe(name: &str, output: &[String]) -> String {
             text += &format!("\n{name} was in {place} when it was stopped to get its Python stack");
         }
         text += &format!("\n| thread of {name}, innermost call first:");
-        // Of the libraries, only the place of the wait and the function that the program called matter.
+        // Of the frames in libraries, only two matter: the one that waits, and the one that the program
+        // called.
         let shown = frames.iter().enumerate().filter(|(at, it)| it.is_own || *at == 0 || at + 1 == own);
         text.extend(shown.take(MAX_FRAMES).map(|(_, frame)| format!("\n|     {}", frame.place)));
     }

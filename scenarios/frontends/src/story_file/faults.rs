@@ -101,7 +101,8 @@ impl Storm {
         Ok(Some(storm))
     }
 
-    /// Fails if a fault names the printer before any fault has waited for a line.
+    /// Fails if a fault targets the role `printer` before any fault has waited for a log line, since no node
+    /// has that role yet.
     fn check_printers(&self, steps: &[Step]) -> Result<(), Mistake> {
         let mut ordered = Vec::from_iter(self.sequence.iter().zip(steps));
         ordered.sort_by_key(|(fault, _)| fault.at);

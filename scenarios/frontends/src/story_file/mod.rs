@@ -58,7 +58,7 @@ fn load(name: &str) -> Result<&'static Loaded, String> {
 /// Returns the story of a file.
 ///
 /// # Errors
-/// If the file is not valid, one of its programs is missing, or this machine cannot run executables.
+/// If the file is not valid, one of its programs is missing, or the host cannot run executables.
 pub(crate) fn story(name: &str) -> Result<&'static Story, String> {
     let loaded = load(name)?;
     process::check_tracing()?;

@@ -1,4 +1,4 @@
-//! The placeholders in arguments, variables and paths.
+//! The placeholders in arguments, environment variables and paths.
 //!
 //! All but `{name}` and `{index}` have a space, so that no variable in a script is taken for one.
 

@@ -34,7 +34,7 @@ pub(super) fn parse(name: &str, text: &[u8], folder: &Path) -> Result<File, Stri
         .transpose()?;
     let mut bases = services.iter().flat_map(Services::values).flatten();
     if is_compose && bases.any(|base| templates::names_in(base).next().is_some()) {
-        // Such a set-up reports when it has started.
+        // A setup with test templates announces when it is ready, so the storm needs no fixed delay.
         file.faults.iter_mut().for_each(|faults| faults.after = None);
     }
     match complete(&mut file, services, &mut images) {

@@ -8,7 +8,7 @@ use toml::de::{DeArray, DeTable, DeValue};
 
 use super::schema::Mistake;
 
-/// The characters with which a shell would read a line differently than a split at spaces.
+/// The special characters of a shell. A line without them can simply be split at its spaces.
 const SHELL_CHARACTERS: &str = "\"'\\$`|&;<>()*?~#\n";
 
 /// Programs that are commonly used as health checks.
@@ -110,7 +110,7 @@ fn normalize_size(value: &mut Value<'_>) -> Result<(), Mistake> {
     Ok(())
 }
 
-/// Names a character in a line of invalid TOML that looks like a space or a quote, but is none.
+/// Describes a character in a line of invalid TOML that only looks like a space or a quote.
 pub(super) fn lookalike(text: &str, offset: usize) -> Option<String> {
     let start = text.get(..offset)?.rfind('\n').map_or(0, |at| at + 1);
     let is_lookalike = |c: &char| c.is_whitespace() && !c.is_ascii() || "“”‘’\u{200b}".contains(*c);
@@ -135,7 +135,7 @@ fn string_to_list(value: &mut Value<'_>) {
     }
 }
 
-/// Makes a list of strings a table. `split` returns the key and the value of an item.
+/// Converts a list of strings to a table. `split` returns the key and the value of an item.
 fn list_to_table(value: &mut Value<'_>, split: fn(&str) -> Option<(&str, &str)>) -> Result<(), Mistake> {
     let DeValue::Array(items) = value.get_ref() else { return Ok(()) };
     let mut table = DeTable::new();
@@ -162,7 +162,7 @@ fn unquote<'a>(value: &mut Value<'a>, text: &'a str) {
     }
 }
 
-/// Makes a command a list of strings.
+/// Converts a command to a list of strings.
 fn normalize_command<'a>(command: &mut Value<'a>, text: &'a str) -> Result<(), Mistake> {
     let span = command.span();
     match command.get_mut() {
@@ -188,7 +188,7 @@ fn normalize_command<'a>(command: &mut Value<'a>, text: &'a str) -> Result<(), M
     Ok(())
 }
 
-/// Makes a number or a boolean a string, exactly as it was typed.
+/// Converts a number or a boolean to a string, exactly as it was typed.
 fn quote<'a>(value: &mut Value<'a>, text: &'a str) {
     if matches!(value.get_ref(), DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_)) {
         *value.get_mut() = DeValue::String(text[value.span()].into());

@@ -46,11 +46,11 @@ pub(super) struct TestCommand {
     pub(super) name: String,
     pub(super) prefix: Prefix,
     pub(super) command: Command,
-    /// The positions of the nodes that have it.
+    /// The indices of the nodes that have this command.
     pub(super) nodes: Vec<usize>,
 }
 
-/// The commands in the folders of one name, on all nodes.
+/// A test template: the commands in all folders with the same name, on all nodes.
 #[derive(Default)]
 pub(super) struct Template {
     pub(super) commands: Vec<TestCommand>,

@@ -110,7 +110,8 @@ fn the_story_waits_for_the_setup() {
     let never = format!("touch done; sleep 999; {done}");
     let declared = toml.replace("[[client]]", "ready = 'antithesis_setup'\n[[client]]");
     run(&declared, &never).unwrap().code(2).stdout("n has not sent `antithesis_setup`");
-    // A guess does not fail the run, and a comment does not even delay it.
+    // An announcement that is only guessed does not fail the run, and one in a comment does not even delay
+    // it.
     run(&toml, &never).unwrap().code(0).stdout("did not send it before the deadline");
     run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("holds after 10");
 }

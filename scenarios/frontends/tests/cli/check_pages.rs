@@ -1,4 +1,4 @@
-//! `check --html`: a page for every model and level.
+//! `check --html`: an HTML report for every model and level.
 
 use std::fs;
 
@@ -87,12 +87,12 @@ const DIRTY: &str = r#"{"client":0,"txn":[["w","x",1]],"type":"fail","call":10,"
 {"client":1,"txn":[["r","x",1]],"type":"ok","call":30,"return":40}
 "#;
 
-/// Checks a history, and returns the data of its page.
+/// Checks a history, and returns the data of its HTML report.
 fn page(model: &str, level: &str, history: &str, code: u8) -> Value {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("h"), history).unwrap();
     let line = format!("check h --model {model} --level {level} --html page.html");
-    call(folder.path(), &line).code(i32::from(code)).stdout("page:    file://");
+    call(folder.path(), &line).code(i32::from(code)).stdout("report:  file://");
     let html = fs::read_to_string(folder.path().join("page.html")).unwrap();
     let (_, data) = html.split_once("id=\"data\">").unwrap();
     let data: Value = serde_json::from_str(data.split_once("</script>").unwrap().0).unwrap();

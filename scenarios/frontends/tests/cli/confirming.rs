@@ -30,8 +30,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("confirming::it_refuses_without_namespaces", || if_possible(it_refuses_without_namespaces)),
 ];
 
-/// Runs a test if the host has what it needs. Other programs than the command find that out, so that
-/// a bug in the command cannot turn its tests off.
+/// Runs a test if the host supports it. Other programs check for that support, so that a bug in the command
+/// cannot turn its own tests off.
 fn if_possible(test: fn()) {
     let script = "mount -t tmpfs none /sys; cd /sys; mkdir a b c; mount -t overlay -o lowerdir=a:b none c; /usr/bin/python3 -V";
     let probe = Command::new("unshare").args(["-Urnmpf", "--mount-proc", "sh", "-ec", script]).output();

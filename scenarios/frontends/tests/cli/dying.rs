@@ -56,11 +56,11 @@ fn crawls() {
     alone("run rough/crawls --seed 1 --timeout 3s")
         .code(2)
         .stdout("OUT OF TIME after")
-        .stdout("3s of processor time took the run to")
+        .stdout("3s of CPU time took the run to")
         .stdout("--timeout gives more");
 }
 
-/// The run takes no processor time, so the limit on real time ends it, which is ten times as high.
+/// The run takes no CPU time, so the limit on real time ends it, which is ten times as high.
 fn waits() {
     alone("fuzz rough/waits --from 0 --seeds 20 --jobs 2 --timeout 200ms")
         .code(2)

@@ -196,7 +196,7 @@ fn exec_finds_and_repeats_a_seed() {
     call(folder, "exec -- ./gone").code(64).stderr("cannot run");
 }
 
-/// A file of this machine that changes stands for `rdrand`, which no shell has.
+/// A file of the host that changes stands for `rdrand`, which no shell has.
 fn a_second_run_names_what_differs() {
     let toml = format!("{CLIENT}readable = ['now']");
     let Some(folder) = story(&toml, "") else { return };

@@ -54,7 +54,8 @@ fn edit_finding(folder: &Path, change: impl FnOnce(&mut Value)) {
     fs::write(path, finding.to_string()).unwrap();
 }
 
-/// Runs each command of the guide's first section. Its comment has its exit code and its output.
+/// Runs each command of the guide's first section. The comment after a command gives its exit code and
+/// output.
 fn the_guide_leads_to_a_verified_fix() {
     let Some(folder) = story("", "") else { return };
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");

@@ -1,4 +1,4 @@
-//! Campaigns in several parts, and the reports of campaigns.
+//! Campaigns in several shards, and the reports of campaigns.
 
 use std::fs;
 
@@ -28,19 +28,19 @@ fn merges() {
     call(folder.path(), "merge 3.json 1.json 2.json --json merged.json").code(1).stdout("1 distinct failure");
     assert_eq!(result(folder.path(), "merged.json"), result(folder.path(), "whole.json"));
 
-    // While parts are missing or running, the result names them.
-    call(folder.path(), "merge 1.json 3.json --json some.json").code(1).stdout("parts are missing: 2/3");
+    // While shards are missing or running, the result names them.
+    call(folder.path(), "merge 1.json 3.json --json some.json").code(1).stdout("shards are missing: 2/3");
     assert_eq!(result(folder.path(), "some.json")["missing"], json!(["2/3"]));
-    call(folder.path(), "merge some.json").code(64).stderr("merge its parts");
+    call(folder.path(), "merge some.json").code(64).stderr("merge its shards");
     let line = "fuzz rough/lingers --from 5 --seeds 900";
     let state = interrupt(folder.path(), &format!("{line} --shard 1/2"));
     let file = state.strip_prefix(folder.path()).unwrap().display();
     call(folder.path(), &format!("merge {file} --junit r.xml"))
         .code(3)
-        .stdout("parts are missing: 2/2")
-        .stdout("part 1/2 has not finished: ")
+        .stdout("shards are missing: 2/2")
+        .stdout("shard 1/2 has not finished: ")
         .stdout(" of 450 runs");
-    assert!(read(folder.path(), "r.xml").contains("every part has finished"));
+    assert!(read(folder.path(), "r.xml").contains("every shard has finished"));
 }
 
 fn foreign_parts() {
@@ -49,8 +49,8 @@ fn foreign_parts() {
     fuzz("--from 0 --seeds 6 --shard 1/2 --json a.json");
     fuzz("--from 1 --seeds 6 --shard 2/2 --json b.json");
     let merge = |files: &str| call(folder.path(), &format!("merge {files}")).code(64);
-    merge("a.json b.json").stderr("b.json and a.json are parts of different campaigns");
-    merge("a.json a.json").stderr("part 1/2 occurs twice");
+    merge("a.json b.json").stderr("b.json and a.json are shards of different campaigns");
+    merge("a.json a.json").stderr("shard 1/2 occurs twice");
     merge("c.json").stderr("c.json");
     fs::write(folder.path().join("c.json"), "[]").unwrap();
     merge("c.json").stderr("not a result of `fuzz --json`");
@@ -78,10 +78,10 @@ fn array() {
     let line = "fuzz rough/holds --from 0 --seeds 7";
     slurm(["2", "1", "4"], "", line)
         .code(0)
-        .stdout("part 2/4 of the campaign, by SLURM_ARRAY_TASK_ID")
+        .stdout("shard 2/4 of the campaign, by SLURM_ARRAY_TASK_ID")
         .stdout("2 runs");
-    // A task that is submitted again alone runs its part, or nothing.
-    slurm(["4", "4", "1"], "4", line).code(0).stdout("part 4/4 of the campaign").stdout("1 run ");
+    // A task that is submitted again alone runs its shard, or nothing.
+    slurm(["4", "4", "1"], "4", line).code(0).stdout("shard 4/4 of the campaign").stdout("1 run ");
     slurm(["4", "4", "1"], "", line).code(64).stderr("STORMGLASS_SHARDS");
     slurm(["2", "1", "4"], "", &format!("{line} --shard 1/1")).code(0).stdout("7 runs");
     slurm(["2", "1", "4"], "", "fuzz rough/holds --seeds 8").code(64).stderr("needs --from");

@@ -1,4 +1,4 @@
-//! `stormglass cargo`, and races between threads from the campaign to the page.
+//! `stormglass cargo`, and races between threads from the campaign to the HTML report.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -11,7 +11,7 @@ pub(super) struct Blocks<I: Iterator> {
     starts: Option<SharedStarts>,
     /// Whether the next blocks are cut short, so that every start is tried before time runs out.
     is_sampling: bool,
-    /// The blocks that no worker has taken yet, by their start.
+    /// The blocks of seeds that no worker has taken yet, keyed by their shared start.
     waiting: BTreeMap<u64, VecDeque<Unit>>,
     /// The rest of each worker's block.
     reserved: BTreeMap<u64, VecDeque<Unit>>,

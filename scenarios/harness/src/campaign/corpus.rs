@@ -25,7 +25,7 @@ pub(super) struct Corpus {
 }
 
 impl Corpus {
-    /// Reads the findings of `folder` that belong to this part of the campaign and to one of the `chosen`
+    /// Reads the findings of `folder` that belong to this shard of the campaign and to one of the `chosen`
     /// stories. Prints a note for each finding whose story is not among `all`.
     pub(super) fn read(
         folder: &Path,
@@ -69,8 +69,8 @@ impl Corpus {
         Ok(corpus)
     }
 
-    /// Runs the findings, and searches around those that pass with a changed program. Calls `done`
-    /// with each run that fails. Returns a summary.
+    /// Replays the findings. If one passes and the program has changed, it also tries similar runs. Calls
+    /// `done` with each run that fails, and returns a summary.
     pub(super) fn run(
         &self,
         pool: &mut Pool,
@@ -83,7 +83,8 @@ impl Corpus {
         let mut next = || if failed.borrow().is_none() { units.next() } else { None };
         pool.drive(&mut next, &mut |unit, outcome| {
             let finding = &findings[unit.tag].1;
-            // A shrunk run may test too little once its bug is fixed. Then the search decides.
+            // Once its bug is fixed, a shrunk run may test too little to pass. The search among similar runs
+            // then decides.
             let fails =
                 if may_be_stale(finding) { outcome.verdict.is_failure() } else { outcome.fall.is_some() };
             if !fails || may_be_stale(finding) && !finding.has_failure_of(&outcome) {
@@ -153,8 +154,8 @@ pub(super) fn is_same_story(one: &str, other: &str) -> bool {
         || file(one).is_some_and(|one| Some(one) == file(other))
 }
 
-/// Returns the story of a finding. A story file that is not where the finding says is searched from
-/// the folders above the finding, since the command may run in another folder than the campaign did.
+/// Returns the story of a finding. If the story file is not at the recorded path, it is looked up relative to
+/// the folders above the finding, since this command may run in a different folder than the campaign did.
 pub(crate) fn story_near(finding: &Path, story: &str) -> String {
     if !names_story_file(story) || Path::new(story).is_file() {
         return story.to_owned();

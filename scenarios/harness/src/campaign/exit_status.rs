@@ -50,7 +50,7 @@ pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, outpu
 /// The limit that a hanging run exceeded.
 #[derive(Clone, Copy)]
 pub(super) enum Hang {
-    /// This much processor time.
+    /// This much CPU time.
     Cpu(Duration),
     /// This much real time, mostly blocked.
     RealTime(Duration),
@@ -60,7 +60,7 @@ pub(super) enum Hang {
 pub(super) fn hung(hang: Hang, output: &str) -> Violation {
     let mut witness = match hang {
         Hang::Cpu(used) => format!(
-            "the run had not ended after {} s of processor time: it is slow (--timeout gives more), or one of its steps does not return",
+            "the run had not ended after {} s of CPU time: it is slow (--timeout gives more), or one of its steps does not return",
             used.as_secs_f64()
         ),
         Hang::RealTime(passed) => format!(

@@ -66,7 +66,8 @@ struct Stored<'a> {
     attachments: Attachments,
 }
 
-/// The keys of the file that [`Finding`] lacks. Programs and inputs are those of a story file.
+/// The keys of a finding's file that are not fields of [`Finding`]. Only story files have programs and
+/// inputs.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Attachments {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -146,12 +147,12 @@ impl Finding {
         Unit { overrides, until_ns: self.until_ns, ..unit }
     }
 
-    /// Returns whether this is the finding of a violation of safety or liveness.
+    /// Returns whether this finding records a safety or liveness violation.
     pub(crate) fn is_of_bug(&self) -> bool {
         self.expected.as_ref().is_some_and(|it| matches!(it.verdict, Verdict::Safety | Verdict::Liveness))
     }
 
-    /// Returns whether any run, also of another build, has one of the recorded failures.
+    /// Returns whether a run, possibly of another build, has one of the recorded failures.
     pub(crate) fn recurs_in(&self, outcome: &Outcome) -> bool {
         let identities = self.expected.iter().flat_map(Outcome::identities);
         identities.into_iter().any(|identity| match identity {
@@ -164,7 +165,8 @@ impl Finding {
         })
     }
 
-    /// Does the same for an edited program, in which a new log line may precede a silent exit.
+    /// Like `recurs_in`, for an edited program. An exit that was recorded without a message still matches if
+    /// the program now logs one.
     pub(crate) fn recurs_after_edit(&self, outcome: &Outcome) -> bool {
         let was_silent = |identity: Identity| {
             let key = identity.without_message().key();
@@ -218,7 +220,7 @@ impl Finding {
         self.text_with_baseline(stories, path, Baseline::default())
     }
 
-    /// Does the same for a finding whose rate has been measured.
+    /// Serializes the finding together with its measured reproduction rate.
     pub(crate) fn text_with_baseline(
         &self,
         stories: &Catalog,

@@ -1,12 +1,12 @@
-//! How CI servers and job schedulers say which part of a campaign a job runs.
+//! How CI servers and job schedulers say which shard of a campaign a job runs.
 
 use super::Shard;
 use super::shard::shard;
 
-/// The variable with the part, as `2/4`, for all other schedulers.
+/// The environment variable with the shard, as `2/4`, for all other schedulers.
 const OWN: &str = "STORMGLASS_SHARD";
 
-/// The variable with the number of parts, for schedulers that do not say it.
+/// The environment variable with the number of shards, for schedulers that do not say it.
 const PARTS: &str = "STORMGLASS_SHARDS";
 
 /// Environment variables with the number of a job, the lowest such number, and the variable with the number of
@@ -29,11 +29,11 @@ const JOBS: [(&str, u64, &str); 6] = [
 /// The environment variables of a process.
 type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Returns the part that the environment names, with the variable that says so. `None` if the job is not one of
+/// Returns the shard that the environment names, with the variable that says so. `None` if the job is not one of
 /// several.
 ///
 /// # Errors
-/// If two variables name different parts, or the number of parts is unknown.
+/// If two environment variables name different shards, or the number of shards is unknown.
 pub(crate) fn shard_of_environment(
     environment: Environment<'_>,
 ) -> Result<Option<(Shard, &'static str)>, String> {
@@ -46,7 +46,7 @@ pub(crate) fn shard_of_environment(
         let Some(job) = number(environment, index)? else { continue };
         let Some(of) = number(environment, total)? else {
             return Err(format!(
-                "{index} is set, but {total} is not, so the number of parts is unknown; set it, or use --shard I/N (1/1 is \
+                "{index} is set, but {total} is not, so the number of shards is unknown; set it, or use --shard I/N (1/1 is \
                  the whole campaign)"
             ));
         };
@@ -58,16 +58,16 @@ pub(crate) fn shard_of_environment(
     match found.iter().find(|(other, _)| *other != shard) {
         None => Ok(Some((shard, variable))),
         Some((other, contradicting)) => Err(format!(
-            "{variable} says that this is part {shard} of the campaign, {contradicting} that it is part {other}; unset one of \
+            "{variable} says that this is shard {shard} of the campaign, {contradicting} that it is shard {other}; unset one of \
              them, or use --shard I/N"
         )),
     }
 }
 
-/// Returns the part that a task of a job array of Slurm runs.
+/// Returns the shard that a task of a job array of Slurm runs.
 ///
-/// Slurm describes a task that is resubmitted alone as an array of one. The number of parts then comes from
-/// [`PARTS`], and the task's number is its part.
+/// Slurm describes a task that is resubmitted alone as an array of one. The number of shards then comes from
+/// [`PARTS`], and the task's number is its shard.
 fn slurm(environment: Environment<'_>) -> Result<Option<(Shard, &'static str)>, String> {
     const TASK: &str = "SLURM_ARRAY_TASK_ID";
     let Some(task) = number(environment, TASK)? else { return Ok(None) };
@@ -78,32 +78,34 @@ fn slurm(environment: Environment<'_>) -> Result<Option<(Shard, &'static str)>, 
     let step = read("STEP")?.unwrap_or(1).max(1);
     let (Some(count), Some(first)) = (read("COUNT")?, read("MIN")?) else {
         return Err(format!(
-            "{TASK} is set, but SLURM_ARRAY_TASK_COUNT and SLURM_ARRAY_TASK_MIN are not, so the number of parts is unknown; \
+            "{TASK} is set, but SLURM_ARRAY_TASK_COUNT and SLURM_ARRAY_TASK_MIN are not, so the number of shards is unknown; \
              use --shard I/N (1/1 is the whole campaign)"
         ));
     };
     let last = first.saturating_add(count.saturating_sub(1).saturating_mul(step));
     if count < 2 || first > 1 || read("MAX")?.is_some_and(|max| max != last) {
         return Err(format!(
-            "{TASK} is {task}, in an array of {count}, which may be only some parts of a campaign; number the tasks from 1 and \
-             set {PARTS} to the number of all parts, or use --shard I/N (1/1 is the whole campaign)"
+            "{TASK} is {task}, in an array of {count}, which may be only some shards of a campaign; number the tasks from 1 and \
+             set {PARTS} to the number of all shards, or use --shard I/N (1/1 is the whole campaign)"
         ));
     }
     Ok(Some((part(TASK, task / step, first / step, count)?, TASK)))
 }
 
-/// Returns the part of job `number` if the lowest number is `first`.
+/// Returns the shard of job `number` if the lowest number is `first`.
 fn part(variable: &str, number: u64, first: u64, of: u64) -> Result<Shard, String> {
     match number.checked_sub(first) {
         Some(before) if before < of => Ok(Shard { index: before + 1, of }),
         _ => {
             let last = first.saturating_add(of).saturating_sub(1);
-            Err(format!("{variable} is {number}; with {of} parts it must be a number from {first} to {last}"))
+            Err(format!(
+                "{variable} is {number}; with {of} shards it must be a number from {first} to {last}"
+            ))
         }
     }
 }
 
-/// Returns the value of a variable that is not empty.
+/// Returns the value of an environment variable that is not empty.
 fn text(environment: Environment<'_>, name: &str) -> Option<String> {
     environment(name).filter(|text| !text.is_empty())
 }

@@ -43,7 +43,7 @@ impl Limits {
             .help("Maximum CPU time of one run; the limit on real time is ten times this")
     }
 
-    /// Returns the CPU time of a run whose story sets none.
+    /// Returns the maximum CPU time of a run whose story sets none.
     pub fn timeout(self) -> Duration {
         self.timeout.unwrap_or(Duration::from_secs(30))
     }

@@ -1,4 +1,4 @@
-//! The lock on a state's file, which keeps a second process from running the same part of a campaign.
+//! The lock on a state's file, which keeps a second process from running the same shard of a campaign.
 
 use std::fs::{self, File, TryLockError};
 use std::io;

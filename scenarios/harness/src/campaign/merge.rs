@@ -1,4 +1,4 @@
-//! Merges the parts of a campaign into one result, also while some of them are running.
+//! Merges the shards of a campaign into one result, also while some of them are running.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,11 +11,11 @@ use super::state::State;
 use super::{CampaignResult, Plan, Shard};
 use crate::support::error::CommandError;
 
-/// One part of a campaign, from the file with its result or its state.
+/// One shard of a campaign, from the file with its result or its state.
 pub(crate) struct Part {
     file: String,
     result: CampaignResult,
-    /// The number of runs that are done, if the part is running or was interrupted.
+    /// The number of runs that are done, if the shard is running or was interrupted.
     unfinished: Option<u64>,
 }
 
@@ -34,7 +34,7 @@ impl Part {
         self.result.plan.shard.unwrap_or(Shard::WHOLE)
     }
 
-    /// Returns an error unless both are parts of the same campaign, of the same build except if `mixed_builds`.
+    /// Returns an error unless both are shards of the same campaign, of the same build except if `mixed_builds`.
     fn ensure_same_campaign(&self, first: &Part, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
         let whole = |plan: &Plan| Plan {
@@ -47,19 +47,19 @@ impl Part {
         let (file, first_file) = (&self.file, &first.file);
         let error = if whole(own) != whole(other) {
             format!(
-                "{file} and {first_file} are parts of different campaigns: stories, --from, --seeds, --time, --cpu, --bug and \
+                "{file} and {first_file} are shards of different campaigns: stories, --from, --seeds, --time, --cpu, --bug and \
                  --schedule must be the same"
             )
         } else if self.shard().of != first.shard().of {
             let of = first.shard().of;
             format!(
-                "{file} is part of a campaign in {} parts, {first_file} of one in {of} parts",
+                "{file} belongs to a campaign in {} shards, {first_file} of one in {of} shards",
                 self.shard().of
             )
         } else if own.stormglass != other.stormglass && !mixed_builds {
             format!(
                 "{file} and {first_file} come from different builds, {} and {}, in which a seed may mean different runs; build \
-                 the program once for all parts, or merge them nevertheless with --mixed-builds",
+                 the program once for all shards, or merge them nevertheless with --mixed-builds",
                 own.stormglass, other.stormglass
             )
         } else if own.programs != other.programs && !mixed_builds {
@@ -90,24 +90,25 @@ fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
     Ok((CampaignResult::new(state.plan, state.tallies, state.cpu_ms), Some(done)))
 }
 
-/// Merges the parts of a campaign. The result names those that are missing or not finished.
+/// Merges the shards of a campaign. The result names those that are missing or not finished.
 ///
 /// # Errors
-/// If they are parts of different campaigns, or one occurs twice.
+/// If they are shards of different campaigns, or one occurs twice.
 pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult, CommandError> {
     let first = parts.first().ok_or_else(|| CommandError::usage("no results to merge"))?;
     let mut present: BTreeMap<Shard, &Part> = BTreeMap::new();
     for part in parts {
         part.ensure_same_campaign(first, mixed_builds)?;
         if !part.result.is_complete() {
-            let text = format!("{}: a merged result in which parts are missing; merge its parts", part.file);
+            let text =
+                format!("{}: a merged result in which shards are missing; merge its shards", part.file);
             return Err(CommandError::Usage(text));
         }
         match present.get(&part.shard()) {
-            // A part that was killed just after writing its result also leaves its state.
+            // A shard that was killed just after writing its result also leaves its state.
             Some(known) if known.unfinished.is_none() && part.unfinished.is_some() => {}
             Some(known) if known.unfinished.is_some() == part.unfinished.is_some() => {
-                let text = format!("{}: part {} occurs twice", part.file, part.shard());
+                let text = format!("{}: shard {} occurs twice", part.file, part.shard());
                 return Err(CommandError::Usage(text));
             }
             _ => _ = present.insert(part.shard(), part),

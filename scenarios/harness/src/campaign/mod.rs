@@ -161,7 +161,7 @@ impl Campaign {
             let options: Vec<String> =
                 interrupted.iter().map(|(file, _)| format!("--resume={}", file.display())).collect();
             return Err(CommandError::usage(format!(
-                "{} campaigns, or parts of one, were interrupted in {}; choose one: {}",
+                "{} campaigns, or shards of one, were interrupted in {}; choose one: {}",
                 options.len(),
                 folder.display(),
                 options.join(", ")
@@ -287,8 +287,8 @@ impl Campaign {
         failed.into_inner().map_or(Ok(()), Err)
     }
 
-    /// Counts a run and saves the state. A failure is saved as a finding, unless there are enough of its
-    /// identity, and reported if it is new.
+    /// Counts a run and saves the state. A failure is reported if it is new, and is saved as a finding unless
+    /// enough findings with its identity exist.
     fn count_run(&mut self, unit: &Unit, outcome: Outcome, report: Report<'_>) -> Result<(), CommandError> {
         let tallies = &mut self.state.tallies;
         let Some(tally) = tallies.iter_mut().find(|tally| tally.story == outcome.story) else {
@@ -366,7 +366,7 @@ fn cannot_write(folder: &Path, error: &io::Error) -> CommandError {
 
 fn is_running(state: &Path) -> CommandError {
     CommandError::usage(format!(
-        "{}: another process is running this campaign, or this part of it; wait until it ends",
+        "{}: another process is running this campaign, or this shard of it; wait until it ends",
         state.display()
     ))
 }

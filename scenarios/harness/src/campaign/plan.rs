@@ -31,7 +31,7 @@ pub(crate) struct Plan {
     /// CPU time of the runs after which each shard ends, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cpu_budget_ms: Option<u64>,
-    /// The part of the campaign that runs here.
+    /// The shard of the campaign that runs here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shard: Option<Shard>,
     /// The name of the planted bug.
@@ -109,7 +109,7 @@ pub(super) mod tests {
                 for index in 1..=of {
                     let plan = Plan { seeds: Some(seeds), shard: Some(Shard { index, of }), ..plan() };
                     let counted = (0..).map_while(|n| plan.run(n)).count() as u64;
-                    assert_eq!(plan.total(), Some(counted), "part {index}/{of} of {seeds} seeds");
+                    assert_eq!(plan.total(), Some(counted), "shard {index}/{of} of {seeds} seeds");
                 }
             }
         }

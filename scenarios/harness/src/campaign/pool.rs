@@ -42,7 +42,7 @@ pub struct Pool {
     keeps_streams: bool,
     /// The number of workers that were started.
     started: u64,
-    /// Processor time of the answered runs, in seconds.
+    /// CPU time of the answered runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
     /// Units to reassign, because their worker ended before starting them.
     returned: VecDeque<Unit>,
@@ -91,7 +91,7 @@ impl Pool {
         Pool { program: program.map(Path::to_owned), ..self }
     }
 
-    /// Returns a counter of the processor time that runs have taken, in seconds. It can be read while the
+    /// Returns a counter of the CPU time that runs have taken, in seconds. It can be read while the
     /// pool runs units.
     pub(crate) fn cpu_seconds(&self) -> Rc<Cell<f64>> {
         self.cpu_seconds.clone()
@@ -257,7 +257,7 @@ impl Pool {
     }
 }
 
-/// Counts the processor time of the runs, in milliseconds.
+/// Counts the CPU time of the runs, in milliseconds.
 pub(super) struct CpuClock {
     seconds: Rc<Cell<f64>>,
     before: f64,
@@ -271,7 +271,7 @@ impl CpuClock {
         CpuClock { before: seconds.get(), seconds, earlier_ms }
     }
 
-    /// Returns the processor time until now.
+    /// Returns the CPU time until now.
     pub(super) fn read(&self) -> u64 {
         self.earlier_ms + ((self.seconds.get() - self.before) * 1e3) as u64
     }

@@ -14,7 +14,7 @@ pub(super) const MARK: &str = "\u{1}stormglass ";
 /// A worker sends this first. If it exits without having sent it, it has failed to start.
 pub(super) const READY: &str = "ready";
 
-/// A worker sends this, followed by the index of the unit, when a run exceeds its processor time.
+/// A worker sends this, followed by the index of the unit, when a run exceeds its CPU time.
 pub(super) const HUNG: &str = "hung ";
 
 /// A worker sends this, followed by milliseconds, when the run in progress has another timeout than its [`Limits`].

@@ -27,7 +27,7 @@ impl Relay {
         Ok(Relay { child, answers })
     }
 
-    /// Returns the seconds of processor time of a run, and its outcome. What the run prints goes to stdout.
+    /// Returns the seconds of CPU time of a run, and its outcome. What the run prints goes to stdout.
     pub(super) fn run(&mut self, unit: &Unit) -> io::Result<(f64, Outcome)> {
         let units = self.child.stdin.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
         units.write_all(format!("{}\n", serde_json::to_string(unit)?).as_bytes())?;

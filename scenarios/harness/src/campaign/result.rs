@@ -12,7 +12,7 @@ use crate::outcome::Verdict;
 use crate::story::Story;
 use crate::support::error::CommandError;
 
-/// The result of a campaign, or of one part of it.
+/// The result of a campaign, or of one shard of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct CampaignResult {
     #[serde(default = "first_format")]
@@ -24,10 +24,10 @@ pub(crate) struct CampaignResult {
     /// differs from campaign to campaign, unlike everything else here.
     #[serde(default)]
     pub(crate) cpu_ms: u64,
-    /// The parts of which `merge` was given no result.
+    /// The shards of which `merge` was given no result.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<Shard>,
-    /// The parts that are running or were interrupted, with the number of their runs so far.
+    /// The shards that are running or were interrupted, with the number of their runs so far.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) unfinished: BTreeMap<Shard, u64>,
     pub(crate) stories: Vec<StoryTally>,
@@ -35,7 +35,7 @@ pub(crate) struct CampaignResult {
     /// Only filled if this build ran the whole campaign with all stories.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unreached: Vec<String>,
-    /// A sentence for each known failure that the whole campaign did not have.
+    /// A sentence for each known failure that occurred nowhere in the campaign.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unseen_known: Vec<String>,
 }
@@ -44,12 +44,12 @@ impl CampaignResult {
     /// Determines the warnings and the verdict.
     pub(crate) fn new(plan: Plan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
         stories.iter_mut().for_each(|tally| tally.add_warnings(plan.bug.is_some()));
-        // Another part may reach what one has missed.
+        // Another shard may reach what one has missed.
         if plan.is_whole() {
             stories.iter_mut().for_each(StoryTally::warn_of_missed_assertions);
         }
         let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);
-        // One part of a campaign may have no runs of a story. If the whole campaign has none, nothing is
+        // One shard of a campaign may have no runs of a story. If the whole campaign has none, nothing is
         // known of the story.
         let untried = stories.is_empty() || stories.iter().any(StoryTally::is_untried);
         let verdict = if untried && plan.is_whole() { worst.max(Verdict::Undecided) } else { worst };
@@ -67,7 +67,7 @@ impl CampaignResult {
         }
     }
 
-    /// Returns the result in which exactly these failures are known.
+    /// Returns the result with exactly these failures marked as known.
     pub(crate) fn accepting(mut self, known: &Known) -> CampaignResult {
         self.stories.iter_mut().for_each(|tally| tally.accept(known));
         let mut result =
@@ -79,7 +79,7 @@ impl CampaignResult {
         result
     }
 
-    /// Adds the parts that are missing or not finished. With any, the campaign is at least undecided.
+    /// Adds the shards that are missing or not finished. With any, the campaign is at least undecided.
     pub(super) fn without(mut self, missing: Vec<Shard>, unfinished: BTreeMap<Shard, u64>) -> CampaignResult {
         (self.missing, self.unfinished) = (missing, unfinished);
         if !self.is_complete() {
@@ -88,7 +88,7 @@ impl CampaignResult {
         self
     }
 
-    /// Returns whether every part has finished.
+    /// Returns whether every shard has finished.
     pub(crate) fn is_complete(&self) -> bool {
         self.missing.is_empty() && self.unfinished.is_empty()
     }

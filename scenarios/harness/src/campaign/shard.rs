@@ -1,10 +1,10 @@
-//! One part of a campaign that is split over several machines.
+//! One shard of a campaign that is split over several machines.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// One part of a campaign that is split over several machines: part `index`, from 1, of `of`.
+/// One shard of a campaign that is split over several machines: shard `index`, from 1, of `of`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct Shard {
@@ -16,17 +16,17 @@ impl Shard {
     /// The whole campaign.
     pub(crate) const WHOLE: Shard = Shard { index: 1, of: 1 };
 
-    /// Returns the index, among all seeds of the campaign, of this part's `n`th seed. Both count from 0.
+    /// Returns the index, among all seeds of the campaign, of this shard's `n`th seed. Both count from 0.
     pub(crate) fn nth(self, n: u64) -> Option<u64> {
         n.checked_mul(self.of)?.checked_add(self.index - 1)
     }
 
-    /// Returns the number of seeds that this part has if the campaign has `seeds`.
+    /// Returns the number of seeds that this shard has if the campaign has `seeds`.
     pub(crate) fn of_seeds(self, seeds: u64) -> u64 {
         seeds / self.of + u64::from(seeds % self.of >= self.index)
     }
 
-    /// Returns whether the `n`th seed of the campaign, from 0, belongs to this part.
+    /// Returns whether the `n`th seed of the campaign, from 0, belongs to this shard.
     pub(crate) fn has(self, n: u64) -> bool {
         n % self.of == self.index - 1
     }
@@ -52,7 +52,7 @@ impl fmt::Display for Shard {
     }
 }
 
-/// Parses `2/8`, the second of eight parts.
+/// Parses `2/8`, the second of eight shards.
 pub(crate) fn shard(text: &str) -> Result<Shard, String> {
     let wrong = || format!("'{text}' is not a shard: write I/N with 1 ≤ I ≤ N, as 2/8");
     let (index, of) = text.split_once('/').ok_or_else(wrong)?;

@@ -1,6 +1,6 @@
 //! The state of a campaign on disk, with which it continues after an interruption.
 //!
-//! Each part of each campaign has its own file, so that any number of them can share a folder.
+//! Each shard of each campaign has its own file, so that any number of them can share a folder.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -33,7 +33,7 @@ pub(super) struct State {
     beyond: BTreeSet<u64>,
     /// Real time that the campaign took before this process.
     spent: Duration,
-    /// Processor time of the runs, in milliseconds.
+    /// CPU time of the runs, in milliseconds.
     #[serde(default)]
     pub(super) cpu_ms: u64,
     /// The folder of findings that must run before the campaign's own seeds.
@@ -128,7 +128,7 @@ impl State {
 }
 
 /// Returns the file for the state of a campaign with this plan: `campaign-<hash>[-part-I-of-N].state`. All
-/// parts of a campaign have the same hash.
+/// shards of a campaign have the same hash.
 pub(super) fn file(folder: &Path, plan: &Plan) -> io::Result<PathBuf> {
     let whole = serde_json::to_vec(&Plan { shard: None, ..plan.clone() })?;
     let mut name = format!("campaign-{:016x}", hash(&whole[..])?);

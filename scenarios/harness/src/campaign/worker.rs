@@ -1,5 +1,5 @@
 //! A worker process: reads units from stdin, runs them, and answers on stdout. Each message is one line of
-//! JSON: a [`Unit`] to the worker, and back the seconds of processor time with the [`Outcome`].
+//! JSON: a [`Unit`] to the worker, and back the seconds of CPU time with the [`Outcome`].
 #![expect(clippy::disallowed_types, reason = "its threads run outside every world")]
 
 use std::fs::File;
@@ -26,10 +26,10 @@ use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
 use crate::support::wall::cpu_time;
 
-/// The interval at which the processor time of the run in progress is checked.
+/// The interval at which the CPU time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The index of the run in progress among all units of this worker, and the processor time of this process at
+/// The index of the run in progress among all units of this worker, and the CPU time of this process at
 /// which the run counts as hanging.
 type InProgress = Mutex<Option<(u64, Duration)>>;
 
@@ -75,8 +75,8 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     std::process::exit(0)
 }
 
-/// Tells the parent when a run exceeds its processor time. Real time is unreliable: on a busy machine a run
-/// may wait long for a processor.
+/// Tells the parent when a run exceeds its CPU time. Real time is unreliable: on a busy machine a run
+/// may wait long for a CPU.
 fn check_time(in_progress: &InProgress) -> ! {
     loop {
         std::thread::park_timeout(CHECK_INTERVAL);
@@ -146,7 +146,7 @@ struct State {
     limits: Limits,
     has_run_worlds: bool,
     relay: Option<Relay>,
-    /// The processor time that the relay has taken for this run.
+    /// The CPU time that the relay has taken for this run.
     relayed_seconds: f64,
 }
 
@@ -269,7 +269,7 @@ fn send_costs(unit: &Unit, attempt: Attempt) -> Attempt {
     attempt
 }
 
-/// Writes the processor time of this process, which made only one run, and the mutants that the run reached.
+/// Writes the CPU time of this process, which made only one run, and the mutants that the run reached.
 fn write_reached(path: &Path) -> io::Result<()> {
     let found = (cpu_time().as_millis() as u64, mutant::reached());
     std::fs::write(path, serde_json::to_vec(&found)?)

@@ -35,7 +35,7 @@ pub fn write_below(folder: &Path, relative: &Path, bytes: &[u8]) -> io::Result<(
 
 fn create_afresh(path: &Path, mode: u32) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    // If something stays in the way, opening reports it.
+    // If the file cannot be removed, opening the path reports the error.
     _ = fs::remove_file(path);
     File::options().write(true).create_new(true).mode(mode).open(path)
 }

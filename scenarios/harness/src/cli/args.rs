@@ -9,10 +9,10 @@ pub fn seed(text: &str) -> Result<u64, String> {
     text.parse::<Seed>().map(|seed| seed.0).map_err(|error| error.to_string())
 }
 
-/// Parses the first seed of a campaign: a number, or a text from which it is drawn.
+/// Parses the first seed of a campaign: a number, or a text from which it is derived.
 pub fn first_seed(text: &str) -> Result<u64, String> {
     if text.trim().is_empty() {
-        return Err("it is empty, perhaps because a variable is not set".to_owned());
+        return Err("it is empty, perhaps because an environment variable is not set".to_owned());
     }
     Ok(seed(text).unwrap_or_else(|_| seed_of(text)))
 }

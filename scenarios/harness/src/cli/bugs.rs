@@ -24,7 +24,7 @@ pub(crate) struct Bugs {
     /// Number of seeds after which a bug counts as missed
     #[arg(long, value_name = "N", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// Number of seeds that a harmless variant must pass, if not that of `--seeds`
+    /// Number of seeds that a harmless variant must pass; by default the same as `--seeds`
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     harmless_seeds: Option<u64>,
     /// Plant only this bug
@@ -36,7 +36,7 @@ pub(crate) struct Bugs {
     /// First seed
     #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
     from: u64,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign
+    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed
     #[arg(long, value_name = "NAME", default_value = "random")]
     schedule: Schedules,
     /// Print the table as JSON

@@ -1,4 +1,4 @@
-//! The pages of a campaign: one for the whole, and one for each distinct failure.
+//! The HTML reports of a campaign: one for the whole, and one for each distinct failure.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,13 +13,13 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
-/// The most failures that get a page.
+/// The most failures that get an HTML report.
 const MAX_PAGES: usize = 20;
 
-/// The most runs with which a failure is reduced for its page.
+/// The most runs with which a failure is reduced for its HTML report.
 const RUNS_PER_PAGE: u64 = 500;
 
-/// Writes `index.html` and the pages of the failures into `folder`, and prints where they are.
+/// Writes `index.html` and the HTML reports of the failures into `folder`, and prints where they are.
 pub(super) fn write_pages(
     folder: &Path,
     result: &CampaignResult,
@@ -36,7 +36,7 @@ pub(super) fn write_pages(
                 | CommandError::NoStory { text: why, .. }
                 | CommandError::Internal(why),
             ) => {
-                print_note(format!("{} has no page: {why}", failure.replay));
+                print_note(format!("{} has no HTML report: {why}", failure.replay));
             }
             Err(error) => return Err(error),
         }
@@ -46,7 +46,7 @@ pub(super) fn write_pages(
     save(&folder.join("index.html"), &page.html())
 }
 
-/// Writes the page of a failure, reduced as far as a few runs allow. Returns the name of the file.
+/// Writes the HTML report of a failure, reduced as far as a few runs allow. Returns the name of the file.
 fn write_failure(
     folder: &Path,
     outcome: &Outcome,

@@ -1,4 +1,4 @@
-//! The recorded programs and libraries that gdb needs for core files, where this machine has others.
+//! The recorded programs and libraries that gdb needs for core files, where the host has others.
 
 use std::fs::{self, File};
 use std::io::{self, Read};

@@ -35,7 +35,7 @@ pub(crate) struct Determinism {
     /// Switch on a planted bug
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
+    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed. A file names its own
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     schedule: Option<Schedules>,
@@ -268,7 +268,7 @@ fn is_comparable(outcome: &Outcome) -> bool {
 
 fn same(one: &Outcome, two: &Outcome) -> bool {
     if one.is_cut_short() && two.is_cut_short() {
-        // The host has decided where they ended. They are reported as not compared.
+        // A limit of the host, and not the seed, has ended these runs, so they are reported as not compared.
         return true;
     }
     (one.digest, one.at_ns, one.verdict, one.signature())

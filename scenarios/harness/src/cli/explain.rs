@@ -36,14 +36,14 @@ pub(crate) struct Explain {
     /// Number of runs per moment, with other random decisions after it
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..))]
     futures: u64,
-    /// Write the curve to FILE as JSON; - is stdout
+    /// Write the failure probability at each moment to FILE as JSON; - is stdout
     #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Explanation))]
     output: Option<PathBuf>,
     /// Write an HTML report to FILE that shows the run, the decision, and a passing run for comparison. For a report without the
     /// search, give a trace in place of the run
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
-    /// Print the curve as JSON
+    /// Print the failure probability at each moment as JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]

@@ -28,7 +28,7 @@ pub(super) struct FixSearch {
     /// [default: follows from how often they failed before]
     #[arg(long, value_name = "N")]
     tries: Option<u64>,
-    /// Real time for these runs, after which the answer is undecided
+    /// Real time for the runs of --tries, after which the result is undecided
     #[arg(long, value_name = "DURATION", default_value = "3m", value_parser = duration)]
     time: Duration,
 }
@@ -74,14 +74,14 @@ impl FixSearch {
         let answer = verify(finding, &baseline, self.tries, pool, left(), &|text| progress.message(text))?;
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(fresh) = answer.finding() else { return Ok(Verification { failure, answer, file: None }) };
-        // A finding with recorded programs can be measured later.
+        // Skip the measurement if the finding records its programs, because it can then be measured later.
         let time = if fresh.profile().is_loaded_from_file() { Duration::ZERO } else { left() / 10 };
         let baseline = measure(fresh, pool, u64::MAX, time)?;
         let file = Path::new("findings").join(fresh.file_name());
         let saved = fresh
             .text_with_baseline(stories, &file, baseline)
             .and_then(|text| write_atomically(&file, &text));
-        // The answer matters more than the file.
+        // Failing to save the finding must not hide the result of the search.
         let saved =
             saved.inspect_err(|error| print_note(format!("{} is not saved: {error}", file.display())));
         Ok(Verification { failure, answer, file: saved.ok().map(|()| file) })

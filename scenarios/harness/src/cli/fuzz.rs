@@ -51,7 +51,7 @@ pub(crate) struct Fuzz {
     /// `ID STORY: REASON`
     #[arg(long, value_name = "FILE")]
     known: Option<PathBuf>,
-    /// First seed, as a number, or a text from which it is drawn, such as `night-417`: different texts have no
+    /// First seed, as a number, or a text from which it is derived, such as `night-417`: different texts have no
     /// seeds in common [default: a new seed, which is printed]
     #[arg(long, value_name = "N | TEXT", value_parser = args::first_seed)]
     from: Option<u64>,
@@ -104,7 +104,7 @@ impl Fuzz {
         }
         let mut result = campaign.result(stories).accepting(&known);
         if self.fail_fast && result.verdict.is_failure() {
-            // The remaining seeds might have had them.
+            // Do not report known failures as unseen, because the seeds that did not run might have had them.
             result.unseen_known.clear();
         }
         let code = self.publish.publish(&result, || {
@@ -151,7 +151,7 @@ impl Fuzz {
         let shard = self.shard()?;
         if shard.is_some_and(|shard| shard.of > 1) && self.from.is_none() {
             return Err(CommandError::usage(
-                "a part of a campaign needs --from, with the same number or text for all parts: otherwise each part has other \
+                "a shard of a campaign needs --from, with the same number or text for all shards: otherwise each shard has other \
                  seeds; --shard 1/1 runs the whole campaign here",
             ));
         }
@@ -183,7 +183,7 @@ impl Fuzz {
         }
         let found = shard_of_environment(&|name| std::env::var(name).ok()).map_err(CommandError::Usage)?;
         let Some((shard, variable)) = found else { return Ok(None) };
-        print_line(&format!("part {shard} of the campaign, by {variable}"))?;
+        print_line(&format!("shard {shard} of the campaign, by {variable}"))?;
         Ok(Some(shard))
     }
 }

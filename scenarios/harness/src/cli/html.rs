@@ -1,4 +1,4 @@
-//! The option `--html`: a page that explains a run.
+//! The option `--html`: an HTML report that explains a run.
 
 use std::fs;
 use std::io::Write;
@@ -135,7 +135,7 @@ impl Comparison {
         Ok(trace.filter(|_| outcome.verdict == Verdict::Holds))
     }
 
-    /// Does the same only for a failure that its own trace does not explain.
+    /// Like `run`, but only if the failure's own trace does not explain it.
     pub(super) fn run_if_needed(
         &self,
         unit: &Unit,
@@ -148,7 +148,7 @@ impl Comparison {
     }
 }
 
-/// Writes the page of a run, and prints where it is.
+/// Writes the HTML report of a run, and prints where it is.
 pub fn write_page(
     path: &Path,
     stories: &[Story],
@@ -157,13 +157,13 @@ pub fn write_page(
     page: Page<'_>,
 ) -> Result<(), CommandError> {
     let Some(trace) = trace else {
-        return print_line("  the run ended its process, so there is no trace and no page")
+        return print_line("  the run ended its process, so there is no trace and no HTML report")
             .map_err(Into::into);
     };
     save(path, &page_html(stories, replay, trace, page)?)
 }
 
-/// Returns a page with the story's claim and the command that replays the run.
+/// Returns an HTML report with the story's claim and the command that replays the run.
 pub(super) fn page_html(
     stories: &[Story],
     replay: &str,
@@ -176,7 +176,7 @@ pub(super) fn page_html(
     Page { trace, claim, replay: Some(&replay), ..page }.html().map_err(CommandError::Internal)
 }
 
-/// Makes a page of a trace whose run is not known, such as that of a test.
+/// Makes an HTML report of a trace whose run is not known, such as that of a test.
 pub(super) fn write_page_of_trace(path: &Path, trace: &Path) -> Result<(), CommandError> {
     let shown = trace.display().to_string();
     let text = fs::read_to_string(trace).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
@@ -185,12 +185,12 @@ pub(super) fn write_page_of_trace(path: &Path, trace: &Path) -> Result<(), Comma
     save(path, &html)
 }
 
-/// Writes a page, and prints its address.
+/// Writes an HTML report, and prints its address.
 pub fn save(path: &Path, html: &str) -> Result<(), CommandError> {
     write_output(path, html.as_bytes())
         .map_err(|error| CommandError::usage(format!("--html {}: {error}", path.display())))?;
     if !is_stdout(path) {
-        print_line(&format!("  page:    {}", link(path)?))?;
+        print_line(&format!("  report:  {}", link(path)?))?;
     }
     Ok(())
 }

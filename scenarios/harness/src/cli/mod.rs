@@ -75,7 +75,7 @@ enum Command {
     Replay(replay::Replay),
     /// Reduce a failed run to the smallest one that fails in the same way
     Shrink(shrink::Shrink),
-    /// Find the decision after which a failure was likely
+    /// Find the random decision after which a failure became likely
     Explain(explain::Explain),
     /// Repeat a run under gdb, and stop at its failure; write core files of executables
     Debug(debug::Debug),

@@ -34,22 +34,22 @@ pub(crate) struct Mutants {
     /// Package to mutate [default: the one with the stories]
     #[arg(long, short, value_name = "NAME")]
     package: Vec<String>,
-    /// Mutate only this file or folder, as the result names it: `src/store`
+    /// Mutate only this file or folder, spelled as in the result, such as `src/store`
     #[arg(long, value_name = "PATH")]
     path: Vec<PathBuf>,
-    /// Only lines that were changed since this commit
+    /// Mutate only lines that were changed since this commit
     #[arg(long, value_name = "GIT-REF")]
     since: Option<String>,
     /// Number of seeds per story
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// Maximum number of runs per mutant, of those that reach it
+    /// Maximum number of runs per mutant; only runs that reach the mutated code are used
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     runs: u64,
     /// First seed
     #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
     from: u64,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign
+    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed
     #[arg(long, value_name = "NAME", default_value = "portfolio")]
     schedule: Schedules,
     /// Try only N of the mutants that the stories reach, spread evenly over the code

@@ -45,7 +45,7 @@ pub(crate) struct Publish {
 }
 
 impl Publish {
-    /// Writes the pages, if they are wanted. `took` is the real time of the campaign.
+    /// Writes the HTML reports, if they are wanted. `took` is the real time of the campaign.
     pub(crate) fn write_pages(
         &self,
         result: &CampaignResult,

@@ -189,9 +189,9 @@ fn print_likely_source(
         return Ok(());
     }
     let likely = match &source.manifest {
-        None => "a library or a setting of this machine, since no recorded inputs were used".to_owned(),
+        None => "a library or a setting of the host, since no recorded inputs were used".to_owned(),
         Some(manifest) => {
-            let machine = manifest.other_machine().map(|both| format!("the machine: {both}"));
+            let machine = manifest.other_machine().map(|both| format!("the host: {both}"));
             let files = read_here(&unit.story, |_| true)
                 .map(|paths| format!("files that were not recorded: {paths}"));
             machine

@@ -23,7 +23,7 @@ use crate::support::terminal::{print_json, print_line, printable};
 
 #[derive(Args)]
 pub(crate) struct Run {
-    /// Name of the story, a prefix that no other story has, or a TOML file
+    /// Name of the story, a unique prefix of it, or a TOML file
     story: String,
     /// Seed; without it a random one is chosen and printed
     #[arg(long, value_parser = args::seed)]
@@ -31,7 +31,7 @@ pub(crate) struct Run {
     /// Switch on this planted bug
     #[arg(long)]
     bug: Option<String>,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign
+    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed
     #[arg(long, value_name = "NAME", default_value = "random")]
     schedule: Schedules,
     /// Write every event of the run to FILE, as JSON lines; - is stdout

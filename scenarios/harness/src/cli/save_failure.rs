@@ -1,4 +1,4 @@
-//! A failure that a front end has found outside of a campaign: its finding, the reduced one, and a page.
+//! A failure that a front end has found outside of a campaign: its finding, the reduced one, and an HTML report.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub struct Reduced {
     pub outcome: Outcome,
     /// Whether it needs each of its faults and preemptions.
     pub is_minimal: bool,
-    /// The lines that say what it consists of, and where its page is.
+    /// The lines that say what it consists of, and where its HTML report is.
     pub text: String,
 }
 
@@ -85,6 +85,6 @@ pub fn save_failure(
     text.extend(page.cause().map_err(CommandError::Internal)?.lines().flat_map(|line| ["\n    ", line]));
     let replay = shell_word(&path.display().to_string());
     write_atomically(&html, page_html(stories, &replay, trace, page)?.as_bytes())?;
-    text += &format!("\n  page:    {}", link(&html)?);
+    text += &format!("\n  report:  {}", link(&html)?);
     Ok(Saved { path, reduced: Some(Reduced { outcome, is_minimal, text }) })
 }

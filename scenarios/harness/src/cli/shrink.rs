@@ -70,7 +70,8 @@ struct Report<'a> {
 pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
     let effort = Effort { workers, budget: 5000, time: Duration::MAX, costly: None };
     match profile {
-        // A command has only stalls, in many small streams. A Rust story also has operations to remove.
+        // The shrinker for costly runs does not suit these: a command has only stalls, in many small streams,
+        // and a Rust story also has operations to remove.
         Profile::Command | Profile::Executables => Effort { time: Duration::from_secs(60), ..effort },
         Profile::Cluster => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
         Profile::Linked | Profile::Maelstrom => effort,
@@ -108,7 +109,7 @@ fn ids_to_keep(
     Ok(finding.and_then(|it| it.expected.as_ref()).map(ids).unwrap_or_default())
 }
 
-/// Returns the faults of a finding as a part of a story file.
+/// Returns the faults of a finding as a `sequence` for a story file.
 fn sequence(finding: &Finding, workers: Workers) -> Result<String, CommandError> {
     let unit = Unit { lists_sequence: true, ..finding.unit() };
     let entries = workers.one().run_all(vec![unit])?.remove(0).weather;

@@ -26,7 +26,7 @@ pub struct Named {
     /// STORY:SEED, STORY:SEED:BUG, a file from findings/, or a bundle
     #[arg(value_name = "STORY:SEED[:BUG] | FILE", value_parser = super::output::input_name)]
     pub what: String,
-    /// Scheduling strategy; `portfolio` chooses the one that the seed has in a campaign. A file names its own
+    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed. A file names its own
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     pub(super) schedule: Option<Schedules>,
@@ -111,7 +111,7 @@ impl Named {
         let mut finding = Finding::load(&path).map_err(CommandError::Usage)?;
         let damaged = |error| {
             CommandError::usage(printable(&format!(
-                "{what}: {error}; `--inputs current` uses the files of this machine"
+                "{what}: {error}; `--inputs current` uses the files of the host"
             )))
         };
         let wanted = self.inputs.or(unpacked.as_ref().map(|_| Inputs::Recorded));
@@ -142,7 +142,7 @@ impl Named {
                 }
                 if let Some(paths) = different.or_else(|| wanted.is_none().then(|| changed(&[]))?) {
                     print_note(format!(
-                        "using the recorded inputs; `--inputs current` uses this machine's, which differ: {paths}"
+                        "using the recorded inputs; `--inputs current` uses the host's, which differ: {paths}"
                     ));
                 }
                 recording::replay_with(manifest.clone(), unpacked)?;

@@ -172,7 +172,7 @@ fn event_limit(run: &Run) -> u64 {
     20 * run.events + 100_000
 }
 
-/// Returns the processor time, in seconds, after which a run with a mutant counts as hanging.
+/// Returns the CPU time, in seconds, after which a run with a mutant counts as hanging.
 fn cpu_limit(run: &Run) -> u64 {
     (20 * run.cpu_ms).div_ceil(1000).max(2)
 }

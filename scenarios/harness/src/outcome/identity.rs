@@ -12,8 +12,8 @@ use super::mask::without_values;
 use super::{EventCounts, Outcome, Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
 
-/// The prefix of the keys under which [`Outcome::seen`] holds identities; the values are their
-/// positions. Programs may build an outcome from its fields, so it cannot get another field.
+/// The prefix of the keys under which [`Outcome::seen`] holds identities; the values are their positions. A
+/// new field in `Outcome` would break programs that construct one.
 const PREFIX: &str = "stormglass/identity/";
 
 /// The number of hexadecimal digits of [`Identity::id`].
@@ -50,7 +50,7 @@ pub enum Identity {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         assertion: Option<String>,
     },
-    /// An assertion of a program was false. Its message is a constant, so numbers in it count.
+    /// An assertion of a program was false. Its message is a constant, so numbers in it are not masked.
     Assertion { message: String },
     /// The history has an anomaly of this class.
     Anomaly { class: String },
@@ -78,7 +78,7 @@ impl Origin {
     }
 }
 
-/// What a program has shown of the reason for its end.
+/// The evidence in a program's output and stack about why it ended.
 #[derive(Clone, Debug, Default)]
 pub struct Symptoms {
     /// The tests that it has reported as failed.

@@ -1,6 +1,6 @@
 //! Removes the parts of a program's error message that differ from run to run.
 
-/// The number of characters of a message that count.
+/// The number of characters of a message that are compared.
 const MAX_LENGTH: usize = 160;
 
 /// Returns a message with `#` in place of its values: words with a digit, temporary paths, quoted
@@ -48,7 +48,7 @@ fn value_length(text: &str) -> Option<usize> {
                 depth == 0
             });
             let length = end.map_or(text.len(), |end| end + 1);
-            // Rust prints the fields of an error between spaces.
+            // Keep `{ field: value }`, which is how Rust prints the fields of an error.
             (!text.starts_with("{ ")).then_some(length)
         }
         '/' if text.starts_with("/tmp/") => text.split([' ', ':']).next().map(str::len),

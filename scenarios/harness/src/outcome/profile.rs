@@ -23,8 +23,8 @@ pub enum Profile {
     Maelstrom,
 }
 
-/// The keys that mark the profile in [`Outcome::seen`]. Programs may build an outcome from its
-/// fields, so it cannot get another field.
+/// The keys that mark the profile in [`Outcome::seen`]. A new field in `Outcome` would break programs that
+/// construct one.
 const KEYS: [(Profile, &str); 4] = [
     (Profile::Executables, "stormglass/profile/executables"),
     (Profile::Cluster, "stormglass/profile/cluster"),
@@ -32,7 +32,7 @@ const KEYS: [(Profile, &str); 4] = [
     (Profile::Maelstrom, "stormglass/profile/maelstrom"),
 ];
 
-/// Ends the name of a file in which `stormglass exec` has saved a command.
+/// The suffix of a file in which `stormglass exec` has saved a command.
 pub const COMMAND_SUFFIX: &str = ".exec.toml";
 
 /// Returns whether an argument or a stored story name is the path of a file to load. Once the story

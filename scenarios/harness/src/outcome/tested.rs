@@ -46,7 +46,7 @@ pub struct Tested {
     /// The number of runs with each remark, such as an anomaly that the check allows.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, u64>,
-    /// The number of runs whose faults each strategy has planned.
+    /// The number of runs under each fault strategy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub strategies: BTreeMap<String, u64>,
     /// The acknowledged writes whose key was not read afterwards.
@@ -78,7 +78,7 @@ pub struct Operations {
 }
 
 impl Tested {
-    /// The most shared starts that a result lists.
+    /// The maximum number of shared starts that a result lists.
     pub(crate) const MAX_STARTS: usize = 64;
 
     /// Returns the number of runs that tested nothing.
@@ -199,7 +199,7 @@ impl Operations {
     }
 }
 
-/// The keys of JSON that an outcome's events become.
+/// The JSON keys into which an outcome's event counts are split.
 #[derive(Serialize, Deserialize)]
 struct Keys {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -1,4 +1,4 @@
-// What all pages share: the data, elements, times, light and dark.
+// What all HTML reports share: the data, elements, times, light and dark.
 
 const $ = id => document.getElementById(id);
 const data = JSON.parse($('data').textContent);

@@ -1,4 +1,4 @@
-// The page of a campaign: failures first, then all stories, then how often each event was seen.
+// The HTML report of a campaign: failures first, then all stories, then how often each event was seen.
 
 // Returns a table. Cells are texts or elements; columns of numbers are aligned to the right.
 function table(titles, rows) {

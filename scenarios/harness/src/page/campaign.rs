@@ -1,4 +1,4 @@
-//! The page of a campaign: stories with their results, distinct failures with links to their pages, and how often
+//! The HTML report of a campaign: stories with their results, distinct failures with links to their HTML reports, and how often
 //! each event was seen.
 
 use std::time::Duration;
@@ -12,13 +12,13 @@ use crate::report;
 use crate::story::Story;
 use crate::support::units::{pace, span};
 
-/// A campaign, with the pages of its failures.
+/// A campaign, with the reports of its failures.
 pub(crate) struct CampaignPage<'a> {
     pub(crate) result: &'a CampaignResult,
     pub(crate) stories: &'a [Story],
     /// Real time of the whole campaign, if it is known.
     pub(crate) took: Option<Duration>,
-    /// Returns the name of the page of a failure, by the arguments that replay it.
+    /// Returns the name of the report of a failure, by the arguments that replay it.
     pub(crate) page_of: &'a dyn Fn(&str) -> Option<String>,
 }
 
@@ -28,7 +28,7 @@ struct Data<'a> {
     failed: bool,
     title: String,
     about: String,
-    /// Parts of the campaign that are missing or not finished.
+    /// Shards of the campaign that are missing or not finished.
     open_parts: Vec<String>,
     stories: Vec<StoryData<'a>>,
     unreached: &'a [String],
@@ -75,10 +75,10 @@ impl CampaignPage<'_> {
         if self.took.is_none() && result.cpu_ms > 0 {
             let cpu = Duration::from_millis(result.cpu_ms);
             let rate = runs as f64 / cpu.as_secs_f64();
-            about.push(format!("{} of processor time, seeds: {}", span(cpu), pace(rate)));
+            about.push(format!("{} of CPU time, seeds: {}", span(cpu), pace(rate)));
         }
         about.push(format!("seeds from {}", result.plan.from));
-        about.extend(result.plan.shard.map(|shard| format!("part {shard} of the campaign")));
+        about.extend(result.plan.shard.map(|shard| format!("shard {shard} of the campaign")));
         about.extend(result.plan.bug.as_ref().map(|bug| format!("planted bug {bug}")));
         let named =
             |count: usize, one: &str, many: &str| format!("{count} {}", if count == 1 { one } else { many });

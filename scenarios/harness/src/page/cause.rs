@@ -40,7 +40,7 @@ pub(super) fn cause(trace: &Trace<'_>, steps: &[Step], waits: &[String]) -> Stri
     lines.join("\n")
 }
 
-/// Returns the rows with which a trail opens in the HTML report.
+/// Returns the rows of a trail that the HTML report shows at first.
 pub(super) fn trail(trace: &Trace<'_>, trail: &Trail) -> String {
     let row = |row: &Row| {
         let receiver = row.to.map(|to| format!("to {}: ", trace.called(to))).unwrap_or_default();

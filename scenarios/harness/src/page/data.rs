@@ -1,4 +1,4 @@
-//! Selects the steps, messages and events of a run that a page shows.
+//! Selects the steps, messages and events of a run that an HTML report shows.
 
 use std::collections::BTreeSet;
 
@@ -12,19 +12,19 @@ use super::trace::{Kind, Trace};
 use super::words::{cut, time};
 use crate::report;
 
-/// The maximum number of events on a page. A larger run is reduced to its most important and its latest ones.
+/// The maximum number of events in a report. A larger run is reduced to its most important and its latest ones.
 pub(super) const MAX_EVENTS: usize = 60_000;
 
 /// The maximum number of events of the comparison run.
 pub(super) const MAX_COMPARED_EVENTS: usize = 10_000;
 
-/// The number of steps that a reduced page keeps for their importance, whenever they happened.
+/// The number of steps that a reduced report keeps for their importance, whenever they happened.
 const MOST_IMPORTANT: usize = 500;
 
 /// The most characters of a payload.
 const LONGEST: usize = 400;
 
-/// Chooses what the page contains of a run, about `most` events, and renumbers them.
+/// Chooses what the report contains of a run, about `most` events, and renumbers them.
 pub(super) fn run_data(
     name: &str,
     trace: &Trace<'_>,
@@ -81,7 +81,7 @@ pub(super) fn run_data(
     }
 }
 
-/// Returns the steps that the page contains: the most important ones, then the last ones, while there is room.
+/// Returns the steps that the report contains: the most important ones, then the last ones, while there is room.
 fn choose(steps: &[Step], past: &Past, most: usize) -> BTreeSet<usize> {
     let mut order: Vec<usize> = (0..steps.len()).collect();
     order.sort_by(|a, b| steps[*b].score.total_cmp(&steps[*a].score));
@@ -137,7 +137,7 @@ fn events(
 ) -> Events {
     let mut events = Events::default();
     let mut texts: FxHashMap<String, usize> = FxHashMap::default();
-    // The closest cause of each event of the run that is on the page.
+    // The closest cause of each event of the run that is in the report.
     let mut closest: Vec<i64> = Vec::with_capacity(trace.events.len());
     for event in &trace.events {
         let cause = event.cause.map_or(-1, |cause| match places.get(&cause) {

@@ -70,7 +70,7 @@ function showDetails(view, step, message) {
   $('details').hidden = false;
 }
 
-// Selects a step: its details are shown, and the address of the page names its event.
+// Selects a step: its details are shown, and the address of the report names its event.
 function pick(view, step, message) {
   views.forEach(other => other.picked = null);
   view.picked = step;

@@ -13,7 +13,7 @@ const PAUSE: u64 = 50_000_000;
 /// The most losses that are told of one power loss.
 const LOSSES: usize = 4;
 
-/// Returns the page's rows about disks: one for each piece of data that a power loss took, and one for each uninterrupted
+/// Returns the report's rows about disks: one for each piece of data that a power loss took, and one for each uninterrupted
 /// series of a node's disk operations.
 pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
     let trace = run.trace;

@@ -1,4 +1,4 @@
-//! What the scripts of a page draw. Events are indices into the lists of [`Events`].
+//! What the scripts of an HTML report draw. Events are indices into the lists of [`Events`].
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub(super) struct RunData {
     pub(super) decided_by: usize,
     /// Pairs of a node and the last of its events that `decided_by` could know of.
     pub(super) known: Vec<(usize, usize)>,
-    /// The number of events of the whole run, and of steps that are not on the page.
+    /// The number of events of the whole run, and of steps that are not in the report.
     pub(super) total: usize,
     pub(super) left_out: usize,
     pub(super) ends_at: u64,
@@ -37,7 +37,7 @@ pub(super) struct Events {
     pub(super) id: Vec<u64>,
     pub(super) at: Vec<u64>,
     pub(super) node: Vec<usize>,
-    /// The event on the page that led to this one, or -1.
+    /// The event in the report that led to this one, or -1.
     pub(super) cause: Vec<i64>,
     /// An index into `texts`.
     pub(super) text: Vec<usize>,
@@ -74,7 +74,7 @@ pub(super) struct StepData {
     /// Further details, each with its label.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) facts: Vec<(&'static str, String)>,
-    /// The number of steps before this one that are not on the page.
+    /// The number of steps before this one that are not in the report.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) gap: usize,
 }

@@ -1,4 +1,4 @@
-//! The page of a recorded history with the checker's result: each client's operations as bars, the
+//! The HTML report of a recorded history with the checker's result: each client's operations as bars, the
 //! linearization, and the operations that contradict each other.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,7 +61,7 @@ pub struct Operation {
     pub state: Option<String>,
 }
 
-/// The events of the operations on the page, in the order of their times.
+/// The events of the operations in the report, in the order of their times.
 struct Timeline {
     /// The events of each operation: its call, and its return.
     of: BTreeMap<usize, (usize, Option<usize>)>,
@@ -103,7 +103,7 @@ impl HistoryPage<'_> {
         faults.filter(|index| Some(self.operations[*index].call) < end).take(FAULTS_SHOWN).collect()
     }
 
-    /// Returns the operations of the page with their ranks: the wrong ones first, then those nearest to them.
+    /// Returns the operations of the report with their ranks: the wrong ones first, then those nearest to them.
     /// Without wrong ones, a history that holds is shown from its start, any other from its end.
     fn ranks(&self) -> BTreeMap<usize, usize> {
         let mut first = self.wrong();
@@ -126,7 +126,7 @@ impl HistoryPage<'_> {
         let mut moments = Vec::new();
         for &index in ranks.keys() {
             let Operation { call, returned, .. } = self.operations[index];
-            // A fault without a time of its own has that of the event before it.
+            // A fault without its own timestamp has the time of the previous event.
             let is_fault = index >= self.first_fault;
             moments.push((call - start, is_fault, false, index));
             // Operations that touch are concurrent, so calls come first.

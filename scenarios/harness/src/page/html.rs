@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// What a page shows.
+/// What a report shows.
 #[derive(Clone, Copy)]
 pub(super) enum Kind {
     Run,
@@ -30,7 +30,7 @@ const RUN_SCRIPTS: [&str; 10] = [
 
 const CAMPAIGN_SCRIPTS: [&str; 2] = [include_str!("basics.js"), include_str!("campaign.js")];
 
-/// Returns a page with this data.
+/// Returns a report with this data.
 pub(super) fn page(title: &str, data: &impl Serialize, kind: Kind) -> String {
     let (body, scripts) = match kind {
         Kind::Run => (include_str!("run.html"), &RUN_SCRIPTS[..]),

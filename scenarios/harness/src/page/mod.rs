@@ -1,9 +1,9 @@
-//! The page that explains a run: one HTML file that loads nothing.
+//! The HTML report that explains a run: a single file that loads nothing else.
 //!
 //! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
 //! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the
 //! violation, [`steps`] says in words what happened and how important it is, and [`data`] chooses what the
-//! page contains; [`cause`] does that for the terminal. [`history`] does the same for histories without a trace. All texts reach the page as JSON,
+//! report contains; [`cause`] does that for the terminal. [`history`] does the same for histories without a trace. All texts reach the report as JSON,
 //! and the scripts insert them as text, never as HTML.
 
 mod campaign;
@@ -55,7 +55,7 @@ use crate::{report, shrink};
 /// The number of log lines from which a trace is taken for one of real servers.
 const MANY_LOG_LINES: usize = 30;
 
-/// What a page is made from. Only the trace is necessary.
+/// What a report is made from. Only the trace is necessary.
 #[derive(Default)]
 #[doc(hidden)]
 pub struct Page<'a> {
@@ -77,7 +77,7 @@ pub struct Page<'a> {
     pub hides_other: bool,
 }
 
-/// The data of the page.
+/// The data of the report.
 #[derive(Default, Serialize)]
 struct Data<'a> {
     title: String,
@@ -184,7 +184,7 @@ impl Page<'_> {
     }
 
     /// Returns the steps that matter most to the failure as lines for a terminal, such as `[248 ms a] power loss: …`. They are
-    /// those with which the page opens.
+    /// those with which the report opens.
     ///
     /// # Errors
     /// If the text is not a trace.
@@ -193,7 +193,7 @@ impl Page<'_> {
             let mut steps = steps(run);
             match self.cluster(run, None, &mut steps) {
                 Some(cluster) if cluster.is_explained_by_trail => cause::trail(run.trace, &cluster.trails[0]),
-                // The idle threads of a server are many, and say nothing.
+                // Leave out the waiting threads, because a server has many idle ones that explain nothing.
                 Some(_) => cause::cause(run.trace, &steps, &[]),
                 None => cause::cause(run.trace, &steps, &waits(run.trace, run.witness)),
             }

@@ -1,6 +1,6 @@
 // The space-time diagram: a line for each node, time downwards.
 
-// With more nodes, only those have a line that take part in a step on the page.
+// With more nodes, only those have a line that take part in a step in the report.
 const MOST_COLUMNS = 16;
 
 // Returns the nodes from left to right: clients, servers, and the test where it takes part.

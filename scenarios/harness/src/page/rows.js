@@ -1,4 +1,4 @@
-// The rows of a run: the steps that are shown, and folds that count the rest. A view is one run on the page.
+// The rows of a run: the steps that are shown, and folds that count the rest. A view is one run in the HTML report.
 
 const AT_FIRST = 24, AT_LEAST = 9, AT_MOST = 400;
 const LEAST_SCORE = 2.5;
@@ -29,7 +29,7 @@ function choose(view, most, steps) {
   [...steps].sort((a, b) => b.score - a.score).slice(0, most).forEach(step => view.shown.add(step));
 }
 
-// Hides the least important steps where too many are shown: the page stays quick.
+// Hides the least important steps where too many are shown: the report stays quick.
 function trim(view, keep = []) {
   if (view.shown.size <= AT_MOST) return;
   const fresh = new Set(keep);

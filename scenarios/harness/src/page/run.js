@@ -1,4 +1,4 @@
-// The page of a run: its head, its views, and links to events.
+// The HTML report of a run: its head, its views, and links to events.
 
 let views = [];
 
@@ -64,7 +64,7 @@ function head() {
   legend(run);
 }
 
-// Explains only what the page contains.
+// Explains only what the report contains.
 function legend(run) {
   const looks = new Set(run.steps.map(step => step.look)), has = {
     chain: run.steps.some(step => isOnChain(run, step)), unknown: run.known.length, fault: looks.has('fault'), state1: looks.has('state'), operation: looks.has('operation'),
@@ -92,7 +92,7 @@ function decision(view) {
     element('span', { class: 'quiet' }, `Of all continuations, ${share(before)} failed before it and ${share(after)} after it: the red line.`));
 }
 
-// Goes to the event that the address of the page names.
+// Goes to the event that the address of the report names.
 function openLink() {
   const id = Number(/^#event-(\d+)/.exec(location.hash)?.[1]), [view] = views;
   const event = id ? view.run.events.id.indexOf(id) : -1;

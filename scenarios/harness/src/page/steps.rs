@@ -1,4 +1,4 @@
-//! The steps of a run in words, each with its importance: the page opens with the most important ones.
+//! The steps of a run in words, each with its importance: the HTML report opens with the most important ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The events of a trace, as far as a page needs them.
+//! The events of a trace, as far as an HTML report needs them.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Compares the files that a finding has recorded with those that are on this machine now.
+//! Compares the files that a finding has recorded with those that are on the host now.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ pub(crate) struct Changes {
     pub(crate) missing: BTreeSet<PathBuf>,
     /// The paths with another type, mode or target, and those that have appeared or disappeared.
     others: BTreeSet<PathBuf>,
-    /// The environment variables of a Compose file that have another value.
+    /// The environment variables of a Compose file whose values have changed since the recording.
     pub(crate) variables: Vec<String>,
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn listed(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Optio
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// Names the files of this machine that the runs of a story have read, and that meet a condition.
+/// Names the files of the host that the runs of a story have read, and that meet a condition.
 pub(crate) fn read_here(story: &str, is_meant: impl Fn(&Noted) -> bool) -> Option<String> {
     let all = inputs::noted(super::key(story)).into_iter();
     let read =

@@ -26,14 +26,14 @@ pub(crate) use self::trust::Trust;
 use crate::support::claims::{Role, claim};
 use crate::support::terminal::{print_note, printable};
 
-/// The variables with a worker's journal, and with the manifest of its recording.
+/// The environment variables with a worker's journal, and with the manifest of its recording.
 const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
 const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
 
 /// The environment variable with the only story whose host commands a worker may run.
 const TRUSTED: &str = "STORMGLASS_WORKER_TRUSTED";
 
-/// Begins the name of the value that [`mark_variable`] records.
+/// The prefix of the names that [`mark_variable`] records.
 const VARIABLE_MARK: &str = "environment variable ";
 
 #[derive(Default)]
@@ -79,7 +79,7 @@ impl State {
     /// Tells the user, once for each name, which environment variables the inputs hold.
     fn announce_variables(&mut self, answers: &BTreeMap<Query, Answer>) {
         let names = answers.iter().filter_map(|(query, answer)| match (query.kind, answer) {
-            // Every story that names a program has searched PATH.
+            // PATH is not worth a notice, because every story that names a program reads it.
             (Kind::Variable, Answer::Text(_)) if query.name != "PATH" => Some(query.name.as_str()),
             (Kind::Value, _) => query.name.strip_prefix(VARIABLE_MARK),
             _ => None,

@@ -31,7 +31,7 @@ pub struct Store(PathBuf);
 pub struct Manifest {
     pub store: Store,
     pub hash: String,
-    /// The processor and the kernel of the run.
+    /// The CPU and the kernel of the run.
     pub machine: String,
     pub answers: BTreeMap<Query, Answer>,
 }
@@ -76,7 +76,7 @@ pub(super) fn has_hash(path: &Path, hash: &str) -> bool {
     path.is_file() && File::open(path).and_then(hash_of).is_ok_and(|found| found == hash)
 }
 
-/// Describes the processor and the kernel.
+/// Describes the CPU and the kernel.
 pub(super) fn machine() -> String {
     let [processors, kernel] =
         ["/proc/cpuinfo", "/proc/sys/kernel/osrelease"].map(|it| fs::read_to_string(it).unwrap_or_default());
@@ -120,7 +120,7 @@ impl Store {
         self.add(file)
     }
 
-    /// Adds a file of this machine as a run has read it.
+    /// Adds a file of the host as a run has read it.
     pub(super) fn add_version(&self, query: &Query, version: Metadata) -> io::Result<Answer> {
         if version.size > MAX_FILE {
             return Err(io::Error::other(format!("it has more than {} GiB", MAX_FILE >> 30)));

@@ -15,8 +15,8 @@ pub(crate) enum Trust {
 }
 
 impl Trust {
-    /// Returns the trust in a finding, whose story would be at `story` on this host. A story inside
-    /// the finding's folder came with it, unless the user works in that folder.
+    /// Decides how far to trust a finding whose story would be at `story` on the host. A story inside the
+    /// finding's folder is assumed to have come with the finding, unless the user works in that folder.
     pub(crate) fn of_finding(finding: &Path, story: &Path) -> Trust {
         let paths = [&finding.with_file_name("."), story, Path::new(".")];
         let [Ok(folder), Ok(story), Ok(current)] = paths.map(Path::canonicalize) else {

@@ -46,7 +46,7 @@ pub(crate) fn junit(result: &CampaignResult) -> String {
         _ = writeln!(
             xml,
             "    <testsuite name=\"merge\" tests=\"1\" skipped=\"0\" errors=\"0\" failures=\"1\">\n        \
-             <testcase name=\"every part has finished\" classname=\"merge\">\n            \
+             <testcase name=\"every shard has finished\" classname=\"merge\">\n            \
              <failure message=\"{message}\" type=\"undecided\"/>\n        </testcase>\n    </testsuite>"
         );
     }

@@ -91,7 +91,7 @@ fn table(result: &CampaignResult) -> String {
     let runs: u64 = result.stories.iter().map(|tally| tally.runs).sum();
     let mut text = format!("# Stormglass: {}\n\n{runs} runs", result.verdict);
     if let Some(shard) = result.plan.shard {
-        _ = write!(text, ", part {shard} of the campaign");
+        _ = write!(text, ", shard {shard} of the campaign");
     }
     text.push_str(".\n");
     open_parts(result).iter().for_each(|part| _ = writeln!(text, "\n**{part}**"));

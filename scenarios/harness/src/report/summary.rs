@@ -105,17 +105,17 @@ fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> S
     text
 }
 
-/// Returns a line for the parts of a campaign that are missing, and one for each that has not finished.
+/// Returns a line for the shards of a campaign that are missing, and one for each that has not finished.
 pub(crate) fn open_parts(result: &CampaignResult) -> Vec<String> {
     let mut lines = Vec::new();
     if !result.missing.is_empty() {
         let missing: Vec<String> = result.missing.iter().map(Shard::to_string).collect();
-        lines.push(format!("parts are missing: {}", missing.join(", ")));
+        lines.push(format!("shards are missing: {}", missing.join(", ")));
     }
     lines.extend(result.unfinished.iter().map(|(shard, done)| {
         let total = Plan { shard: Some(*shard), ..result.plan.clone() }.total();
         let of = total.map_or_else(String::new, |total| format!(" of {total}"));
-        format!("part {shard} has not finished: {done}{of} runs")
+        format!("shard {shard} has not finished: {done}{of} runs")
     }));
     lines
 }

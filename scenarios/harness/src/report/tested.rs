@@ -6,7 +6,7 @@ use crate::support::terminal::printable;
 use crate::support::units::plural;
 use crate::verdict::is_mostly_untested;
 
-/// Returns the indented lines about faults, operations and absent features.
+/// Returns the indented lines about faults, operations and unsupported features.
 pub(crate) fn tested_lines(tested: &Tested) -> String {
     let count = |number: u64, noun: &str| {
         format!("{number} {}", if number == 1 { noun.into() } else { plural(noun) })
@@ -75,7 +75,8 @@ pub(super) fn coverage_lines(tally: &StoryTally) -> String {
 /// Returns the line about the features of Linux that programs asked for and did not get, if there are any.
 fn absent_line(tested: &Tested) -> Option<String> {
     let features = Vec::from_iter(tested.absent.keys().map(|feature| printable(feature)));
-    (!features.is_empty()).then(|| format!("absent, as in a kernel without them: {}", features.join(", ")))
+    (!features.is_empty())
+        .then(|| format!("unsupported, as in a kernel without them: {}", features.join(", ")))
 }
 
 /// Returns the notes of a result and its unsupported features, for commands that print no counts.

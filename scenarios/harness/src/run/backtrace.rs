@@ -6,11 +6,11 @@ use super::Unit;
 use crate::outcome::{Outcome, ViolationKind};
 use crate::story::Story;
 
-/// The most lines of a backtrace that are shown.
+/// The maximum number of lines of a backtrace that are shown.
 const MAX_LINES: usize = 120;
 
-/// Returns whether a run captures backtraces. One takes longer than most runs, so a test leaves it
-/// to the traced run of its failure.
+/// Returns whether a run captures backtraces. Capturing one takes longer than most runs, so a test does it
+/// only when it repeats a failure with a trace.
 pub(super) fn is_captured(story: &Story, unit: &Unit) -> bool {
     unit.captures_stacks || story.rules.is_test && unit.trace.is_some() && is_requested()
 }

@@ -1,4 +1,4 @@
-//! Which programs have taken the processor time of runs. The figures vary, so they are no part of an outcome.
+//! Which programs have taken the CPU time of runs. The figures vary, so they are no part of an outcome.
 
 use std::collections::BTreeMap;
 
@@ -60,6 +60,6 @@ impl Costs {
             0 => String::new(),
             runs => format!("; shared starts saved {:.1} s in {runs} of the runs", self.saved),
         };
-        (!named.is_empty()).then(|| format!("processor time: {}{saving}", named.join(", ")))
+        (!named.is_empty()).then(|| format!("CPU time: {}{saving}", named.join(", ")))
     }
 }

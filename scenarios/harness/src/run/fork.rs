@@ -124,10 +124,10 @@ pub(crate) fn redirect_output(file: &File) {
     _ = rustix::stdio::dup2_stdout(file).and(rustix::stdio::dup2_stderr(file));
 }
 
-/// The processor time of a run without a limit of its own, in seconds.
+/// The CPU time of a run without a limit of its own, in seconds.
 const CPU_LIMIT: u64 = 60;
 
-/// Makes a run in a fork that is killed after `seconds` of processor time, so that no statics or threads leak
+/// Makes a run in a fork that is killed after `seconds` of CPU time, so that no statics or threads leak
 /// into the next run. `lost` returns the outcome of a run that does not end.
 pub(crate) fn run_alone(
     seconds: Option<u64>,
@@ -146,7 +146,7 @@ pub(crate) fn run_alone(
             lost(Verdict::Broken, Violation::new("process", "the world runs to its end", error.to_string()))
         }),
         Err(error) if error.signal() == Some(Signal::XCPU.as_raw()) => {
-            let witness = format!("the run had not ended after {seconds} s of processor time");
+            let witness = format!("the run had not ended after {seconds} s of CPU time");
             lost(Verdict::Liveness, Violation::new("hang", "every step returns", witness))
         }
         Err(ForkError::Ended(how)) => lost(

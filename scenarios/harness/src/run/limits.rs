@@ -13,7 +13,8 @@ pub(super) fn throttle_note(node: &str) -> String {
     )
 }
 
-/// Takes the world's finding of a limit, and returns what it means for a story of this profile.
+/// Removes the finding that reports a limit, and returns the verdict that it implies for a story of this
+/// profile.
 pub(super) fn take_violation(
     profile: Profile,
     report: &Report,

@@ -81,7 +81,7 @@ pub struct Unit {
     /// The number of the mutant that is in effect, in a program that `stormglass mutants` has built.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<u32>,
-    /// The file for the run's processor time, in milliseconds, and the mutants that it reaches. If set, no
+    /// The file for the run's CPU time, in milliseconds, and the mutants that it reaches. If set, no
     /// mutant is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reached: Option<PathBuf>,
@@ -94,7 +94,7 @@ pub struct Unit {
     /// The fork that the run needs, if another worker has found that out and passes it on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<Fork>,
-    /// The processor time, in seconds, after which a run with a mutant counts as hanging.
+    /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_limit: Option<u64>,
     /// The settings from which the front end makes the story, for `stormglass exec`.
@@ -103,13 +103,13 @@ pub struct Unit {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// Whether the `weather` of the outcome is the run's faults as the entries of a `sequence`.
+    /// Whether the outcome's `weather` lists the run's faults as the entries of a `sequence`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_sequence: bool,
     /// Whether the `weather` of the outcome is the run's script for `confirm`, as JSON objects.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_script: bool,
-    /// The processor time of the run, and the memory of a node. The worker sets them.
+    /// The CPU time of the run, and the memory of a node. The worker sets them.
     #[serde(skip)]
     pub timeout: Option<Duration>,
     #[serde(skip)]
@@ -117,7 +117,7 @@ pub struct Unit {
     /// The endless loops that earlier attempts at this run have found.
     #[serde(skip)]
     pub loops: Vec<process::EndlessLoop>,
-    /// Whether no second run will explain a failure, so that this one must capture stacks.
+    /// Whether this run must capture stacks, because a failure will not be repeated to explain it.
     #[serde(skip)]
     pub captures_stacks: bool,
     /// A number by which the sender recognizes the unit. It is not sent.
@@ -288,7 +288,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let weather = take_weather(&mut record);
     let extent = match ran.value {
         Some(()) => Extent::Complete,
-        // A search for all orders also stops the runs that repeat earlier ones.
+        // An exhaustive search also cuts runs off, when they would repeat an order that it has seen.
         None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
         None => Extent::Aborted,
     };

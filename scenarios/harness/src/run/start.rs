@@ -1,7 +1,8 @@
 //! The start that several seeds of a story have in common.
 //!
-//! Such a world begins with the lowest of these seeds, under a schedule without a strategy. The run's own seed and schedule
-//! take over when the story says so. That holds whether or not the run is a [branch](super::branch).
+//! Such a world boots with the lowest of these seeds and without a scheduling strategy. The run's own seed
+//! and schedule take over when the story ends the shared start. This is the same whether or not the run is a
+//! [branch](super::branch).
 
 use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, guard};

@@ -104,7 +104,7 @@ pub(crate) fn needs_fork(outcome: &Outcome) -> bool {
     outcome.violation_kind() == Some(ViolationKind::NeedsFork) || needs_threads(outcome)
 }
 
-/// Returns whether a run ended because an ordinary node called tokio or the operating system.
+/// Returns whether a run ended because a native node called tokio or the operating system.
 pub(crate) fn needs_threads(outcome: &Outcome) -> bool {
     outcome.violation_kind() == Some(ViolationKind::NeedsThreads)
 }

@@ -73,7 +73,8 @@ impl Failure {
         Failure::among(outcome, &[])
     }
 
-    /// Does the same, but keeps only the identities with these ids if the run has one of them.
+    /// Returns the failure of a run. If any of its identities has one of these ids, only those identities are
+    /// kept.
     fn among(outcome: &Outcome, ids: &[String]) -> Result<Failure, CommandError> {
         let verdict = outcome.verdict;
         let mut identities = outcome.identities();
@@ -121,7 +122,7 @@ pub(super) struct WorkerCandidates {
     time: Duration,
     began: Stopwatch,
     locate: Option<Locate>,
-    /// The latest record. It is not made twice if runs are costly or the time is over.
+    /// The latest recorded run. It is reused if runs are costly or the time is over.
     latest: Record,
 }
 
@@ -192,12 +193,13 @@ impl WorkerCandidates {
         Ok(())
     }
 
-    /// Makes the result a finding of only the failures that were kept.
+    /// Removes from the finding all failures that shrinking did not have to preserve.
     pub(super) fn narrow(&self, finding: &mut Finding) {
         finding.expected.iter_mut().for_each(|outcome| outcome.retain_identities(&self.failure.keys));
     }
 
-    /// Measures the result with the runs that are left, until `time` has passed since the beginning.
+    /// Measures the reproduction rate of the result with the remaining runs, until `time` has passed since
+    /// shrinking began.
     pub(super) fn measure(&mut self, finding: &Finding, time: Duration) -> Result<Baseline, CommandError> {
         measure(
             finding,

@@ -80,8 +80,8 @@ impl Search<'_> {
         self.decisions.iter().filter(|it| it.value != it.calm && is_wanted(it)).cloned().collect()
     }
 
-    /// Calms the kinds of faults that the run has not reached, which leaves the run as it is. A
-    /// candidate that fails later would otherwise meet them.
+    /// Turns off the kinds of faults that the run has not reached. This run stays the same, but a candidate
+    /// that fails later would otherwise get those faults.
     fn forbid_new_faults(&mut self) {
         let reactions = REACTIONS.to_string();
         if self.decisions.iter().any(|decision| decision.stream == reactions) {

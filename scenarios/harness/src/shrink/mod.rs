@@ -85,7 +85,8 @@ pub(crate) struct Shrunk {
     pub(crate) faults_finished: bool,
     /// The limit that has ended the search, if one has.
     pub(crate) ended_by: Option<Limit>,
-    /// How often runs like the smallest one fail. It is measured with what the search has left over.
+    /// How often runs like the smallest one fail. It is measured with the budget that the search has not
+    /// used.
     pub(crate) baseline: Baseline,
 }
 
@@ -170,8 +171,8 @@ struct Search<'a> {
     /// Whether every decision has an override, after redraws were replaced. Then single decisions of all
     /// parts are calmed, so that no unnecessary override is left.
     all_overridden: bool,
-    /// The latest of the runs with the fewest faults. Without one fault a run may fail later, and
-    /// meet more of the others until then.
+    /// The latest of the runs with the fewest faults. It is kept because removing one fault may delay the
+    /// failure, so that more of the other faults occur before it.
     mildest: Option<Checkpoint>,
 }
 
@@ -212,7 +213,8 @@ impl<'a> Search<'a> {
         self.remove_unused_overrides();
         let (outcome, decisions) = self.candidates.record(&self.overrides)?;
         let last = self.checkpoint(outcome, &decisions);
-        // A minimal run is easier to read than an earlier one, even if it has a fault more.
+        // Prefer a minimal run to an earlier candidate even if it has one more fault, because it is easier to
+        // read.
         let is_acceptable = environment_finished && last.size.faults() <= before.faults();
         let milder = self.mildest.filter(|it| !is_acceptable && it.size.faults() < last.size.faults());
         let is_last = milder.is_none();

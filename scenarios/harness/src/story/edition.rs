@@ -11,7 +11,7 @@ pub(crate) enum Edition {
     /// Caught panics, errors and unfinished client processes are warnings.
     #[default]
     First,
-    /// They are failures.
+    /// Caught panics, errors and unfinished client processes are failures.
     Second,
 }
 
@@ -38,8 +38,8 @@ impl Rules {
         self.edition == Edition::Second
     }
 
-    /// Returns whether native nodes are awaited and recorded. A plain `Story` of edition 1 looks
-    /// after them itself, and its runs are so short that the record would slow them down.
+    /// Returns whether the harness waits for native nodes and records them. It does not for a plain `Story`
+    /// of edition 1, which manages them itself and whose short runs the recording would slow down.
     pub(crate) fn covers_native_nodes(&self) -> bool {
         self.is_test || self.is_strict()
     }

@@ -170,7 +170,7 @@ impl<M: Model> History<M> {
         self.with(|shared| shared.records.iter().filter(|operation| operation.returned.is_some()).count())
     }
 
-    /// Returns what the answers can show. Phases are not told apart.
+    /// Summarizes the answered operations as evidence, without distinguishing the phases of the run.
     pub(crate) fn answers(&self) -> Answers {
         self.with(|Shared { model, records, .. }| {
             let mut answers = Answers::default();
@@ -194,8 +194,8 @@ impl<M: Model> History<M> {
         })
     }
 
-    /// If all reads or all writes that were called since `start` are unanswered, returns for how
-    /// long after `start` the clients have tried them.
+    /// Returns for how long after `start` the clients kept trying, if none of the reads, or none of the
+    /// writes, that they called since then was answered.
     pub(crate) fn outage_since(&self, start: Duration) -> Option<Duration> {
         let start = nanos(start);
         self.with(|Shared { model, records, .. }| {

@@ -46,7 +46,7 @@ pub struct Story {
     has_stalls: bool,
     epoch: Duration,
     threads: Threads,
-    /// The processor time of a run, unless `--timeout` gives another.
+    /// The CPU time of a run, unless `--timeout` gives another.
     pub(crate) timeout: Option<Duration>,
     /// The seeds that share a start; `None` if the world cannot be branched.
     pub(crate) starts: Option<SharedStarts>,
@@ -150,7 +150,7 @@ impl Story {
         self
     }
 
-    /// Sets the processor time after which a run is ended, unless `--timeout` gives another.
+    /// Sets the CPU time after which a run is ended, unless `--timeout` gives another.
     pub fn timeout(self, timeout: Duration) -> Story {
         Story { timeout: Some(timeout), ..self }
     }

@@ -38,7 +38,7 @@ impl Stage {
         ProcessLog { stage: self.clone(), index }
     }
 
-    /// Returns whether a node has not shown yet that it has recovered, but still may.
+    /// Returns whether some node has not recovered yet, but may do so with more time.
     #[doc(hidden)]
     pub fn is_recovering(&self) -> bool {
         self.evidence(|evidence| verdict::is_recovering(evidence))

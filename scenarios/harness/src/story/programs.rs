@@ -64,7 +64,8 @@ impl Stage {
         });
     }
 
-    /// Makes the work of a client record its return, which tells it from a crash of the node.
+    /// Wraps the work of a client so that its return is recorded, which distinguishes finishing from a crash
+    /// of the node.
     pub(super) fn noting_finish(
         &self,
         node: NodeId,
@@ -99,7 +100,7 @@ impl Stage {
         self.world().has_ever_listened(node) || self.world().is_listening(node)
     }
 
-    /// Returns whether a node is a client. Without a role from the story, a process is one if it
+    /// Returns whether a node is a client. If the story gives it no role, a process counts as a client if it
     /// contacts other nodes, has never listened, and no other node has tried to reach it.
     fn is_client(&self, node: NodeId) -> bool {
         let world = self.world();
@@ -177,7 +178,8 @@ impl Stage {
         if !self.is_strict() {
             return self.clients_finish(DEADLINE).await;
         }
-        // Such a process may yet turn out to be a server or a client, or reach its assertions.
+        // Wait for processes without a known role, since they may still turn out to be servers or clients, or
+        // reach their assertions.
         let is_undetermined = |node| !self.is_native(node) && !self.has_listened(node);
         self.run_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
         self.clients_finish(DEADLINE).await;
@@ -232,7 +234,7 @@ impl Stage {
         let answers = if self.roles(|roles| roles.rules.covers_native_nodes()) {
             history.answers()
         } else {
-            // Only the number counts here, and a history without calls is left out.
+            // Only the number of answers matters here, and an empty history is ignored.
             if history.is_empty() {
                 return;
             }

@@ -45,7 +45,7 @@ pub(crate) struct Record {
     pub(crate) course: Course,
     /// Whether other seeds have had the same run so far.
     pub(crate) shares_start: bool,
-    /// Whether the run is a try around a finding, whose random faults are moved in time.
+    /// Whether the run is a variation of a finding, in which the random faults are shifted in time.
     pub(crate) shifts_faults: bool,
     pub(crate) violation: Option<(Verdict, Violation)>,
     /// Why the run is inconclusive, if it is.

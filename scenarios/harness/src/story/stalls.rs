@@ -10,7 +10,8 @@ use crate::outcome::{Verdict, Violation};
 #[derive(Default)]
 pub(super) struct Stalls {
     inquiries: Vec<LocalBoxFuture<'static, String>>,
-    /// Whether the inquiries are running. They may end programs, which must not change the verdict.
+    /// Whether the programs are being asked where they are stuck. That may end them, which must not change
+    /// the verdict.
     pub(super) is_inquiring: bool,
 }
 

@@ -7,7 +7,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use super::file_kind::FileKind;
 
-/// The most links that are followed in one path, as in Linux.
+/// The maximum number of links that are followed in one path, as in Linux.
 const MAX_LINKS: u32 = 40;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -23,7 +23,7 @@ struct Claim {
     role: Role,
 }
 
-/// What all spellings of a path, and all links to it, have in common.
+/// The identity of a file, which is the same for all spellings of its path and all links to it.
 #[derive(PartialEq)]
 enum Identity {
     Existing {

@@ -66,7 +66,7 @@ enum Impact {
     Instant,
     /// The server keeps working.
     Mild,
-    /// The server counts as down, as it does in the next two.
+    /// The server counts as down. This also applies to `Restart` and `DataLoss`.
     Outage,
     /// The server stops, and starts again with the same program and its synced data.
     Restart,
@@ -77,13 +77,13 @@ enum Impact {
 /// How a kind occurs in a seed without episodes.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Occurs {
-    /// As a probability only, so it is never a strike.
+    /// It only has a probability, so it is never a strike.
     Rate,
-    /// As a probability for each operation of a disk.
+    /// It has a probability for each disk operation.
     DiskRate,
-    /// In a rhythm of its own.
+    /// It recurs periodically, independently of other kinds.
     Rhythm,
-    /// Not at all, so a weather with this kind always has episodes.
+    /// It does not occur, so a weather with this kind always has episodes.
     Episode,
 }
 
@@ -92,7 +92,7 @@ pub(crate) enum Occurs {
 pub(crate) struct FaultName {
     /// The name of its random streams. Findings contain it, so it never changes.
     pub(crate) stream: &'static str,
-    /// The name in texts.
+    /// The name in messages and reports.
     pub(crate) noun: &'static str,
 }
 

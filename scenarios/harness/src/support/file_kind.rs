@@ -40,7 +40,7 @@ const JSON_KEYS: [(FileKind, &[&str]); 6] = [
     (FileKind::History, &["client", "call"]),
 ];
 
-/// A text with which each kind begins, and one that follows within [`HEAD_BYTES`].
+/// For each kind, the text with which its files begin, and a text that follows within [`HEAD_BYTES`].
 const TEXTS: [(FileKind, &str, &str); 4] = [
     (
         FileKind::Html,

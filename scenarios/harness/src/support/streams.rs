@@ -6,7 +6,8 @@ use stormglass_sim::chance::StreamName;
 
 use super::fault_table::FaultName;
 
-/// The stream that decides between rhythms and episodes. If it is calm, a seed has the faults that it has in findings of format 1.
+/// The stream that chooses between periodic faults and episodes. If it is calm, a seed has the same faults as
+/// in findings of format 1.
 pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 
 /// The stream that makes the faults of a long storm begin early, in case the clients finish soon.

@@ -1,6 +1,6 @@
 //! A test program that is used as the command line for its stories.
 //!
-//! Its `main` belongs to Rust's test runner. So a command is passed in a variable, and the runner is told to run one of the
+//! Its `main` belongs to Rust's test runner. So a command is passed in an environment variable, and the runner is told to run one of the
 //! stories, which carries out the command instead.
 
 use std::ffi::{OsStr, OsString};
@@ -9,10 +9,10 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The variable with the arguments of the command.
+/// The environment variable with the arguments of the command.
 const VARIABLE: &str = "STORMGLASS_COMMAND";
 
-/// Separates the arguments in the variable.
+/// Separates the arguments in the environment variable.
 const SEPARATOR: u8 = 0x1f;
 
 /// The first argument of a test program that is to run a command.

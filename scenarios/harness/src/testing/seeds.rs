@@ -47,7 +47,7 @@ impl Seeds {
     /// Returns the seed that the environment variable sets, or else these seeds.
     ///
     /// # Panics
-    /// If the value of the variable is not a seed.
+    /// If the value of the environment variable is not a seed.
     pub(crate) fn or_from_environment(self) -> Seeds {
         match std::env::var(VARIABLE) {
             Ok(text) => match text.parse::<Seed>() {

@@ -10,10 +10,10 @@ use crate::campaign::StoryTally;
 use crate::outcome::{Outcome, Verdict};
 use crate::support::terminal::printable;
 
-/// The most warnings of one test. Messages that contain values may differ in every run.
+/// The maximum number of warnings of one test. Messages that contain values may differ in every run.
 const MAX_WARNINGS: usize = 5;
 
-/// Begins each warning.
+/// The prefix of each warning.
 pub(super) const PREFIX: &str = "stormglass: warning: ";
 
 thread_local! {
@@ -49,7 +49,8 @@ pub(super) fn show_warnings(tally: &StoryTally) {
 
 pub(super) fn show_line(line: &str) {
     if SHOWN.with_borrow_mut(|shown| shown.len() < MAX_WARNINGS && shown.insert(line.to_owned())) {
-        // The test runner captures `eprintln!`. A closed stream must not fail the test.
+        // Write directly, because the test runner captures `eprintln!`. A closed stream must not fail the
+        // test.
         _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
     }
 }

@@ -26,7 +26,7 @@ pub struct Hang {
 pub enum HangCause {
     /// Nothing can wake its threads.
     Deadlock,
-    /// Its virtual time is over.
+    /// The program has reached its deadline in virtual time.
     Deadline,
 }
 

@@ -32,7 +32,7 @@ pub struct Evidence {
     gaps: Vec<Gap>,
     identified: Vec<Identified>,
     notes: BTreeSet<String>,
-    /// What the clients' operations can show, if the story records them.
+    /// The summary of the clients' operations, if the story records them.
     pub answers: Option<Answers>,
     /// The longest time for which a thread was stalled, if the front end measures it.
     pub longest_stall: Duration,
@@ -51,7 +51,7 @@ struct Identified {
     identities: Vec<Identity>,
 }
 
-/// What the answers to the clients' operations can show.
+/// A summary of the answered operations, which shows whether a check could have found a violation.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Answers {
     /// The number of operations that were answered.
@@ -116,7 +116,8 @@ impl Evidence {
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 
-    /// Returns what a complete run lacks in operations, checks and faults, causes before effects.
+    /// Returns the operations, checks and faults that a complete run is missing. Causes are listed before
+    /// their effects.
     pub(super) fn gaps(&self, activity: &Activity) -> Vec<Gap> {
         let has_faults = !activity.faults.is_empty();
         let mut gaps =

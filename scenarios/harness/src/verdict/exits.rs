@@ -10,7 +10,7 @@ use crate::outcome::{Identity, Violation};
 /// its supervisor, but these signals are bugs.
 const CRASH_SIGNALS: [i32; 4] = [4, 7, 8, 11];
 
-/// Returns the failure that the latest exit of a process is, whatever happens later in the run.
+/// Returns a failure if the latest exit of a process fails the run regardless of what happens later.
 pub(crate) fn failure_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Violation> {
     let start = process.starts.last()?;
     // A client cannot succeed without its servers. Such a run is undecided.
@@ -31,7 +31,8 @@ pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
         _ if process.subject != Subject::Client && start.touch == Some(Touch::Damage) => false,
         // A failed read of a mapped file raises SIGBUS.
         _ if end.is_supervised => is_crash && start.touch != Some(Touch::DiskError),
-        // Only the rest of the run shows whether an exit code was a failed attempt or a failed server.
+        // A non-zero exit code does not fail at once, since only the rest of the run shows whether it was a
+        // failed attempt or a failed server.
         Expectation::Companion => is_crash || matches!(end.exit, Exit::Signal(_)),
         _ => true,
     }

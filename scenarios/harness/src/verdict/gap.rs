@@ -34,7 +34,7 @@ pub enum Gap {
     NoReply,
     /// Clients that run indefinitely got replies at first, and none after the storm.
     NoReplyAfterRecovery,
-    /// A server of a Rust story has listened on a port, and no server does at the end.
+    /// A server of a Rust story once listened on a port, but no server is listening at the end.
     NotServing { name: String },
     /// No answer depended on the state.
     NoRead,
@@ -64,7 +64,7 @@ pub enum Gap {
     InvariantUnmatched { name: String },
     /// The run ended early without a failure.
     StoryUnfinished,
-    /// Every start of a node ended soon.
+    /// A node exited soon after each of its starts.
     NeverStayedUp { name: String, exit: Exit },
     /// A node was never started, or not started again after a fault.
     NotRunning { name: String },

@@ -71,7 +71,8 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     evidence.summarize(&mut tested);
     let mut gaps = Vec::new();
     if let Some(role) = recovery::role_lost_to_damage(&evidence) {
-        // No system makes progress without its data. Wrong answers still count.
+        // A system cannot make progress without its data, so liveness violations are dropped. Wrong answers
+        // still count.
         let before = objections.len();
         objections.retain(|objection| objection.verdict != Verdict::Liveness);
         if objections.len() < before || extent == Extent::Complete {

@@ -28,7 +28,7 @@ pub enum Expectation {
     Workload,
 }
 
-/// The part that a process has in its story, for messages.
+/// The function of a process in its story, which messages use to describe it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// The main program of a node.
@@ -65,7 +65,7 @@ pub struct End {
     pub is_supervised: bool,
     /// Its last lines, each after a line break.
     pub output: String,
-    /// What tells this end from others with the same exit status.
+    /// The details that distinguish this end from others with the same exit status.
     pub symptoms: Symptoms,
 }
 
@@ -96,7 +96,7 @@ pub(crate) struct Start {
     pub(crate) had_listening_peers: bool,
     /// Whether it has passed its readiness test.
     pub(crate) was_ready: bool,
-    /// Whether that test was a connection or a command, which shows more than a line of its log.
+    /// Whether the readiness test was a connection or a command, which is stronger evidence than a log line.
     pub(crate) was_probed: bool,
     pub(crate) touch: Option<Touch>,
     pub(crate) end: Option<End>,

@@ -43,7 +43,7 @@ pub(super) fn check(evidence: &Evidence, objections: &mut Vec<Objection>, gaps: 
     gaps.extend(no_server(evidence));
 }
 
-/// Returns whether a node is in a trouble that more time may end.
+/// Returns whether some node has a problem from which it may recover with more time.
 pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
     evidence.processes.iter().filter(|process| process.subject != Subject::Client).any(|process| {
         let is_alive = process.expectation == Expectation::Companion
@@ -85,7 +85,7 @@ fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
     })
 }
 
-/// Returns the latest start that ended by itself, unless a later one has clearly outlived it.
+/// Returns the latest start that ended by itself, unless a later start has run clearly longer.
 fn unsettled_start(process: &Process) -> Option<&Start> {
     let index = process.starts.iter().rposition(|start| start.own_end().is_some())?;
     let start = &process.starts[index];
@@ -132,7 +132,8 @@ fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
     Some(stalled(claim, format!("{name} has not finished{how}{}", evidence.last_output)))
 }
 
-/// A companion that has never exited with 0 is a server. Quick failures are attempts to start it.
+/// Checks a companion that has never exited with 0, and so counts as a server. Its quick failures only count
+/// as attempts to start.
 fn failed_companion(process: &Process) -> Option<Trouble> {
     let was_server = |start: &&Start| {
         start.lasted >= COMPANION_STAYS && start.touch != Some(Touch::Damage) && !process.has_succeeded()
@@ -189,7 +190,7 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
         let end = start.own_end()?;
         let own = process.starts.iter().filter(|start| start.own_end().is_some());
         let longest = own.max_by_key(|start| start.lasted)?;
-        // Before a fault stopped it, it ran much longer than it has ever run since.
+        // It is suspicious if the process ran much longer before a fault stopped it than at any time since.
         let mut earlier = process.starts.iter().take_while(|other| other.own_end().is_none());
         let ran_longer = earlier.any(|other| other.lasted >= stable_uptime(longest));
         let is_suspicious = match process.expectation {

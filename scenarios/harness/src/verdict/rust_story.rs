@@ -1,7 +1,7 @@
 //! The evidence of a story that is written in Rust, and what follows from it in each edition.
 //!
-//! Edition 1 must keep passing every correct test, so it only objects to runs that tested nothing.
-//! What else edition 2 objects to is a warning there.
+//! Every correct test must keep passing in edition 1, so that edition only rejects runs that tested nothing.
+//! The other failures of edition 2 are warnings in edition 1.
 
 use std::time::Duration;
 
@@ -13,10 +13,11 @@ use crate::outcome::{Identity, Tested, Verdict, Violation, ViolationKind};
 /// A program that fails within this time has failed to start.
 const STARTUP: Duration = Duration::from_secs(1);
 
-/// Clients that fail for this long after the storm have not merely given up too early.
+/// If clients keep failing for this long after the storm, it is an outage: they have not just given up too
+/// early.
 const LASTING_OUTAGE: Duration = Duration::from_secs(10);
 
-/// The most characters of a program's message in a warning or a gap.
+/// The maximum number of characters of a program's message in a warning or a gap.
 const MAX_MESSAGE: usize = 200;
 
 /// What a Rust story has recorded. It is empty for the other front ends.
@@ -55,7 +56,7 @@ pub(crate) enum State {
 
 #[derive(Debug)]
 pub(crate) struct NodeRecord {
-    /// Its starts are those that returned or exited.
+    /// The record of the program. It only lists the starts that returned or exited.
     pub(crate) process: Process,
     pub(crate) state: State,
     pub(crate) is_native: bool,
@@ -84,7 +85,7 @@ impl NodeRecord {
         })
     }
 
-    /// Describes its failure if it has never done more than fail.
+    /// Describes the program's failure if it has never started successfully.
     fn failure_to_start(&self) -> Option<Gap> {
         let end = self.failure()?.end;
         let starts = &self.process.starts;
@@ -187,7 +188,8 @@ impl RustStory {
         Some(Objection { verdict: Verdict::Safety, violation })
     }
 
-    /// Finds a server that has quit. Without clients, the target of a storm may as well be a job.
+    /// Finds a server that has quit. In a story without clients, a target of the storm might be a job
+    /// instead.
     fn quit_server(&self) -> Option<&str> {
         self.clients().next()?;
         self.servers().find(|server| server.has_quit()).map(|server| server.process.name.as_str())

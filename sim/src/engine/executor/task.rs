@@ -160,7 +160,7 @@ pub(crate) fn dispose(node: NodeId, (task, joiner): Removed) {
     }
 }
 
-/// A task, or its result, that its node has left behind. Its destructors cannot change files of this machine, whichever code
+/// A task, or its result, that its node has left behind. Its destructors cannot change files of the host, whichever code
 /// drops it.
 pub(crate) struct Leftover {
     owner: Owner,

@@ -28,7 +28,7 @@ fn redis(data: &str) -> Option<String> {
     Some(Vec::from_iter(data.split("\r\n").filter(|line| !is_length(line)).map(strings)).join(" "))
 }
 
-/// Returns text unchanged, and of binary data the strings in it.
+/// Returns text unchanged, and extracts the strings from binary data.
 fn strings(data: &str) -> String {
     let is_binary = |c: char| c == char::REPLACEMENT_CHARACTER || c.is_control() && !"\t\r\n".contains(c);
     if !data.contains(is_binary) {
@@ -38,7 +38,8 @@ fn strings(data: &str) -> String {
     let mut announced = None;
     for part in data.split_inclusive(is_binary) {
         let run = part.trim_end_matches(is_binary);
-        // A length can look like a letter. PostgreSQL counts its four bytes and a terminator, too.
+        // A length prefix can look like a letter. In PostgreSQL, the length includes its own four bytes and a
+        // terminator.
         let is_length = |first: char| [run.len() - 1, run.len() + 4].contains(&(first as usize));
         let run = run.strip_prefix(is_length).unwrap_or(run);
         let is_number = announced == Some(run.len()) && run.parse::<u32>().is_ok();

@@ -1,4 +1,4 @@
-//! Measures the processor time of a thread or fork, to tell a busy machine from code that hangs.
+//! Measures the CPU time of a thread or fork, to tell a busy machine from code that hangs.
 #![expect(unsafe_code, reason = "reads a clock of the operating system")]
 
 use std::fs;
@@ -11,7 +11,7 @@ use libc::clockid_t;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Excess {
     Computes,
-    /// It uses no processor time, and is not waiting for a processor or the disk.
+    /// It uses no CPU time, and is not waiting for a CPU or the disk.
     IsBlocked,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct Meter {
     folder: PathBuf,
     limit: Duration,
     last: Duration,
-    /// The processor time since the last reset, and the real time since it last grew.
+    /// The CPU time since the last reset, and the real time since it last grew.
     computed: Duration,
     idle: Duration,
 }

@@ -124,12 +124,12 @@ fn prepare() -> Result<Page, ForkError> {
     Ok(Page::new()?)
 }
 
-/// Returns the processor time of the forks and other children of this process that have ended.
+/// Returns the CPU time of the forks and other children of this process that have ended.
 pub fn processor_time_of_children() -> Duration {
     time_used(libc::RUSAGE_CHILDREN)
 }
 
-/// Returns the real processor time of this process, also inside a world.
+/// Returns the real CPU time of this process, also inside a world.
 pub(crate) fn processor_time() -> Duration {
     crate::guard::suspend(|| time_used(libc::RUSAGE_SELF))
 }
@@ -226,7 +226,7 @@ fn collect(
     const INTERVAL: Duration = Duration::from_millis(100);
     let (mut result, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
     let (mut last, mut events, mut repeats) = (0, None, 0);
-    // The clock id of the child's processor time.
+    // The clock id of the child's CPU time.
     let mut meter = Meter::new((!child << 3) | 2, format!("/proc/{child}").into(), limit);
     loop {
         let mut ready = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
@@ -248,7 +248,7 @@ fn collect(
         if state.is_in_turn() {
             return Err(ForkError::Hangs(state.description(), limit));
         }
-        // An ordinary node or the test is running.
+        // A native node or the test is running.
         meter.reset();
         let signal = |signal: i32| {
             // SAFETY: asks a thread of the child, which has a handler for the signal.
@@ -263,10 +263,10 @@ fn collect(
     }
 }
 
-/// Pins this process to its current processor. Its threads take turns, and a hand-over to another processor
+/// Pins this process to its current CPU. Its threads take turns, and a hand-over to another CPU
 /// is several times slower.
 fn stay_on_one_processor() {
-    // SAFETY: a zeroed set is empty, and the number of the processor is checked by the functions of libc.
+    // SAFETY: a zeroed set is empty, and the number of the CPU is checked by the functions of libc.
     unsafe {
         let mut set: libc::cpu_set_t = std::mem::zeroed();
         if let Ok(processor @ 0..1024) = usize::try_from(libc::sched_getcpu()) {

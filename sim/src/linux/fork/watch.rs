@@ -18,7 +18,7 @@ use crate::guard::{EXIT, fresh_thread, on_fresh_thread, suspend};
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs `f` on a new thread, as [`on_fresh_thread`] does, and watches the world that it runs there. Returns
-/// the description of a step that takes `limit` of processor time without using the simulator, or that is
+/// the description of a step that takes `limit` of CPU time without using the simulator, or that is
 /// blocked for as long. Such a thread is leaked.
 ///
 /// # Errors

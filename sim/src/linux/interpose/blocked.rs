@@ -1,4 +1,4 @@
-//! An ordinary node that blocks the one thread of its world, for example at a mutex of std.
+//! A native node that blocks the one thread of its world, for example at a mutex of std.
 
 use std::ffi::c_long;
 use std::time::Duration;

@@ -1,6 +1,6 @@
-//! The system calls that would change this machine: its files, its processes, its network and its settings.
+//! The system calls that would change the host: its files, its processes, its network and its settings.
 //!
-//! They concern code that the simulated kernel does not answer: that of ordinary nodes, the test itself, and destructors after
+//! They concern code that the simulated kernel does not answer: that of native nodes, the test itself, and destructors after
 //! the end of a world.
 
 use std::ffi::{c_char, c_int, c_long};
@@ -109,7 +109,12 @@ pub(super) unsafe fn error(call: Call, origin: Origin) -> Option<c_int> {
         Permission::Refused if is_for_files => refuse_confined(FILES),
         Permission::RefusedOnThreads if is_for_files => refuse_confined(FACTORY),
         Permission::Refused | Permission::RefusedOnThreads => {
-            refuse_confined(format!("the system call {name}: it would change this machine; create the node with World::process").leak());
+            refuse_confined(
+                format!(
+                    "the system call {name}: it would change the host; create the node with World::process"
+                )
+                .leak(),
+            );
         }
     }
     Some(libc::EACCES)

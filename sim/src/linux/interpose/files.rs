@@ -1,4 +1,4 @@
-//! Calls that would change files of this machine.
+//! Calls that would change files of the host.
 
 use std::ffi::{CStr, OsStr, c_char, c_int};
 use std::fs;
@@ -9,8 +9,8 @@ use super::{STANDING, Standing, suspend};
 use crate::guard::changes::{self, Change, Permission, RealFile};
 
 pub(super) const FILES: &str =
-    "std::fs (a change of a file or folder): it would be on this machine's disk; use sim::fs";
-pub(super) const FACTORY: &str = "a change of a file or folder before the main future of a node runs: it would be on this machine's \
+    "std::fs (a change of a file or folder): it would be on the host's disk; use sim::fs";
+pub(super) const FACTORY: &str = "a change of a file or folder before the main future of a node runs: it would be on the host's \
      disk; move the call into the async block";
 
 /// Devices of the machine to which nodes may write.
@@ -33,7 +33,7 @@ pub(super) unsafe fn change_by_open(path: *const c_char, flags: c_int) -> Option
     Some(if keeps_content && !has(libc::O_TRUNC) { Change::Add } else { Change::Write })
 }
 
-/// Decides whether the running code may change a file of this machine. A null or empty path means the open file `folder`.
+/// Decides whether the running code may change a file of the host. A null or empty path means the open file `folder`.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.

@@ -1,4 +1,4 @@
-//! Properties of the machine: one processor, and the node's name as host name.
+//! Properties of the machine: one CPU, and the node's name as host name.
 
 use std::ffi::{c_char, c_int, c_long};
 use std::slice;
@@ -8,7 +8,7 @@ use libc::{cpu_set_t, pid_t, size_t, utsname};
 use super::{fail, interpose, suspend, world};
 use crate::linux::syscall::RELEASE;
 
-/// The number of processors that nodes see. A larger one would be capped by the host's cgroup limits, which
+/// The number of CPUs that nodes see. A larger one would be capped by the host's cgroup limits, which
 /// std reads, and so differ between machines.
 const PROCESSORS: c_long = 1;
 

@@ -47,7 +47,7 @@ pub(crate) fn world() -> Option<&'static Hooks> {
     }
 }
 
-/// Returns a value if this thread is running code that must not change this machine: that of a world, also after its end.
+/// Returns a value if this thread is running code that must not change the host: that of a world, also after its end.
 pub(crate) fn confined() -> Option<()> {
     (world().is_some() || STANDING.get() == Standing::Ended).then_some(())
 }

@@ -1,4 +1,4 @@
-//! Processors for which system calls are not trapped.
+//! CPUs for which system calls are not trapped.
 
 pub(crate) fn is_available() -> bool {
     crate::guard::warn_of_platform();

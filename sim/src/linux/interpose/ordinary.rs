@@ -1,4 +1,4 @@
-//! The system calls of ordinary nodes, which have no kernel: time and random bytes are answered, and what would block or
+//! The system calls of native nodes, which have no kernel: time and random bytes are answered, and what would block or
 //! needs a kernel is refused.
 
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};

@@ -10,7 +10,7 @@ use super::{interpose, world};
 /// The state of the sequence. Each process has its own, as it has its own static variables.
 static STATE: AtomicU64 = AtomicU64::new(1);
 
-/// Returns 31 random bits. Ordinary nodes have no generator state, since it would leak from run to run.
+/// Returns 31 random bits. Native nodes have no generator state, since it would leak from run to run.
 fn next() -> u32 {
     if process().is_none() {
         return arc4random() >> 1;
@@ -31,7 +31,7 @@ const MULTIPLIER: u64 = 0x5_deec_e66d;
 const INCREMENT: u64 = 0xb;
 const BITS: u32 = 48;
 
-/// Returns the next 48 bits of the sequence; for ordinary nodes, random ones.
+/// Returns the next 48 bits of the sequence; for native nodes, random ones.
 fn next_48() -> u64 {
     if process().is_none() {
         return (u64::from(arc4random()) << 16) | u64::from(arc4random() >> 16);
@@ -42,7 +42,7 @@ fn next_48() -> u64 {
     x
 }
 
-/// Reseeds `drand48`. Returns the previous state, which ordinary nodes do not have.
+/// Reseeds `drand48`. Returns the previous state, which native nodes do not have.
 fn begin_48(x: u64, a: u64, c: u64) -> u64 {
     if process().is_none() {
         return 0;

@@ -34,7 +34,7 @@ const RESTORER_LENGTH: c_ulong = 16;
 pub(crate) fn is_available() -> bool {
     let restorer = RESTORER.get_or_init(|| {
         let say = |why: &&str| {
-            eprintln!("stormglass: {why}, so system calls that bypass the simulator can change this machine");
+            eprintln!("stormglass: {why}, so system calls that bypass the simulator can change the host");
         };
         suspend(|| install().inspect_err(say).ok())
     });

@@ -41,7 +41,7 @@ const READINGS: u64 = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Clock {
-    /// Also the clock of used processor time of a linked process, as if it computed all the time.
+    /// Also the clock of used CPU time of a linked process, as if it computed all the time.
     Monotonic,
     Wall,
 }
@@ -53,7 +53,7 @@ impl Clock {
             | libc::CLOCK_REALTIME_COARSE
             | libc::CLOCK_REALTIME_ALARM
             | libc::CLOCK_TAI => Ok(Clock::Wall),
-            // Negative numbers are the processor time of a given process or thread.
+            // Negative numbers are the CPU time of a given process or thread.
             ..=libc::CLOCK_BOOTTIME_ALARM => Ok(Clock::Monotonic),
             _ => errno(libc::EINVAL),
         }
@@ -85,7 +85,7 @@ pub(crate) fn is_spinning() -> bool {
     CONTEXT.with(|context| context.untimed_calls.get()) > READINGS
 }
 
-/// Returns whether a clock counts processor time.
+/// Returns whether a clock counts CPU time.
 pub(super) fn counts_use(clock: clockid_t) -> bool {
     matches!(clock, libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID | ..0)
 }

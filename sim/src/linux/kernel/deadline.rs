@@ -36,7 +36,7 @@ pub(super) fn follows_steps(clock: Clock) -> bool {
     clock == Clock::Wall && !with_world(|world| world.is_before_format_5())
 }
 
-/// A subscription to the steps of the running node's wall clock.
+/// A subscription that reports when the running node's wall clock is set.
 pub(super) struct StepWatch {
     offset_ns: i128,
     waker: Rc<RefCell<Waker>>,

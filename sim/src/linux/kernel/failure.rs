@@ -41,7 +41,7 @@ pub(crate) fn ensure(holds: bool, number: c_int) -> Result<()> {
     if holds { Ok(()) } else { errno(number) }
 }
 
-/// Treats other flags than the known ones as absent: a Linux from before their time fails with `EINVAL`.
+/// Treats other flags than the known ones as unsupported: a Linux from before their time fails with `EINVAL`.
 pub(crate) fn known_flags(call: &str, flags: c_int, known: c_int) -> Result<()> {
     match flags & !known {
         0 => Ok(()),

@@ -74,7 +74,7 @@ impl Caller<'_> {
                     if soft < old_soft && process.is_linked() =>
                 {
                     return refuse(
-                        "setrlimit with a lower limit for memory, processor time or threads: these are not counted",
+                        "setrlimit with a lower limit for memory, CPU time or threads: these are not counted",
                     );
                 }
                 _ => {}

@@ -1,8 +1,8 @@
-//! The simulated Linux of existing programs, entered by system call number: [`Caller::call`].
+//! The simulated Linux of linked processes and executables, entered by system call number: [`Caller::call`].
 //!
 //! It knows nothing about how a call arrives. An entrance describes the calling thread, reaches its [`Memory`], waits for the
 //! future of the call, and runs the handlers of signals. Each call is in the file of its subject; [`table`] lists them all.
-//! What is not simulated is [absent](failure::absent), and named.
+//! What is not simulated is [unsupported](failure::absent), and named.
 #![expect(unsafe_code, reason = "arguments are structs of C, and mapped files need real memory")]
 
 pub(crate) mod abi;

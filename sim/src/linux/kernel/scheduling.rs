@@ -1,4 +1,4 @@
-//! The processors, priorities and policies of threads. One thread runs at a time, in an order that all of them allow.
+//! The CPUs, priorities and policies of threads. One thread runs at a time, in an order that all of them allow.
 
 use std::ffi::c_int;
 use std::ops::RangeInclusive;
@@ -22,14 +22,14 @@ pub(super) fn priority_range(policy: c_int) -> Result<RangeInclusive<i64>> {
 }
 
 impl Thread {
-    /// Returns the processor on which it runs: the first that it may use.
+    /// Returns the CPU on which it runs: the first that it may use.
     pub(crate) fn processor(&self) -> u32 {
         self.avoided_processors.get().trailing_ones()
     }
 }
 
 impl Caller<'_> {
-    /// Returns the number of processors that the node reports, at most 64.
+    /// Returns the number of CPUs that the node reports, at most 64.
     pub(crate) fn processors(&self) -> u32 {
         self.kernel.programs.processors.get().max(1)
     }

@@ -19,7 +19,7 @@ const HALVING_WAITS: u64 = 8;
 /// The number of a thread's waits that can end spuriously.
 const MAX_WAITS: u64 = 256;
 
-/// What a thread keeps for these decisions.
+/// The state that a thread needs to decide on spurious wake-ups.
 #[derive(Default)]
 pub(super) struct SpuriousWakeUps {
     stream: Cell<Option<StreamId>>,

@@ -41,9 +41,9 @@ pub(crate) struct Timer {
     expiries: Cell<u64>,
     /// The expiries for which the last signal stands, besides its own.
     overrun: Cell<u64>,
-    /// For a timer of processor time: how much of it the process must have used at the next expiry.
+    /// For a timer of CPU time: how much of it the process must have used at the next expiry.
     due: Cell<Option<Duration>>,
-    /// For a timer that is set to a time of the wall clock: the steps that move its deadline.
+    /// If the timer is set to a wall-clock time, this reports the clock changes that move its deadline.
     steps: RefCell<Option<StepWatch>>,
     sleep: RefCell<Option<Pin<Box<Sleep>>>>,
     waker: Waker,
@@ -210,7 +210,7 @@ impl Timer {
         let previous = self.get();
         let used = self.due.get().and(self.process.upgrade()).map(|process| process.family.used.get());
         self.due.set(used.map(|used| if is_absolute { value } else { used + value }));
-        // `expire` waits for the rest of a processor time.
+        // `expire` waits for the rest of a CPU time.
         let is_absolute = is_absolute && used.is_none();
         let delay = if is_absolute { value.saturating_sub(self.clock.now()) } else { value };
         self.deadline.set((!value.is_zero()).then(|| Clock::Monotonic.now() + delay));
@@ -331,7 +331,7 @@ impl Caller<'_> {
         });
         if which != libc::ITIMER_REAL && self.process.is_linked() {
             return refuse(
-                "setitimer for used processor time: computing takes no virtual time; turn the profiler off",
+                "setitimer for used CPU time: computing takes no virtual time; turn the profiler off",
             );
         }
         let create = || {

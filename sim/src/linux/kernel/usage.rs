@@ -1,4 +1,4 @@
-//! What processes use: processor time and memory.
+//! What processes use: CPU time and memory.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ pub(crate) struct MemoryUse {
 /// What a linked process reports: its heap is that of the test, and cannot be told apart.
 const LINKED: MemoryUse = MemoryUse { reserved: 256 << 20, resident: 16 << 20 };
 
-/// What `getrusage` reports besides the processor time.
+/// What `getrusage` reports besides the CPU time.
 #[derive(Clone, Default)]
 pub(super) struct Counters {
     pub(super) waits: Cell<u64>,
@@ -72,7 +72,7 @@ impl Process {
         sizes
     }
 
-    /// Counts virtual processor time, and enforces `RLIMIT_CPU` at each full second of it.
+    /// Counts virtual CPU time, and enforces `RLIMIT_CPU` at each full second of it.
     pub(crate) fn add_processor_time(&self, thread: &Thread, time: Duration) {
         thread.used.update(|used| used + time);
         let before = self.family.used.replace(self.family.used.get() + time);
@@ -103,7 +103,7 @@ impl Kernel {
 }
 
 impl Caller<'_> {
-    /// Returns the processor time in a counter. A linked process has none, and counts as computing all the time.
+    /// Returns the CPU time in a counter. A linked process has none, and counts as computing all the time.
     pub(super) async fn processor_time(&self, used: &Cell<Duration>) -> Duration {
         if self.process.is_linked() { self.read_clock(Clock::Monotonic).await } else { used.get() }
     }

@@ -59,7 +59,7 @@ impl Blocks {
         Some(result)
     }
 
-    /// Moves the blocks out of RAM, as far as this machine allows.
+    /// Moves the blocks out of RAM, as far as the host allows.
     pub(super) fn evict(&self) {
         let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
         // SAFETY: writes a limit. A longer file would end this program with a signal.

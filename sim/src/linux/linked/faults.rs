@@ -1,4 +1,4 @@
-//! Aborts and faults of the processor in a process. Each is a finding with its place.
+//! Aborts and faults of the CPU in a process. Each is a finding with its place.
 
 use std::backtrace::Backtrace;
 use std::ffi::{c_int, c_void};
@@ -16,7 +16,7 @@ use crate::guard::{self, suspend};
 use crate::linux::interpose::process::process;
 use crate::outcome::FindingKind;
 
-/// The signals by which the processor reports a fault. Their handlers are real ones.
+/// The signals by which the CPU reports a fault. Their handlers are real ones.
 pub(super) const FAULTS: [c_int; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
 
 /// An access this near to the stack pointer, or to address 0, is a stack overflow, or through a null pointer.

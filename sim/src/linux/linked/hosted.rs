@@ -1,4 +1,4 @@
-//! Tasks of ordinary nodes on threads of their own, where they may block and call tokio, as the code of a process may.
+//! Tasks of native nodes on threads of their own, where they may block and call tokio, as the code of a process may.
 //!
 //! Such tasks usually run on the thread of the world, which is fastest. The harness runs a world in this way when their
 //! code needs it.

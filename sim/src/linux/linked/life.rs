@@ -32,9 +32,9 @@ pub(super) const STACK: usize = 8 << 20;
 /// One start of a node whose code runs on threads.
 pub(super) struct Running {
     pub(super) process: Rc<kernel::Process>,
-    /// None for an ordinary node, which shares those of the test.
+    /// None for a native node, which shares those of the test.
     pub(super) statics: Statics,
-    /// The tokio runtime of an ordinary node.
+    /// The tokio runtime of a native node.
     pub(super) runtime: OnceCell<Handle>,
     pub(super) blocks: Blocks,
     pub(super) logs: logs::OfProcess,
@@ -66,7 +66,7 @@ impl Running {
         running
     }
 
-    /// Returns the process of a node. An ordinary node gets one with its first task.
+    /// Returns the process of a node. A native node gets one with its first task.
     pub(super) fn of(node: NodeId) -> Rc<Running> {
         let known = LINKED.processes.borrow().get(&node).filter(|it| it.start == starts(node)).cloned();
         known.unwrap_or_else(|| Running::new(node, Vec::new(), Statics::default()))

@@ -24,7 +24,7 @@ const RUN_ON: u32 = 10_000;
 /// What a thread needs for its points.
 #[derive(Default)]
 pub(super) struct Points {
-    /// False for the task of an ordinary node, whose state is not thread-safe.
+    /// False for the task of a native node, whose state is not thread-safe.
     pub(super) are_on: Cell<bool>,
     /// The waker of its task, while it is preempted.
     waker: RefCell<Option<Waker>>,

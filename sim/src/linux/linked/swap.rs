@@ -4,7 +4,7 @@
 
 use std::mem::MaybeUninit;
 
-/// What the processor can do. It is kept here, since detecting it uses a static variable.
+/// What the CPU can do. It is kept here, since detecting it uses a static variable.
 #[derive(Clone, Copy)]
 pub(super) struct Swapper {
     #[cfg(target_arch = "x86_64")]
@@ -24,7 +24,7 @@ impl Swapper {
         #[cfg(target_arch = "x86_64")]
         if self.has_avx2 && one.len() >= BLOCK {
             let length = one.len() / BLOCK * BLOCK;
-            // SAFETY: the processor has AVX2, and both slices have the same, positive number of whole blocks.
+            // SAFETY: the CPU has AVX2, and both slices have the same, positive number of whole blocks.
             unsafe { swap_blocks(&mut one[..length], &mut other[..length]) };
             return swap_chunks(&mut one[length..], &mut other[length..]);
         }
@@ -55,7 +55,7 @@ fn swap_chunks(one: &mut [u8], other: &mut [u8]) {
 const BLOCK: usize = 256;
 
 /// # Safety
-/// The processor must have AVX2, and the slices one length, which is a positive multiple of [`BLOCK`].
+/// The CPU must have AVX2, and the slices one length, which is a positive multiple of [`BLOCK`].
 #[cfg(target_arch = "x86_64")]
 unsafe fn swap_blocks(one: &mut [u8], other: &mut [u8]) {
     // SAFETY: the offset goes from the last block to the first, and only registers that a callee may change are used.

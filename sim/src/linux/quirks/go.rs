@@ -15,7 +15,8 @@ use crate::linux::syscall::Call;
 /// The longest sleep that counts as a nap: that of the monitor while its process has work.
 const MAX_NAP: Duration = Duration::from_micros(20);
 
-/// How late a nap ends: as long as the monitor sleeps by itself when it finds no work.
+/// The delay that is added to a nap. It equals the time for which Go's monitor thread sleeps when it finds no
+/// work.
 const NAP_DELAY: Duration = Duration::from_millis(10);
 
 /// The most milliseconds by which a poll times out late: a tick of Linux at 250 Hz.

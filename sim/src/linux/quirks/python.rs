@@ -13,7 +13,8 @@ use crate::model::disk::Timestamp;
 pub(crate) const INTERPRETER_SYMBOL: &str = "_PyEval_EvalFrameDefault";
 /// The time after which another thread asks for the lock: the switch interval, and a late timer.
 pub(crate) const LOCK_HANDOFF_TIME: Duration = Duration::from_millis(6);
-/// The flags, which are 0 in a cache that is validated by time, and that time (PEP 552).
+/// The header bytes with the flags and the source's modification time. The flags are 0 in a cache that is
+/// validated by that time (PEP 552).
 const VALIDATION_BYTES: Range<usize> = 4..12;
 
 pub(crate) fn is_enabled() -> bool {

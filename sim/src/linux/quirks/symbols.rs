@@ -1,4 +1,5 @@
-//! The symbols that tell a language runtime from the code under test, which gets most breakpoints.
+//! The symbols that distinguish a language runtime from the code under test, so that most breakpoints go to
+//! the latter.
 
 use super::python::INTERPRETER_SYMBOL;
 
@@ -14,11 +15,11 @@ pub(crate) const RUNTIME_EXPORTS: [&str; 8] = [
     "ruby_init",
     "napi_create_object",
 ];
-/// How the names of functions begin that belong to a runtime or a standard library: of Go, Rust and the sanitizers.
+/// The name prefixes of the functions in the runtimes and standard libraries of Go, Rust and the sanitizers.
 pub(crate) const RUNTIME_PREFIXES: &str = "runtime internal/ syscall. reflect. fmt. strconv. strings. bytes. unicode regexp flag. \
     sort. math time. os. io. io/ errors. path. path/ hash/ text/ go/ testing encoding/ crypto/ compress/ vendor/ type. type: \
     3std 4core 5alloc 4test 7getopts 5gimli 9addr2line 11miniz_oxide 14rustc_demangle \
     11__sanitizer 6__asan 6__tsan __asan __tsan __interceptor";
-/// The same for the functions of a runtime that work directly for the program.
+/// The name prefixes of the runtime functions that work directly for the program.
 pub(crate) const OWN_PREFIXES: [&str; 4] =
     ["runtime.map", "internal/runtime/maps", INTERPRETER_SYMBOL, "18InterpreterRuntime"];

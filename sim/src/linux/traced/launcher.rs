@@ -96,7 +96,7 @@ impl Launcher {
         Ok(tracee)
     }
 
-    /// Makes a real process stop after each [`spin::TICK`] of its processor time.
+    /// Makes a real process stop after each [`spin::TICK`] of its CPU time.
     pub(super) fn start_ticks(&self, tracee: &Tracee) -> Result<()> {
         let tick = spin::TICK.as_micros() as u64;
         self.page().timer.iter().zip([0, tick, 0, tick]).for_each(|(word, value)| word.store(value, Relaxed));

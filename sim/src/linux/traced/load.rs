@@ -23,7 +23,8 @@ pub(super) struct Load {
     /// The end of the current reporting window, and the delay by throttling within it.
     window_end: Cell<u64>,
     window_delay: Cell<u64>,
-    /// The number of times that a thread has run, other than round a loop in which it is parked.
+    /// The number of times that a thread has run, not counting the iterations of a loop in which it is
+    /// parked.
     pub(super) changes: Cell<u64>,
 }
 
@@ -58,7 +59,7 @@ impl Load {
         (self.paid_until.get() - now).saturating_sub(timing::BURST_CALLS * CALL_INTERVAL_NS)
     }
 
-    /// Takes calls off those that count against the rate limit.
+    /// Subtracts calls from the count for the rate limit.
     pub(super) fn refund(&self, calls: u64) {
         self.paid_until.update(|until| until.saturating_sub(calls * CALL_INTERVAL_NS));
     }
@@ -83,7 +84,8 @@ impl Load {
         (self.handoffs.get() / timing::HANDOFFS_PER_DOUBLING).saturating_sub(timing::FREE_HANDOFF_DOUBLINGS)
     }
 
-    /// Counts a delay by throttling. Returns whether it makes the recent ones worth reporting.
+    /// Counts a delay that throttling has caused. Returns whether the recent delays are now large enough to
+    /// report.
     pub(super) fn note_delay(&self, delay: u64, now: u64) -> bool {
         if now >= self.window_end.get() {
             self.window_end.set(now + nanos(timing::REPORT_WINDOW));

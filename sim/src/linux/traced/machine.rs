@@ -45,7 +45,7 @@ pub(super) struct Machine {
     pub(super) stalls: Option<Stalls>,
     pub(super) sightings: Sightings,
     pub(super) naps: Naps,
-    /// The absent features that each process has met, or a child of it that has failed.
+    /// The unsupported features that each process has met, or a child of it that has failed.
     absent: RefCell<BTreeMap<libc::pid_t, BTreeSet<String>>>,
     spaces: RefCell<Vec<Weak<Space>>>,
     /// The process with which the node goes down.
@@ -220,7 +220,7 @@ impl Machine {
         self.spaces.borrow().iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// Records that a process has asked for an absent feature. Returns whether the run continues.
+    /// Records that a process has asked for an unsupported feature. Returns whether the run continues.
     pub(super) fn tolerates(&self, process: &Process, feature: &str) -> bool {
         self.absent.borrow_mut().entry(process.pid).or_default().insert(feature.to_owned());
         with_world(|world| {

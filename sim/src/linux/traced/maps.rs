@@ -78,7 +78,7 @@ pub(super) fn read(tracee: &Tracee, file: &str) -> io::Result<Vec<Area>> {
     Ok(areas)
 }
 
-/// Returns `/proc/self/maps` for a program, without the devices and inodes of this machine. Equal neighbours are always
+/// Returns `/proc/self/maps` for a program, without the devices and inodes of the host. Equal neighbours are always
 /// joined: whether Linux joins them depends on its version, and on whether the process is a branch.
 pub(super) fn text(tracee: &Tracee) -> String {
     let mut text = String::new();

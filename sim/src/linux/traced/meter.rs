@@ -1,4 +1,4 @@
-//! What real processes cost this machine, and the limits on that. The samples depend on real time, so they never change a
+//! What real processes cost the host, and the limits on that. The samples depend on real time, so they never change a
 //! run except by ending it.
 #![expect(unsafe_code, reason = "reads clocks of the operating system")]
 
@@ -12,7 +12,7 @@ use super::tracee::Tracee;
 use crate::engine::executables::{Resource, Usage};
 use crate::engine::with_world;
 
-/// The processor time of a process between two samples of its memory.
+/// The CPU time of a process between two samples of its memory.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(20);
 /// Counting pages is slow. After this many counts, a program sees a new size only once in [`RECOUNT`] virtual nanoseconds.
 const FREE_COUNTS: u32 = 64;
@@ -27,7 +27,7 @@ const MEBIBYTE: u64 = 1 << 20;
 #[derive(Default)]
 pub(super) struct Meter {
     time: Cell<Duration>,
-    /// Its private and shared memory, and its processor time when that was read.
+    /// Its private and shared memory, and its CPU time when that was read.
     memory: Cell<u64>,
     memory_read_at: Cell<Duration>,
     /// The size that programs see, how often it was counted, and the virtual time of the last count.
@@ -62,7 +62,7 @@ fn sizes(tracee: &Tracee, file: &str, labels: &[&str]) -> Option<u64> {
 }
 
 impl Meter {
-    /// Continues with a copy of the process, whose processor time begins at zero.
+    /// Continues with a copy of the process, whose CPU time begins at zero.
     pub(super) fn restart(&self) {
         self.time.take();
         self.memory_read_at.take();
@@ -142,7 +142,7 @@ impl Thread {
             };
             accounts.report.exceeded = Some(Resource::Time);
             Some(format!(
-                "{limit:?} of processor time took the run to {now:.2?} of virtual time; {program} on {node} used {processor_time:.1?} of them{attempts}"
+                "{limit:?} of CPU time took the run to {now:.2?} of virtual time; {program} on {node} used {processor_time:.1?} of them{attempts}"
             ))
         })
     }

@@ -96,7 +96,8 @@ impl Thread {
         has_waited
     }
 
-    /// Charges the time of a stop, and ends the time slice after as many as the seed decides.
+    /// Charges the time of one ptrace stop, and ends the time slice after a number of stops that the seed
+    /// decides.
     pub(super) async fn count_stop(&mut self) {
         let (pace, load, now) = (&mut self.pace, &self.machine.load, self.machine.now());
         load.note_rest(now);

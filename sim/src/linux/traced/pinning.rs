@@ -1,4 +1,4 @@
-//! Keeps the thread of a world and its real processes on one processor. They take turns, and a hand-over to another processor is
+//! Keeps the thread of a world and its real processes on one CPU. They take turns, and a hand-over to another CPU is
 //! several times slower.
 #![expect(unsafe_code, reason = "system calls")]
 
@@ -38,7 +38,7 @@ impl Pinned {
         pinned.pin(&[]).map(|()| pinned)
     }
 
-    /// Pins this thread and some processes to the processor on which it is now.
+    /// Pins this thread and some processes to the CPU on which it is now.
     pub(super) fn pin(&self, processes: &[libc::pid_t]) -> Result<()> {
         let mut processor = 0_u32;
         // SAFETY: room for a number.
@@ -50,7 +50,7 @@ impl Pinned {
         [0].iter().chain(processes).try_for_each(|pid| set(*pid as u64, &only).map(drop))
     }
 
-    /// Lets Linux choose the processor of the thread again.
+    /// Lets Linux choose the CPU of the thread again.
     pub(super) fn release(&self) {
         _ = set(self.tid.get(), &self.before);
     }

@@ -5,7 +5,7 @@ use super::space::Space;
 use super::{PAGE, frame, image, layout};
 use crate::linux::kernel::{Caller, Memory, Result, random_bytes};
 
-/// The most bytes of all arguments and variables, and of one.
+/// The most bytes of all arguments and environment variables, and of one.
 pub(super) const MAX_COMMAND: usize = 2 << 20;
 pub(super) const MAX_ARGUMENT: usize = 128 << 10;
 
@@ -50,7 +50,7 @@ pub(super) fn create(caller: &Caller<'_>, space: &Space, command: &Command, load
     let auxiliary = [
         [libc::AT_SYSINFO_EHDR, image::VDSO],
         [AT_MINSIGSTKSZ, frame::MAX_LENGTH],
-        // The features that every processor with x86-64 has.
+        // The features that every CPU with x86-64 has.
         [libc::AT_HWCAP, 0x078b_fbff],
         [libc::AT_PAGESZ, PAGE],
         [libc::AT_CLKTCK, 100],

@@ -172,7 +172,7 @@ impl Thread {
             Halt::StillSpins => self.park().await,
             Halt::Computes(address) => {
                 let address = address.filter(|_| loops.len() < BREAKPOINTS);
-                return Err(self.computes(&format!("{:?} of processor time", spin::LIMIT), address));
+                return Err(self.computes(&format!("{:?} of CPU time", spin::LIMIT), address));
             }
             Halt::Exceeds(limit) => return Err(End::Exceeds(limit)),
         }

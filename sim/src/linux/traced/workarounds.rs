@@ -26,7 +26,8 @@ impl Thread {
         }
     }
 
-    /// Continues a successful call if it was a nap. glibc sleeps with another call, which stays exact.
+    /// Prolongs a completed `nanosleep` if it was a nap of Go's monitor thread. Sleeps through glibc use
+    /// another system call, so they stay exact.
     pub(super) async fn prolong_nap(&self, call: Call) {
         if call.number != libc::SYS_nanosleep || !self.process.has_several_threads() {
             return;

@@ -101,7 +101,8 @@ pub struct Disk {
     pub(super) ext4: Option<Box<Ext4>>,
     /// Whether a failed commit leaves the disk writable even in the ext4 model.
     pub(crate) stays_writable: bool,
-    /// The model that allows what power losses and failed syncs have done to this disk, if anything.
+    /// The model that is needed to explain the effects of power losses and failed syncs on this disk; `None`
+    /// if they had none.
     pub(crate) relied_on: Option<FileSystem>,
 }
 

@@ -27,7 +27,7 @@ impl Chance {
         if *overrides == self.overrides {
             return true;
         }
-        // These streams have no decisions, but have shaped the run from its start.
+        // Nothing is drawn from these streams, but they select rules that have applied since the run began.
         let rules = [Overrides::BEFORE_FORMAT_5, Overrides::FORCE_EXT4];
         if rules.iter().any(|rule| overrides.calms(rule) != self.overrides.calms(rule)) {
             return false;

@@ -42,7 +42,7 @@ struct Main(External);
 impl Drop for Main {
     fn drop(&mut self) {
         let life = CONTEXT.try_with(|context| context.world.borrow().nodes[self.0.node.index()].life);
-        // A node that is still up is dropped with its world.
+        // If the node is still up, its whole world is being dropped, and no fault has stopped it.
         if life.is_ok_and(|life| life != NodeStatus::Up) && !self.0.has_ended() {
             self.0.handle.finish(Exit::Stopped);
         }

@@ -39,7 +39,7 @@ pub fn write_cores_to(folder: &Path) {
     CORES.set(Some(folder.to_owned()));
 }
 
-/// Checks that this machine can run executables as nodes, by starting and ending a traced process.
+/// Checks that the host can run executables as nodes, by starting and ending a traced process.
 ///
 /// # Errors
 /// The reason why it cannot: the platform is not Linux on x86-64, or the host forbids tracing.
@@ -51,7 +51,7 @@ impl World {
     /// Creates a node that runs an executable, and starts it. Every restart runs it again.
     ///
     /// The program may be static or dynamic, have threads, and start other programs. It reads programs and libraries from
-    /// this machine; all that it writes is on the node's disk. As in a container, the node goes down when its first
+    /// the host; all that it writes is on the node's disk. As in a container, the node goes down when its first
     /// process ends. If that fails, [`errors`](World::errors) has its last lines of errors.
     ///
     /// ```

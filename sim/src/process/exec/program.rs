@@ -144,13 +144,13 @@ impl Program {
         self
     }
 
-    /// Sets the working directory, which is `/` by default. If this machine has the folder, it is
+    /// Sets the working directory, which is `/` by default. If the host has the folder, it is
     /// [readable](Program::readable). A relative path begins at the working directory of the test.
     pub fn current_dir(self, folder: impl AsRef<Path>) -> Program {
         Program { folder: Some(on_machine(folder.as_ref())), ..self }
     }
 
-    /// Lets the program read a file or folder of this machine, at the same path. The node's own files lie over it, and
+    /// Lets the program read a file or folder of the host, at the same path. The node's own files lie over it, and
     /// changes go to the node's disk. The system's folders, such as `/usr` and `/etc`, and the installation of the
     /// program are always readable.
     pub fn readable(mut self, path: impl AsRef<Path>) -> Program {
@@ -158,13 +158,13 @@ impl Program {
         self
     }
 
-    /// Hides a folder of this machine, in which the test writes its results.
+    /// Hides a folder of the host, in which the test writes its results.
     #[doc(hidden)]
     pub fn hidden(self, folder: &Path) -> Program {
         Program { hidden: Some(on_machine(folder)), ..self }
     }
 
-    /// Sets the number of processors that the program sees, which is 1 by default. Its threads still take turns. With more
+    /// Sets the number of CPUs that the program sees, which is 1 by default. Its threads still take turns. With more
     /// than one they are also preempted at accesses to memory that the seed chooses, for up to 16 ms, which finds
     /// races. Runs are then slower.
     ///
@@ -244,7 +244,7 @@ impl Program {
         Program { on_report: Some(Rc::new(reader)), ..self }
     }
 
-    /// Runs it in an image. It is searched in its own `PATH`, and has no variables but those that it is given.
+    /// Runs it in an image. It is searched in its own `PATH`, and has no environment variables but those that it is given.
     #[doc(hidden)]
     pub fn container(self, container: Container) -> Program {
         Program { container: Some(container.into()), ..self }
@@ -262,8 +262,8 @@ impl Program {
         self
     }
 
-    /// Returns the absolute path of the file that will run: one that [`file`](Program::file) has added, or one of this
-    /// machine. A name without a slash is searched in the test's `PATH`. A relative path begins at
+    /// Returns the absolute path of the file that will run: one that [`file`](Program::file) has added, or one of the
+    /// host. A name without a slash is searched in the test's `PATH`. A relative path begins at
     /// [`current_dir`](Program::current_dir), or else at the working directory of the test.
     ///
     /// # Errors

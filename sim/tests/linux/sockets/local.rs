@@ -1,4 +1,4 @@
-//! Local sockets.
+//! Unix sockets.
 
 use std::io::Read;
 use std::os::fd::AsRawFd;

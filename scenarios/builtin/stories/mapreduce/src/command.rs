@@ -43,7 +43,7 @@ enum App {
     /// Sort all lines by their bytes; the order continues from one output file to the next
     #[command(after_help = AFTER)]
     Sort(JobArgs),
-    /// Run a worker for a coordinator on this machine or another
+    /// Run a worker for a coordinator on this host or another
     Worker(Worker),
 }
 
@@ -64,14 +64,14 @@ pub(crate) struct JobArgs {
     /// Number of reduce tasks, and of output files
     #[arg(long, value_name = "R", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     reduce: u32,
-    /// Number of worker processes on this machine, by default one per core. With 0, the job waits for workers
+    /// Number of worker processes on this host, by default one per core. With 0, the job waits for workers
     /// that join
     #[arg(long, value_name = "W", value_parser = clap::value_parser!(u32).range(0..=1024))]
     workers: Option<u32>,
     /// New directory for the output, or that of an interrupted job
     #[arg(short, long, value_name = "DIR")]
     output: PathBuf,
-    /// Address of this machine at which workers on other machines join, such as 192.168.1.7:7070
+    /// Address of this host at which workers on other machines join, such as 192.168.1.7:7070
     #[arg(long, value_name = "ADDR", value_parser = listen)]
     listen: Option<SocketAddr>,
     /// Approximate size of the input of a map task
@@ -247,14 +247,14 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
     number.checked_mul(1 << shift).filter(|bytes| (1..=1 << 50).contains(bytes)).ok_or_else(wrong)
 }
 
-/// Parses an address at which workers can reach this machine.
+/// Parses an address at which workers can reach this host.
 fn listen(text: &str) -> Result<SocketAddr, String> {
     let address: SocketAddr = text
         .parse()
         .map_err(|_| format!("'{text}' is not an address: write IP:PORT, as 192.168.1.7:7070"))?;
     if address.ip().is_unspecified() {
         return Err(format!(
-            "'{text}' is not the address of one machine: write the one at which workers reach this machine"
+            "'{text}' is not the address of one machine: write the one at which workers reach this host"
         ));
     }
     Ok(address)

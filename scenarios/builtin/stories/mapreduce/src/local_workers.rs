@@ -1,4 +1,4 @@
-//! The workers on this machine. The coordinator's process starts them, and starts them again when they die.
+//! The workers on this host. The coordinator's process starts them, and starts them again when they die.
 
 use std::cell::Cell;
 use std::fs;

@@ -29,7 +29,7 @@ pub(crate) struct Worker {
     /// Address of the coordinator
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     join: String,
-    /// Address of this machine at which other workers fetch data; by default the one that reaches the
+    /// Address of this host at which other workers fetch data; by default the one that reaches the
     /// coordinator
     #[arg(long, value_name = "IP")]
     listen: Option<IpAddr>,
@@ -42,7 +42,7 @@ pub(crate) struct Worker {
     /// Time after which the worker gives up a coordinator that does not answer
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = duration)]
     patience: Duration,
-    /// The coordinator's input files are on this machine, at the same paths
+    /// The coordinator's input files are on this host, at the same paths
     #[arg(long, hide = true)]
     near: bool,
 }
@@ -131,7 +131,7 @@ impl Worker {
         ended
     }
 
-    /// Returns the address of this machine from which packets to the coordinator are sent. It sends none.
+    /// Returns the address of this host from which packets to the coordinator are sent. It sends none.
     fn own_address(&self) -> io::Result<IpAddr> {
         use std::net::ToSocketAddrs;
         let found = self.join.to_socket_addrs()?.next();

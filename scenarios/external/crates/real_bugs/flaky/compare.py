@@ -1,4 +1,4 @@
-"""Compares `stormglass exec` with a native loop at equal processor time, and prints a table.
+"""Compares `stormglass exec` with a native loop at equal CPU time, and prints a table.
 
 Each program is flaky, and correct if it gets an argument. Needs gcc, g++, go, rustc, a JDK and node.
 """

@@ -1,4 +1,4 @@
-//! An allocator that overwrites freed memory, so that a use after a free shows, in a world and in the stress loop alike.
+//! An allocator that overwrites freed memory, so that a use-after-free shows, in a world and in the stress loop alike.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 

@@ -1,5 +1,5 @@
 //! What the cases share. Each is a program with the commands of Stormglass, and with `stress`, which repeats its workload on
-//! this machine.
+//! the host.
 
 mod heap;
 pub mod store;
@@ -19,7 +19,7 @@ pub use {futures, tokio};
 /// The name of each case's story.
 pub const STORY: &str = "bug/workload";
 
-/// Runs the command line of a case. `round` is its workload on this machine, if it needs no faults.
+/// Runs the command line of a case. `round` is its workload on the host, if it needs no faults.
 pub fn main(story: Story, round: Option<fn()>) -> ExitCode {
     if std::env::args().nth(1).as_deref() != Some("stress") {
         return stormglass::cli(vec![story]);

@@ -102,7 +102,7 @@ impl Access<'_> {
     }
 }
 
-/// How many writes the reads of a history could have shown to be lost.
+/// Counts that say how many writes were read back, so that their loss would have been noticed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Coverage {
     pub(crate) acknowledged: u64,

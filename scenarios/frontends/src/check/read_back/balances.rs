@@ -1,7 +1,8 @@
 //! Whether the final balances of a bank reflect its acknowledged transfers.
 //!
-//! A bank that loses transfers still has the right total. So the final balances must be those of the
-//! first read, plus the transfers that were acknowledged after it, plus any choice of the others.
+//! A bank that loses transfers still has the right total, so the total is not enough. The final balances must
+//! equal those of the first read, plus the transfers that were acknowledged after it, plus any subset of the
+//! transfers that are uncertain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use stormglass_checker::workloads::Operation;
 use super::access::{Access, Verb, canonical};
 use super::ledger::Change;
 
-/// The most balances that the search for a choice of transfers may compute.
+/// The maximum number of balances that the search for a choice of transfers may compute.
 const MAX_WORK: usize = 200_000;
 
 /// A transfer between two accounts, by their indices.
@@ -23,7 +24,7 @@ struct Transfer {
 }
 
 impl Transfer {
-    /// Removes its effect from the differences that are still to be explained.
+    /// Subtracts this transfer from the balance differences that are still unexplained.
     fn subtract(self, differences: &mut [i128]) {
         differences[self.from] += self.amount;
         differences[self.to] -= self.amount;

@@ -18,7 +18,8 @@ pub(in crate::check) enum Data {
     Balances,
 }
 
-/// What shows that one write to a register has replaced another. Each variant includes those before it.
+/// The evidence that counts as proof that one write to a register has replaced another. Each variant also
+/// accepts the evidence of the variants before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::check) enum WriteOrder {
     /// Nothing: the system may keep any of the writes.
@@ -109,7 +110,7 @@ fn overwrites<'a>(
     order: WriteOrder,
 ) -> Vec<&'a Change> {
     let seen = canonical(seen);
-    // The result of an append to a text is not the value of any one write.
+    // After an append to a string, the value that is read need not equal that of any single write.
     let is_source =
         |change: &&Change| change.value == seen || change.verb == Verb::Add && seen.ends_with(&change.value);
     let sources = Vec::from_iter(changes.iter().filter(is_source));

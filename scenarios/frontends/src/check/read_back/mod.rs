@@ -35,7 +35,8 @@ pub(crate) enum Replicas {
 }
 
 impl CheckSpec {
-    /// Returns what the keys hold, unless the check itself notices every loss or the data is unknown.
+    /// Returns the kind of data whose final reads must be checked. Returns `None` if the main check already
+    /// notices every lost write, or if the kind is unknown.
     pub(super) fn read_back_data(&self) -> Option<Data> {
         match self.own_workload() {
             Some(Workload::Set | Workload::SetFull | Workload::GSet | Workload::Broadcast) => {

@@ -1,7 +1,7 @@
 //! The root directory of a node: a tmpfs, with overlays of the parts of the host that it may read.
 //!
-//! A read-only bind mount would still lead to the Unix sockets and FIFOs in a directory. An overlay
-//! has inodes of its own, so it does not, and its device files cannot be opened.
+//! With a read-only bind mount, a program could still reach the host's Unix sockets and FIFOs in a directory.
+//! An overlay prevents that because it has its own inodes, and its device files cannot be opened.
 //!
 //! Once a program has run on a disk, the supervisor uses only files that it has opened before,
 //! because the program may have replaced any path by a symbolic link.
@@ -78,7 +78,7 @@ impl Disk {
             layout.show(path).attempt(format_args!("show {}", path.display()))?;
         }
         for [link, target] in LINKS {
-            // A file of the story or of the host may have taken its place.
+            // An error is ignored, because a file of the story or of the host may already be at this path.
             _ = symlink(target, layout.path(link));
         }
         Ok(Disk { layout, hosts, reports })

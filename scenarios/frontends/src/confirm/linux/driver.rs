@@ -1,4 +1,5 @@
-//! The task that holds a world to the real clock, and keeps real processes in the state of its nodes.
+//! The task that keeps a world in step with the real clock, and applies the state of its nodes to their real
+//! processes.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::convert::Infallible;
@@ -32,7 +33,8 @@ const TICK: Duration = Duration::from_millis(1);
 /// The interval at which the listeners and the assertions of the nodes are read.
 const SURVEY: Duration = Duration::from_millis(50);
 
-/// The longest delay that the world makes up for. Hurrying shortens its timeouts and faults.
+/// The longest lag behind the real clock that the world catches up on. It is limited because catching up
+/// shortens timeouts and faults.
 const MAX_LAG: Duration = Duration::from_millis(50);
 
 /// Runs until the world ends, or until something cannot be set up.
@@ -84,7 +86,7 @@ struct Start {
 }
 
 impl Start {
-    /// Does to the processes what the story has done to the node.
+    /// Applies the state of a simulated node to its real processes.
     fn follow(&mut self, world: World, node: NodeId, poller: &mut Poller) -> io::Result<()> {
         if self.is_paused != world.is_paused(node) {
             self.is_paused = !self.is_paused;
@@ -225,7 +227,8 @@ impl Driver {
         Ok(())
     }
 
-    /// Tells the world what has changed on a node without an event.
+    /// Polls a node for changes that cause no epoll event, such as new assertions and listeners, and reports
+    /// them to the world.
     fn survey(&mut self, node: NodeId) -> io::Result<()> {
         let Some((start, disk)) = self.starts.get_mut(&node).zip(self.disks.get_mut(&node)) else {
             return Ok(());
@@ -248,7 +251,8 @@ impl Driver {
                     .for_each(|it| world.as_node(node, || it.read(stream)));
             }
             Source::Process { node, program, event: Event::Exit } => {
-                // A failed assertion comes before the exit that it has caused.
+                // Read the assertions first, so that a failed one is reported before the exit that it has
+                // caused.
                 self.survey(node)?;
                 self.process(node, &program).map(Process::finish).transpose()?;
             }

@@ -20,7 +20,7 @@ const UNAVAILABLE: [i64; 12] = [
     libc::SYS_bpf,
     libc::SYS_perf_event_open,
     libc::SYS_open_by_handle_at,
-    // A filter cannot see what these two are asked to do.
+    // These two calls are blocked because a seccomp filter cannot inspect what they are asked to do.
     libc::SYS_io_uring_setup,
     libc::SYS_clone3,
     // Further namespaces and mounts.

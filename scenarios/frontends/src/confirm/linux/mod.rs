@@ -37,7 +37,7 @@ use crate::story_file;
 const REQUIREMENTS: &str = "`confirm` runs programs only in private user, network, mount and PID namespaces. It needs \
     Linux 5.12 or later with unprivileged user namespaces, overlayfs and veth; containers and AppArmor may forbid them";
 
-/// Adds to an error what was being attempted.
+/// Adds a description of the attempted action to an error.
 trait Attempt<T> {
     fn attempt(self, what: impl Display) -> io::Result<T>;
 }

@@ -105,7 +105,8 @@ impl Process {
         Ok(Process { program, child, _pidfd: pidfd, outputs })
     }
 
-    /// Writes the input that the story has for it, and kills it if the story has asked for that.
+    /// Writes the story's pending input to the process, and kills the process if the story has asked for
+    /// that.
     pub(super) fn serve(&mut self) {
         if self.program.has_ended() {
             return;

@@ -1,7 +1,7 @@
-//! An Ethernet switch between the nodes, which treats each frame as the world's link says.
+//! An Ethernet switch between the nodes, which delays or drops each frame according to the simulated link.
 //!
-//! A bridge of the kernel would need netem and a firewall for that, which many hosts lack, and it
-//! would not count the traffic by which faults find the leader.
+//! A kernel bridge would need netem and a firewall for that, which many hosts lack. It also would not count
+//! the traffic, which is needed to aim faults at the leader.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
@@ -97,7 +97,7 @@ impl Switch {
             let is_for =
                 |port: &Port| frame[DESTINATION] & 1 == 1 || frame[DESTINATION..].starts_with(&port.mac);
             for (&to, port) in self.ports.iter().filter(|(to, port)| **to != from && is_for(port)) {
-                // ARP passes partitions, so that they lose packets silently and can be one-way.
+                // ARP frames cross partitions, so that a partition drops packets silently and can be one-way.
                 if protocol == libc::ETH_P_ARP {
                     _ = rustix::io::write(&port.socket, frame);
                 }

@@ -21,7 +21,7 @@ impl DotEnv {
         }
         let mut values = BTreeMap::new();
         let read = inputs::without_journal(|| super::read_variables(&path, &super::variable, &mut values));
-        // A recording has the values that it needs.
+        // A replay does not read the file, because the recording has the values that were looked up.
         if !inputs::has_recording() {
             read?;
         }

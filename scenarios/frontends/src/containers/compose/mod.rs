@@ -1,4 +1,5 @@
-//! Reads a Compose file (compose-spec.io). Each key has its meaning, is known to have no effect in a world, or is refused.
+//! Reads a Compose file (compose-spec.io). Each key is either implemented, known to have no effect in a
+//! simulation, or rejected.
 
 mod dotenv;
 mod obstacles;
@@ -30,13 +31,13 @@ const MAX_SERVICES: usize = 200;
 /// The largest number of obstacles that are found in one setting, such as a list of volumes.
 const MAX_PASSES: usize = 50;
 
-/// A project, or all that is wrong with it in the order of the lines.
+/// A project, or all its mistakes, sorted by line.
 type Parsed = std::result::Result<Project, Vec<Mistake>>;
 
 #[derive(Serialize)]
 pub(super) struct Project {
     pub(super) name: String,
-    /// Those of the active profiles.
+    /// The services of the active profiles.
     pub(super) services: BTreeMap<String, Service>,
     /// The first address of each network that has a subnet.
     pub(super) subnets: BTreeMap<String, Ipv4Addr>,
@@ -72,7 +73,7 @@ fn read_variables(
 }
 
 impl Project {
-    /// Reads a file, with the variables of the shell and of `.env`.
+    /// Reads a file, with the environment variables of the shell and of `.env`.
     pub(super) fn read(path: &Path, selection: &Selection) -> std::result::Result<Project, String> {
         Project::try_read(path, selection)?.map_err(|mistakes| obstacles::report(path, &mistakes))
     }
@@ -206,7 +207,7 @@ fn check_dependencies(services: &mut BTreeMap<String, Service>) -> std::result::
     Ok(())
 }
 
-/// Drops inactive services and keys without an effect. Their variables are then never looked up,
+/// Drops inactive services and keys without an effect. Their environment variables are then never looked up,
 /// which keeps values such as the tokens in `build.args` out of findings.
 fn drop_unused(
     services: &mut Node,
@@ -228,7 +229,7 @@ fn drop_unused(
     services.retain(|service| {
         service.retain(|setting| {
             if service::NO_EFFECT.contains(&setting.key.as_str()) && !setting.is_null() {
-                // It still matters that `build` is there.
+                // Keep the key `build` without its value, since it shows that the image is built locally.
                 setting.value = yaml::Value::Text(String::new());
             }
             !setting.key.starts_with("x-") && setting.key != "profiles"
@@ -248,7 +249,7 @@ impl Context<'_> {
         })
     }
 
-    /// Returns the absolute path of a file of this machine.
+    /// Returns the absolute path of a file of the host.
     fn path(&self, given: &str) -> PathBuf {
         let in_home = given.strip_prefix('~').and_then(|rest| Some((self.lookup)("HOME")? + "/" + rest));
         let mut path = PathBuf::new();

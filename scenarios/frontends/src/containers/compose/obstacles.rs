@@ -26,7 +26,7 @@ pub(super) enum Remedy {
     Flatten,
     /// The service can run without the setting. The text says how it then differs.
     Ignore(&'static str),
-    /// The service works on the host itself, as a monitor or a proxy for Docker does.
+    /// The service needs access to the host itself, as a monitoring agent or a Docker proxy does.
     Exclude,
 }
 
@@ -81,7 +81,7 @@ impl Mistake {
             (Remedy::UpdateStory, _) => "correct `exclude` or `ignore` in the story".to_owned(),
             (Remedy::SetVariable, _) => "set the environment variable in your shell or in .env".to_owned(),
             (Remedy::CreateFile, _) => {
-                "create the file, or ignore it if its variables are optional".to_owned()
+                "create the file, or ignore it if its environment variables are optional".to_owned()
             }
             (Remedy::Flatten, _) => "run `docker compose config > flat.yaml`, and use that file".to_owned(),
             (Remedy::Ignore(effect), _) => format!("ignore it; {effect}"),

@@ -77,7 +77,7 @@ pub(crate) struct Service {
     pub(crate) is_built: bool,
     pub(crate) entrypoint: Option<Vec<String>>,
     pub(crate) command: Option<Vec<String>>,
-    /// A variable without a value removes that of the image.
+    /// An environment variable without a value removes that of the image.
     pub(crate) environment: BTreeMap<String, Option<String>>,
     #[serde(skip)]
     pub(crate) env_files: Vec<PathBuf>,
@@ -233,7 +233,7 @@ impl Service {
 
     fn set_variable(&mut self, node: &Node, context: &Context<'_>) -> Result<()> {
         if node.key.is_empty() || node.key.contains('=') {
-            return Err(node.mistake("expected the name of a variable"));
+            return Err(node.mistake("expected the name of an environment variable"));
         }
         let value = if node.is_null() { (context.lookup)(&node.key) } else { Some(node.text()?.to_owned()) };
         self.environment.insert(node.key.clone(), value);

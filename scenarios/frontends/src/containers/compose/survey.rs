@@ -13,7 +13,8 @@ pub(crate) fn survey(path: &Path) -> Result<Survey, String> {
     let mut survey = Survey::default();
     let mut selection = Selection::default();
 
-    // A service that the project builds is part of the application, whatever it mounts.
+    // A service that the project builds is part of the application, so it is not excluded even if it mounts
+    // parts of the host.
     let mistakes = Project::try_read(path, &selection)?.err().unwrap_or_default();
     let is_host_tool = |service: &&&Node| {
         service.get("build").is_none()

@@ -46,7 +46,7 @@ pub(in crate::containers) enum VolumeKind {
 pub(in crate::containers) struct Volume {
     #[serde(rename = "type")]
     pub(in crate::containers) kind: VolumeKind,
-    /// An absolute path of this machine, or the name of a volume. Empty for an anonymous one.
+    /// An absolute path of the host, or the name of a volume. Empty for an anonymous one.
     pub(in crate::containers) source: String,
     pub(in crate::containers) target: String,
     pub(in crate::containers) read_only: bool,

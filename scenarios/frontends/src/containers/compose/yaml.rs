@@ -8,7 +8,7 @@ use yaml_rust2::scanner::TScalarStyle;
 use super::obstacles::{Mistake, Remedy};
 
 const MAX_DEPTH: usize = 64;
-/// The longest path that the values below it repeat in their own paths.
+/// The length to which a path is cut when it becomes the prefix of its children's paths.
 const MAX_PATH: usize = 300;
 /// The most bytes that aliases may copy, counting 64 for each value.
 const MAX_COPIED: usize = 32 << 20;

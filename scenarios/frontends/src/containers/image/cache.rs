@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 const VARIABLE: &str = "STORMGLASS_CACHE";
-/// Begins the name of a folder in which an entry is being made.
+/// The name prefix of a folder in which a cache entry is still being written.
 const UNFINISHED: &str = ".tmp";
 
 fn folder(kind: &str) -> io::Result<PathBuf> {
@@ -27,7 +27,8 @@ pub(super) fn provide(
     let folder = folder(kind)?;
     let path = folder.join(name);
     if !path.exists() {
-        // Every writer holds a shared lock, so with the exclusive one all unfinished folders are stale.
+        // Every writer holds a shared lock. If the exclusive lock is available, there is no writer, so all
+        // unfinished folders are stale.
         let lock = fs::File::open(&folder)?;
         if lock.try_lock().is_ok() {
             remove_unfinished(&folder)?;

@@ -13,7 +13,8 @@ use super::cache;
 #[derive(Clone, Copy, PartialEq)]
 pub(in crate::containers) enum Origin {
     Anywhere,
-    /// The user builds it. In a registry, the same name may belong to a stranger.
+    /// The user builds the image. It is never pulled, because the same name in a registry may belong to a
+    /// stranger.
     LocalBuild,
 }
 

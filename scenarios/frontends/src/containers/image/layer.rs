@@ -1,7 +1,7 @@
 //! Unpacks layers, and stacks them (OCI image-spec, `layer.md`).
 //!
 //! An unpacked layer is a list of entries, and the content of each file under its position in the list. No name or link of an
-//! image becomes one of this machine, so none can lead outside, and owners need no privileges.
+//! image becomes one of the host, so none can lead outside, and owners need no privileges.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

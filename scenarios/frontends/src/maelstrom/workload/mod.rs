@@ -73,7 +73,8 @@ impl Workload {
 }
 
 impl Settings {
-    /// Returns how many clients make final reads. Where there are many keys, one for each node does.
+    /// Returns how many clients make final reads. If the workload has many keys, only one client per node
+    /// does.
     pub(super) fn final_readers(&self) -> usize {
         if self.workload.has_extra_final_reads() { self.clients.min(self.nodes.len()) } else { self.clients }
     }

@@ -83,7 +83,7 @@ impl Worker {
     pub(in crate::maelstrom) async fn read_finally(&self, reads: Vec<Op>) {
         let workload = self.settings.workload;
         if workload == Workload::Kafka {
-            // Maelstrom allows messages that are never delivered.
+            // Maelstrom allows messages that are never delivered, so they only count with `--strict`.
             if !self.poll_everything().await && self.settings.strict {
                 self.client.network.journal.borrow_mut().history.abandoned_reads += 1;
             }

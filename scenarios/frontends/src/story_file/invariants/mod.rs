@@ -1,5 +1,5 @@
-//! The tables `[[invariant]]`: rules over the log lines of all nodes and all their starts. They show a
-//! wrong step even if the cluster repairs it before a client notices.
+//! The `[[invariant]]` tables: rules over the log lines of all nodes, across restarts. They reveal a wrong
+//! step even if the cluster repairs it before a client notices.
 
 mod monitor;
 
@@ -13,7 +13,8 @@ pub(super) use self::monitor::Monitor;
 use super::member::value;
 use super::schema::{InvariantTable, Mistake, forbid, unknown_name};
 
-/// The values that every line has without a group: the name of its node, and the number of its start.
+/// The values that every line has without a capture group: the name of its node, and the number of that
+/// node's start.
 const NODE: &str = "node";
 const START: &str = "start";
 
@@ -28,7 +29,7 @@ pub(super) struct Invariant {
 }
 
 enum Rule {
-    /// All lines have the same value of this name.
+    /// All matching lines must agree on the value with this name.
     One(String),
     NeverDecreases(String),
     AtMost {

@@ -20,9 +20,9 @@ pub(in crate::story_file) enum Announces {
     No,
     /// It has the SDK's function or names a script with the message, but may not use it.
     Perhaps,
-    /// Its script or its arguments have the message.
+    /// The announcement occurs in the program's script or arguments.
     Probably,
-    /// The story says so.
+    /// The story declares that the program makes the announcement.
     Yes,
 }
 

@@ -41,7 +41,7 @@ pub(super) struct Member {
     pub(super) stop_code: Option<u32>,
     /// Whether this client is stopped when the storm ends.
     pub(super) is_workload: bool,
-    /// The table of the clients whose output is its input.
+    /// The name of the `[[client]]` table whose output this client reads as its input.
     pub(super) stdin_from: Option<String>,
     pub(super) announces: Announces,
     environment: BTreeMap<String, String>,
@@ -77,12 +77,12 @@ pub(super) struct Pace {
 pub(super) struct Command {
     /// The program as the story names it.
     pub(super) name: String,
-    /// The program on this machine; `None` if it is one of `files`, or in an image.
+    /// The program on the host; `None` if it is one of `files`, or in an image.
     pub(super) executable: Option<PathBuf>,
     arguments: Vec<String>,
 }
 
-/// A file of this machine for the disk of a node.
+/// A file of the host for the disk of a node.
 pub(super) struct Copied {
     /// Its path as the story names it.
     pub(super) source: PathBuf,
@@ -101,7 +101,10 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn fill<T>(&self, text: &str, place: &Spanned<T>) -> Result<String, Mistake> {
         if text.contains('\0') {
-            return Err(Mistake::at(place, "arguments, variables and paths cannot have a zero byte"));
+            return Err(Mistake::at(
+                place,
+                "arguments, environment variables and paths cannot have a zero byte",
+            ));
         }
         fill(text, self.host, self.nodes).map_err(|why| Mistake::at(place, why))
     }
@@ -242,7 +245,7 @@ impl Member {
         [&self.run].into_iter().chain(optional).chain(tests).chain(self.commands.values())
     }
 
-    /// Returns one of its commands, with its variables and files.
+    /// Returns one of its commands, with its environment variables and files.
     pub(super) fn program(&self, command: &Command) -> Program {
         let path = command.executable.as_deref().unwrap_or(Path::new(&command.name));
         let mut program = Program::new(path)

@@ -26,13 +26,13 @@ use crate::story_file::setup::Setup;
 const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_secs(1);
 
-/// The least pause after an adapter has ended. Each start costs CPU time.
+/// The shortest pause before an adapter is restarted, because each start costs CPU time.
 const RESTART: Duration = Duration::from_millis(300);
 
-/// How long a final read is repeated when its server may have refused to work with damaged data.
+/// How long a final read is retried if its server may have refused to run with damaged data.
 const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The share of a table's nodes whose data faults have destroyed.
+/// How many nodes of one `[[node]]` table have lost data to faults.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Damage {
     /// Every adapter must complete its final reads.
@@ -47,7 +47,8 @@ pub(super) enum Damage {
 /// What the adapters of a run share.
 pub(super) struct Workload {
     generator: RefCell<Generator>,
-    /// Drawn when the first adapter begins, which is after the shared start.
+    /// The phases of the workload. They are drawn when the first adapter begins, which is after the shared
+    /// start.
     phases: OnceCell<Option<Phases>>,
     /// For each of the story's own operations that was tried, whether it was ever answered.
     own: RefCell<BTreeMap<&'static str, bool>>,
@@ -85,7 +86,7 @@ impl Workload {
         let duration = run.setup.storm.as_ref().map_or(STORM, |storm| storm.after + storm.lasts);
         let phases = self.phases.get_or_init(|| Phases::draw(run.world, duration, &run.setup.weights));
         let load = phases.as_ref().map(|phases| phases.at(run.world.now())).unwrap_or_default();
-        // The check `progress` relies on clients that keep writing.
+        // The check `progress` needs clients that keep writing, so it rules out phases with few writes.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
         let mut load = if lacks_writes && run.setup.progress.is_some() { Load::default() } else { load };
         load.bias.read_percent = load.bias.read_percent.or(run.setup.weights.read_percent);
@@ -255,7 +256,8 @@ impl Adapter {
         Line::parse(&self.member.host.name, &answer, Role::Answer).is_ok_and(|line| line.role == Role::Answer)
     }
 
-    /// Takes what has happened since the last operation. Returns whether the adapter can run now.
+    /// Handles any output or exit of the adapter since its last operation. Returns whether the adapter can
+    /// run now.
     fn prepare(&mut self, log: &Log) -> bool {
         let name = &self.member.host.name;
         while let Ok(event) = self.lines.try_recv() {

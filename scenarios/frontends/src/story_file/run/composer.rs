@@ -89,7 +89,7 @@ impl Composer {
         }
     }
 
-    /// Gives the faults of a client to the nodes that only hold test commands. A crash would destroy
+    /// Limits the nodes that only hold test commands to the faults that clients get. A crash would destroy
     /// their record of what the system has acknowledged.
     fn spare_test_nodes(&self) {
         let setup = self.run.setup;

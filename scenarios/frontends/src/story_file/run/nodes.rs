@@ -51,7 +51,7 @@ pub(super) struct Node {
     /// Whether it is down because it has ended by itself.
     has_quit: Cell<bool>,
     pub(super) service: Service,
-    /// Whether its latest start has ended by itself, and no supervisor follows it with another.
+    /// Whether the node's program has exited by itself and no supervisor will restart it.
     has_finished: Cell<bool>,
     logs: Logs,
     /// The monitors of the invariants, which all nodes share.
@@ -77,7 +77,8 @@ impl Logs {
         };
         let expectation = match member {
             _ if member.is_job || run.awaits_completion_of(member) => Expectation::Job,
-            // A job may inherit the healthcheck of its server's image.
+            // An inherited healthcheck does not prove that this is a server, because a job may use a server's
+            // image.
             Member { ready: Some(_), base, .. } if base.as_ref().is_none_or(|it| !it.inherits_health) => {
                 Expectation::Starting
             }
@@ -304,7 +305,7 @@ impl Node {
     fn ended(&self, end: End) {
         let exit = end.exit;
         let end = self.end(end);
-        // After a graceful stop the storm starts it again, however it has ended.
+        // After a graceful stop the storm restarts the node, whatever its exit status was.
         let has_quit = exit != Exit::Stopped && end.stop_signal.is_none();
         self.has_quit.set(has_quit);
         self.has_finished.set(has_quit && self.is_set_up.get() && !end.is_supervised);
@@ -354,7 +355,8 @@ impl Node {
                         sleep(POLL).await;
                         continue;
                     };
-                    // A server that prints its URL gets the time to do so before it sees a request.
+                    // Wait before probing, since the URL may be a text that the server prints when it is
+                    // ready.
                     sleep(RETRY).await;
                     if self.start.get().has_printed_ready {
                         return;

@@ -22,7 +22,7 @@ pub(super) async fn watch(nodes: Vec<Rc<Node>>, clients: Vec<Client>, limit: Dur
     loop {
         sleep(INTERVAL).await;
         let running = Vec::from_iter(clients.iter().filter(|client| !client.has_ended()));
-        // A job that has finished belongs to no majority.
+        // A job that has finished does not count towards a majority.
         let nodes = Vec::from_iter(
             nodes.iter().filter(|node| !node.has_finished() || run.stage.is_damaged(node.id)).cloned(),
         );

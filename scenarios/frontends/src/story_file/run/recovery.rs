@@ -27,7 +27,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// With fewer failed writes than this, the clients may just have been unlucky.
 const MIN_FAILED_WRITES: usize = 20;
 
-/// The same for writes after the recovery, which no fault can explain.
+/// The threshold for failed writes after the recovery. It is lower because no fault can explain them.
 const MIN_LATE_WRITES: usize = 3;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -127,7 +127,7 @@ impl Run {
             None if damaged(nodes) > 0 => Damage::Minority,
             None => Damage::None,
         });
-        // The deadline holds for each read, because there may be many keys.
+        // The deadline applies to each read separately, because there may be many keys.
         while !clients.iter().all(Client::has_ended) {
             let before = workload.final_reads.get();
             let has_progress =

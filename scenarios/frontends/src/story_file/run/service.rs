@@ -58,8 +58,8 @@ impl Node {
         }
     }
 
-    /// Makes the files of a container durable when it first becomes healthy. Entrypoints rarely sync
-    /// what they initialize, and in production that is long past when a fault occurs.
+    /// Makes the files of a container durable when it first becomes healthy. Entrypoints rarely sync what
+    /// they initialize, but in production those files reach the disk long before a fault occurs.
     pub(super) fn persist_first_start(&self) {
         let world = self.run.world;
         let is_first = !self.service.is_past_first_start.replace(true);

@@ -17,7 +17,7 @@ const STARTS: SharedStarts = SharedStarts { seeds: 32, interleaved: 8 };
 /// The time in which adapters load their runtime, before the storm and their operations begin.
 const WARM_UP: Duration = Duration::from_millis(100);
 
-/// Returns which seeds share a start. A story that waits for nothing has none to share.
+/// Returns which seeds share a start. A story that does not wait for its nodes has no startup phase to share.
 pub(super) fn seeds(setup: &Setup) -> SharedStarts {
     let is_awaited = |node: &Member| {
         node.ready.is_some()

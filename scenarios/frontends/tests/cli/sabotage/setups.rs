@@ -272,7 +272,7 @@ impl Bench {
             "bit-rot" | "truncations" | "wipes" | "upgrades" => {
                 format!("kinds = ['{kind}']\nnodes = ['db2', 'db3']")
             }
-            // It only reads its disk when it starts.
+            // The store only reads its disk when it starts, so read errors need crashes.
             "read-errors" => format!("kinds = ['{kind}', 'crashes']\nnodes = ['db1']"),
             "sync-errors" | "write-errors" => format!("kinds = ['{kind}']\nnodes = ['db1']"),
             _ => format!("kinds = ['{kind}']"),

@@ -28,7 +28,7 @@ const STDERR_GRACE: Duration = Duration::from_millis(300);
 /// Real time in which a process that has closed its pipes must end.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The limit on a run's real time, as a multiple of that on its processor time. It catches runs that are blocked.
+/// The limit on a run's real time, as a multiple of that on its CPU time. It catches runs that are blocked.
 const REAL_TIME_FACTOR: u32 = 10;
 
 /// Real time in which a worker must be ready.
@@ -76,7 +76,7 @@ pub(super) struct Worker {
     waited: Duration,
     ready: bool,
     hung: Option<Hang>,
-    /// The processor time of the run in progress.
+    /// The CPU time of the run in progress.
     timeout: Duration,
     limits: Limits,
     /// The time since its stdout was closed.
@@ -87,7 +87,7 @@ pub(super) struct Worker {
     output: VecDeque<String>,
     /// The number of runs that have started, according to the marks on stderr.
     begun: u64,
-    /// The sum of the processor time of all runs, in seconds.
+    /// The sum of the CPU time of all runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
     /// What the executables of its runs have cost. With any, it may hold snapshots.
     pub(super) costs: Costs,
@@ -105,7 +105,7 @@ impl Worker {
         events: &Sender<Event>,
         cpu_seconds: Rc<Cell<f64>>,
     ) -> io::Result<Worker> {
-        // The standard error of a worker is not shown.
+        // Warn here, because the standard error of a worker is not shown.
         guard::warn_of_platform();
         let mut command = protocol::command(program, limits);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -282,7 +282,8 @@ impl Worker {
                 }
                 None => (Verdict::Safety, exit_status::ended(status, &output)),
             };
-            // The process can no longer report its CPU time, and a budget must still run out.
+            // The process can no longer report its CPU time. Charge its real time, so that a CPU budget still
+            // runs out.
             self.cpu_seconds.update(|sum| sum + self.waited.as_secs_f64());
             let outcome = exit_status::outcome(&unit, verdict, violation, &output);
             (unit, Cause::Run(Box::new(outcome)))

@@ -24,10 +24,10 @@ pub(crate) const FILES_PER_FAILURE: usize = 3;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Failure {
     pub(crate) count: u64,
-    /// The number of them under each schedule.
+    /// The number of these runs under each schedule.
     #[serde(deserialize_with = "read_counts")]
     pub(crate) schedules: BTreeMap<Schedule, u64>,
-    /// The number of them under each strategy for faults.
+    /// The number of these runs under each fault strategy.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) strategies: BTreeMap<String, u64>,
     /// The lowest seeds that failed.
@@ -38,7 +38,8 @@ pub(crate) struct Failure {
     pub(crate) findings: Vec<Sample>,
 }
 
-/// A run that is saved as a finding. The least in the order of the fields is the easiest to debug.
+/// A run that is saved as a finding. Samples sort by their fields, so the one that is easiest to debug comes
+/// first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Sample {
     /// The number of other failures of the run.
@@ -62,15 +63,15 @@ pub(crate) struct Counted {
 /// A distinct failure, for reports.
 pub(crate) struct FailureReport<'a> {
     pub(crate) identity: Identity,
-    /// The run with the lowest seed, or else one of the corpus.
+    /// The failing run with the lowest seed, or else a run from the corpus.
     pub(crate) outcome: &'a Outcome,
     /// The arguments of `replay`.
     pub(crate) replay: String,
-    /// The arguments that replay the findings of the corpus that have it.
+    /// The `replay` arguments of each finding in the corpus that has this failure.
     pub(crate) kept: Vec<&'a str>,
     /// A phrase that says how often it happened.
     pub(crate) frequency: String,
-    /// The seeds that have it; `None` if only the corpus does.
+    /// The seeds that have this failure; `None` if it only occurred in the corpus.
     pub(crate) runs: Option<&'a Failure>,
     /// Its reason in the file of known failures.
     pub(crate) known: Option<&'a String>,
@@ -129,7 +130,7 @@ impl StoryTally {
         counted
     }
 
-    /// Returns each distinct failure once, those that only the corpus has first.
+    /// Returns each distinct failure once, beginning with those that only occurred in the corpus.
     pub(crate) fn failure_reports(&self) -> impl Iterator<Item = FailureReport<'_>> {
         let mut of_corpus = BTreeMap::new();
         for (replay, outcome) in &self.corpus_failures {
@@ -151,7 +152,8 @@ impl StoryTally {
         }
 
         let of_seeds = self.failures.iter().filter_map(|(key, failure)| {
-            // A result of an earlier version may have another key for its only identity.
+            // Prefer the identity with this key, but accept another, since earlier versions computed keys
+            // differently.
             let identity = failure.first.identities().into_iter().min_by_key(|it| it.key() != *key)?;
             Some(FailureReport {
                 known: self.known.get(&identity.key()),

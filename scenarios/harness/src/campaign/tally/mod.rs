@@ -101,7 +101,7 @@ impl StoryTally {
         }
     }
 
-    /// Adds the tally of the same story from another part of the campaign.
+    /// Adds the tally of the same story from another shard of the campaign.
     pub(crate) fn merge(&mut self, other: &StoryTally) {
         for (sum, count) in [
             (&mut self.runs, other.runs),
@@ -151,7 +151,7 @@ impl StoryTally {
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
         if outcome.violation_kind() == Some(ViolationKind::Untested) && tested.untested_runs() > 0 {
-            // It only matters if most runs have tested nothing.
+            // A run that tested nothing affects the verdict only if most runs did the same.
             return Counted::default();
         }
         *match outcome.verdict {

@@ -1,4 +1,4 @@
-//! The rate at which the search around a finding fails on the original program.
+//! How often runs that are similar to a finding fail with the original program.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ impl Baseline {
     /// Returns the number of passing tries after which the failure counts as fixed, or `None` if
     /// the search has never reproduced it.
     pub(crate) fn needed_tries(&self) -> Option<u64> {
-        // Two more tries keep a tiny sample from looking certain.
+        // Adding 2 to the number of tries keeps a tiny sample from giving a rate of 100 %.
         let rate = self.failed as f64 / (self.tries as f64 + 2.0) / MARGIN;
         // All of n tries pass with a probability below exp(-n * rate).
         (self.failed > 0).then(|| (-RISK.ln() / rate).ceil() as u64)

@@ -1,8 +1,9 @@
 //! Decides whether the failure of a finding is fixed.
 //!
-//! After any edit of a program a seed means another run, so one passing replay proves nothing.
-//! [`verify`] therefore searches around the finding. [`measure`] runs the same search on the
-//! program that had the failure, and its rate says how many passing tries are enough.
+//! After any edit of a program, the same seed gives a different run, so one passing replay proves nothing.
+//! [`verify`] therefore makes runs that are similar to the finding, called *tries*. [`measure`] makes such
+//! tries with the program that had the failure, and their failure rate determines how many passing tries are
+//! enough.
 
 mod baseline;
 mod file_system;
@@ -45,8 +46,8 @@ pub(crate) enum Answer {
         finding: Box<Finding>,
         tries: u64,
     },
-    /// No try has it, but one has a failure that the original program is not known to have. It may
-    /// be the same bug with another symptom.
+    /// No try has the same failure, but one has a failure that the original program is not known to have. It
+    /// may be the same bug with another symptom.
     FailsDifferently {
         #[serde(skip)]
         finding: Box<Finding>,
@@ -129,7 +130,7 @@ pub(crate) fn verify(
 ) -> Result<Answer, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
-    // A run that no fault has challenged says nothing about a failure that had faults.
+    // A try without faults says nothing about a failure that occurred under faults.
     let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested().faults.is_empty());
     let mut tries = 0;
     let mut passed = 0;

@@ -1,4 +1,5 @@
-//! The runs around a finding: its faults at nearby moments, under other seeds and schedules.
+//! Generates runs that are similar to a finding: they have its faults at nearby times, under other seeds and
+//! schedules.
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 

@@ -11,7 +11,7 @@ use crate::support::wall::Stopwatch;
 const MIN_TIME: Duration = Duration::from_secs(1);
 
 impl Campaign {
-    /// Adds a baseline to the findings of Rust stories, whose program is gone after the next build.
+    /// Adds a baseline to the findings of Rust stories now, because the next build replaces their program.
     /// The findings of story files record their programs, so `replay` can measure them on demand.
     pub(crate) fn measure_findings(&self, pool: &mut Pool) -> Result<(), CommandError> {
         if self.plan().bug.is_some() {

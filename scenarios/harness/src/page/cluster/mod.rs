@@ -18,7 +18,7 @@ use super::trail::{Trail, is_failure_of_client, trails};
 use super::words::cut;
 use crate::outcome::Identity;
 
-/// The most log entries and operations on a page.
+/// The most log entries and operations in a report.
 const MAX_ENTRIES: usize = 30_000;
 const MAX_OPERATIONS: usize = 4000;
 
@@ -31,10 +31,11 @@ pub(super) struct Cluster {
     /// The indices in `logs` of the lines that matter.
     key_lines: Vec<usize>,
     logs: Vec<Entry>,
-    /// The number of entries that are not on the page.
+    /// The number of entries that are not in the report.
     left_out: usize,
     pub(super) trails: Vec<Trail>,
-    /// Whether a client has failed over a value with a trail, which then replaces the key lines.
+    /// Whether a client's failure names a value that has a trail. The report then shows the trail instead of
+    /// the key lines.
     pub(super) is_explained_by_trail: bool,
 }
 
@@ -63,7 +64,7 @@ impl Cluster {
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
         if let Some(Identity::Test { .. }) = identities.first() {
-            // The headline already has what matters of a test runner's report.
+            // The headline already shows the important part of a test runner's report.
             logs.iter_mut().filter(|it| it.node == run.past.node).for_each(|it| it.is_shown_elsewhere = true);
         }
         let chosen = match is_explained_by_trail {

@@ -1,4 +1,4 @@
-//! What the nodes did, as far as it can be read: their log lines and the text of their messages.
+//! The readable actions of the nodes: their log lines and the text of their messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 

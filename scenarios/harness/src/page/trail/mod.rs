@@ -1,7 +1,7 @@
 //! Follows the values of a failed assertion through the logs and messages of all nodes.
 //!
-//! A *trail* has the mentions of one value, the faults that probably disturbed the work on it, and
-//! the last step before each of those faults. It is a heuristic, and never affects a verdict.
+//! A *trail* lists where one value was mentioned, the faults that probably disrupted its processing, and the
+//! last step before each of those faults. It is a heuristic, and never affects a verdict.
 
 mod actions;
 mod rows;
@@ -22,7 +22,7 @@ use crate::outcome::{Identity, Verdict};
 const MAX_CANDIDATES: usize = 40;
 const MAX_TRAILS: usize = 10;
 
-/// A word with more mentions does not identify anything.
+/// A word that is mentioned more often than this is too common to be an identifier.
 const MAX_MENTIONS: usize = 500;
 
 /// The number of a program's last lines that take the place of a missing error message.
@@ -81,7 +81,7 @@ fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identit
             values::of_assertion(origin.message.as_deref().unwrap_or_default())
         }
         Identity::Assertion { .. } => values::of_assertion(witness),
-        // The short words of a checker name clients, transactions and anomalies.
+        // In a checker's message, short words name clients, transactions and anomalies rather than values.
         Identity::Anomaly { .. } | Identity::Check { verdict: Verdict::Safety, .. } => {
             values::words(witness).filter(|word| word.len() > 4 && values::is_id(word)).collect()
         }
@@ -107,7 +107,7 @@ fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
     if !(1..=MAX_MENTIONS).contains(&mentions.len()) {
         return None;
     }
-    // What the failing program finally reads shows the damage, but not when it was done.
+    // The final reads of the failing program show the damage, but not when it happened.
     let is_read = |it: &&&Action| {
         let is_listing =
             |transfer: Transfer| transfer.request.is_some() && values::has_sibling(&it.text, value);

@@ -15,14 +15,14 @@ use crate::support::log_line::Level;
 /// The number of rows that fit on the first screen.
 const SHOWN: usize = 17;
 
-/// The maximum numbers of characters of a row, and before the value in it.
+/// The maximum length of a row, and of the text before the value in it, in characters.
 const MAX_TEXT: usize = 400;
 const MAX_LEAD: usize = 80;
 
 /// Shorter messages, such as the replies of a handshake, say too little to count as a last step.
 const MIN_STEP: usize = 4;
 
-/// The time in which a node's error belongs to its mention of a value, in nanoseconds.
+/// An error that a node logs within this many nanoseconds of mentioning a value is attributed to that value.
 const ERROR_GAP: u64 = 10_000_000;
 
 /// The delay from which a message counts as late, in nanoseconds.
@@ -96,7 +96,7 @@ pub(super) fn rows(
             rows.entry(request.event).or_insert(request);
         }
     }
-    // A stack trace rarely has the value, but follows a line that does.
+    // A stack trace rarely contains the value, but it follows a line that does.
     let mut errors = BTreeSet::new();
     for error in actions.iter().filter(|it| it.level >= Level::Error && it.node != run.past.node) {
         let is_near = |event: usize| event < error.event && at(error.event).abs_diff(at(event)) <= ERROR_GAP;

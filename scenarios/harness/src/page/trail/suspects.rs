@@ -31,7 +31,8 @@ pub(super) struct Suspect<'a> {
     score: f64,
 }
 
-/// The events from a node's mention of a value until it turned to another one or went down.
+/// The period in which a node works on a value: from its mention until the node turns to another value or
+/// goes down.
 struct Work {
     node: usize,
     events: Range<usize>,

@@ -64,7 +64,7 @@ pub(super) fn has_sibling(text: &str, value: &str) -> bool {
         true => word.len() == value.len() && is_hexadecimal(word),
         false => word.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(is_digit)),
     };
-    // Nothing tells a numeric id from other numbers.
+    // A numeric id cannot be distinguished from other numbers.
     !is_number(value) && words(text).any(|word| word != value && is_alike(word))
 }
 
@@ -87,7 +87,7 @@ pub(super) fn of_assertion(assertion: &str) -> Vec<&str> {
         let at = offset(text, word);
         let has_word = |item: &&&str| (offset(text, item)..offset(text, item) + item.len()).contains(&at);
         let item = lists.iter().flatten().find(has_word);
-        // Two lists that are compared differ only in the items that they do not share.
+        // If two lists are compared, only the items that they do not share explain the failure.
         let is_shared = item.is_some_and(|item| {
             let count = |list: &Vec<&str>| list.iter().filter(|other| *other == item).count();
             matches!(&lists[..], [left, right, ..] if count(left) == count(right) && count(left) > 0)

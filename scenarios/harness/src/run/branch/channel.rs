@@ -30,7 +30,7 @@ pub(super) enum Answer {
         attempt: Box<Attempt>,
         /// If an endless loop has ended the run: the loops with which it starts again.
         retry_with: Option<Vec<EndlessLoop>>,
-        /// The processor time of the processes in the sender's snapshot, if it has one.
+        /// The CPU time of the processes in the sender's snapshot, if it has one.
         held_time: Option<Duration>,
     },
     /// The request changes a decision before the snapshot.

@@ -85,7 +85,7 @@ impl Trunks {
         retry_with.map_or(Some(*attempt), |loops| self.run(story, &Unit { loops, ..unit.clone() }))
     }
 
-    /// Returns the processor time of the processes that wait in the trunks.
+    /// Returns the CPU time of the processes that wait in the trunks.
     pub(crate) fn held_time(&self) -> Duration {
         self.0.values().flat_map(|slot| &slot.trunk).map(|trunk| trunk.held_time).sum()
     }

@@ -17,7 +17,7 @@ use crate::run::way::Way;
 use crate::run::{Completed, STACK, Unit, perform};
 use crate::story::Story;
 
-/// The least processor time between the snapshots of a run that is being reduced. It grows with the length of the run.
+/// The least CPU time between the snapshots of a run that is being reduced. It grows with the length of the run.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// A snapshot is taken this many decisions before a redraw, if that saves [`LEAST_SAVING`]. One turn makes several.
 const NEAR_REDRAW: u64 = 100;
@@ -35,7 +35,7 @@ struct State {
     depth: u64,
     is_starting: bool,
     is_abandoned: bool,
-    /// The processor time of the run at its latest snapshot.
+    /// The CPU time of the run at its latest snapshot.
     snapshot_at: Duration,
     /// What the programs had cost at a snapshot that an earlier answer has accounted for.
     reported: Vec<Usage>,

@@ -36,7 +36,7 @@ pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
     if values.is_empty() {
         return Some(hasher.finish());
     }
-    // Unlike Rust code, the kernel may read padding and variables that other threads write.
+    // Read through procfs, because Rust code must not read padding or variables that other threads write.
     let memory = File::open("/proc/self/mem").ok()?;
     let maps = std::fs::read_to_string("/proc/self/maps").ok()?;
     let mappings: Vec<Mapping<'_>> = maps.lines().map(Mapping::parse).collect::<Option<_>>()?;
@@ -58,7 +58,7 @@ fn is_in_scope(variable: &str, path: &str) -> bool {
     })
 }
 
-/// A word in a form that means the same in every start of this program.
+/// A machine word, in a form that does not depend on where this program is loaded.
 #[derive(Hash)]
 enum Word {
     Number(usize),

@@ -50,7 +50,7 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// those of a call on a thread that is neither the test's nor the main thread. Files and other
 /// static variables are not compared, so let `test` capture an input that varies.
 ///
-/// Nodes cannot change this machine, and the test only as [`guard`](guard#this-machine) says.
+/// Nodes cannot change the host, and the test only as [`guard`](guard#the-host) says.
 ///
 /// This has the rules of edition 1; [`Story::check`] can have those of edition 2.
 ///
@@ -59,7 +59,7 @@ const LIMIT: Duration = Duration::from_secs(3600);
 ///
 /// # Panics
 /// At the first seed for which a node or the test itself panics, a property or an invariant is violated, or
-/// nothing can happen any more. The message says how to repeat that run: with the variable `STORMGLASS_SEED`,
+/// nothing can happen any more. The message says how to repeat that run: with the environment variable `STORMGLASS_SEED`,
 /// or with [`Seeds::one`].
 #[track_caller]
 pub fn check<F, T>(seeds: Seeds, test: F)

@@ -22,10 +22,10 @@ use crate::outcome::Outcome;
 use crate::run::way::{self, Attempt};
 use crate::testing::tally;
 
-/// The variable that marks a program which another one has started. It has the number of the call to run.
+/// The environment variable that marks a program which another one has started. It has the number of the call to run.
 pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
 
-/// The variable with a [`Request`].
+/// The environment variable with a [`Request`].
 pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
 
 /// What the child needs to run a call of `check` for its parent.
@@ -43,7 +43,8 @@ const BEGIN: &str = "\u{2}stormglass\n";
 const END: &str = "\u{3}stormglass\n";
 
 thread_local! {
-    /// Whether another start of this test has made other calls. Further starts would be wasted.
+    /// Whether this test made different calls when it was started again. If so, further starts would be
+    /// wasted.
     static VARIES: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -1,4 +1,4 @@
-//! What a test does with its failure: reduces it, keeps it, writes its page, and says so.
+//! What a test does with its failure: reduces it, keeps it, writes its HTML report, and says so.
 
 use std::path::{Path, PathBuf};
 
@@ -108,7 +108,7 @@ self.outcome = finding.expected.clone()?;
         Some(line)
     }
 
-    /// Writes the page of the run. Returns the lines about it.
+    /// Writes the HTML report of the run. Returns the lines about it.
     fn explain(&mut self, settings: &Settings, replay: &str) -> Result<Vec<String>, CommandError> {
         let summary = self.kept.as_ref().and_then(|kept| kept.finding.summary.as_deref());
         let mut lines = Vec::from_iter(summary.map(|summary| format!("all it takes: {summary}")));
@@ -135,14 +135,14 @@ self.outcome = finding.expected.clone()?;
             .html()
             .and_then(|html| write_atomically(&path, html.as_bytes()).map_err(|it| it.to_string()));
         lines.push(match written {
-            Ok(()) => format!("page:    {}", link(&path)?),
-            Err(error) => format!("no page in {}: {error}", path.display()),
+            Ok(()) => format!("report:  {}", link(&path)?),
+            Err(error) => format!("no HTML report in {}: {error}", path.display()),
         });
         Ok(lines)
     }
 }
 
-/// Returns the folder for pages: in cargo's target folder, if the test program is there.
+/// Returns the folder for HTML reports: in cargo's target folder, if the test program is there.
 fn pages() -> PathBuf {
     let program = std::env::current_exe().unwrap_or_default();
     let is_in_target = program.parent().is_some_and(|folder| folder.ends_with("deps"));

@@ -15,7 +15,7 @@ use crate::support::terminal::{print_note, printable};
 use crate::testing::seeds::{Seeds, VARIABLE};
 use crate::testing::tally::{fails_test, show_warnings, why_undecided};
 
-/// Whether a test of this program has named the kept files that no test runs.
+/// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
 
 /// The result of all runs.
@@ -55,7 +55,8 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
         show_warnings(&tally);
         return Ok(End::Fails(failure));
     }
-    // With other code both are other runs, which may miss a bug that is still there.
+    // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
+    // So similar runs are tried too.
     for Kept { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
         let answer =
             verify(finding, &Attachments::read(path).reproduction, None, &mut pool, SEARCH_TIME, &drop)?;
@@ -130,7 +131,7 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> 
     Ok(corpus)
 }
 
-/// Returns whether a kept finding is of the same test program as `story`, but of none of its tests.
+/// Returns whether a saved finding belongs to the same test program as `story`, but to none of its tests.
 fn is_orphan(file_name: &str, finding: &Finding, story: &Story) -> bool {
     let is_its_test = |name: String| {
         name == finding.story || file_name.starts_with(&format!("{}-", name.replace('/', ".")))

@@ -1,4 +1,4 @@
-//! Mounts the files of a container: its image, its volumes, and what it binds of this machine.
+//! Mounts the files of a container: its image, its volumes, and what it binds of the host.
 
 use std::net::Ipv4Addr;
 use std::rc::Rc;

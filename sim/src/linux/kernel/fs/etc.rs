@@ -1,4 +1,4 @@
-//! The files of `/etc` that describe the node instead of this machine: its name, its users and its time zone.
+//! The files of `/etc` that describe the node instead of the host: its name, its users and its time zone.
 
 use std::fmt::Write;
 
@@ -89,7 +89,7 @@ pub(super) fn setting(name: &str, user: Option<u32>) -> Option<Setting> {
 }
 
 /// Lists users or groups. A server that starts as root changes to the account that its package has created, so only such a
-/// node has those of this machine.
+/// node has those of the host.
 fn accounts(path: &str, user: Option<u32>, line: impl Fn(&str, u32) -> String) -> String {
     let own = user.filter(|user| *user != 0);
     let others = ACCOUNTS.into_iter().filter(|(_, id)| Some(*id) != own);

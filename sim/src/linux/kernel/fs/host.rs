@@ -1,4 +1,4 @@
-//! Every read of this machine's files: metadata, listings, links and contents. All pass through [`inputs`].
+//! Every read of the host's files: metadata, listings, links and contents. All pass through [`inputs`].
 
 use std::fs;
 use std::io::Read;

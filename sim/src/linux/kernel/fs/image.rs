@@ -1,4 +1,4 @@
-//! The lower layer of a container: the sources of its mounts, and nothing else of this machine.
+//! The lower layer of a container: the sources of its mounts, and nothing else of the host.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -115,7 +115,7 @@ impl Sources {
                 Storage::Memory => (FileSystem::SharedMemory, Volume::Memory),
                 _ => (FileSystem::Data, Volume::Data),
             };
-            // The owners of this machine's files mean nothing in an image.
+            // The owners of the host's files mean nothing in an image.
             let is_owned = matches!(mount.source, Source::Image(_));
             status.attributes = Attributes {
                 is_owned,
@@ -171,7 +171,7 @@ impl Sources {
         }
     }
 
-    /// Returns the file of this machine that has the content of a regular file.
+    /// Returns the file of the host that has the content of a regular file.
     fn stored(&self, path: &str) -> Result<String> {
         self.with_mount(path, |mount, rest| match &mount.source {
             Source::Empty => None,

@@ -1,4 +1,4 @@
-//! The lower layer of a node's files: the parts of this machine that it sees, with its own settings in [`etc`].
+//! The lower layer of a node's files: the parts of the host that it sees, with its own settings in [`etc`].
 //!
 //! Inode numbers and owners are the same on every machine, and so are the times of installed files.
 
@@ -17,12 +17,12 @@ use crate::linux::kernel::failure::Result;
 use crate::linux::quirks::python;
 use crate::model::disk::{Attributes, Timestamp};
 
-/// The directories of this machine that each node sees.
+/// The directories of the host that each node sees.
 const SYSTEM: [&str; 7] = ["/etc", "/usr", "/lib", "/lib64", "/bin", "/sbin", "/nix/store"];
 
 #[derive(Default)]
 pub(super) struct Lower {
-    /// What a container sees in place of this machine.
+    /// What a container sees in place of the host.
     pub(super) sources: Option<Sources>,
     /// What the test has named: the working directory and readable paths. It belongs to the node's user.
     pub(super) given: RefCell<Vec<String>>,
@@ -56,7 +56,7 @@ pub(crate) fn is_system(path: &str) -> bool {
     SYSTEM.iter().any(|directory| is_within(path, directory))
 }
 
-/// Returns the time that a world with this epoch shows for a time of this machine, or without one for an installed file.
+/// Returns the time that a world with this epoch shows for a time of the host, or without one for an installed file.
 ///
 /// The world's clock may be years behind, so times are moved into its past by a fixed distance. That keeps their order, on
 /// which `make` relies. Times that would then be too old for a ZIP archive are compressed instead.
@@ -202,7 +202,8 @@ impl Lower {
         }
     }
 
-    /// Returns a bytecode cache of Python's library, with the time that its source has on the node.
+    /// Returns a bytecode cache of Python's library, patched with the modification time that its source file
+    /// has on the node.
     fn python_bytecode(&self, path: &str) -> Option<Vec<u8>> {
         let source = python::source_of_cache(path)?;
         let on_host = self.metadata(&source, self.region(&source)?)?.modified;

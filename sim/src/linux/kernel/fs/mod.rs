@@ -1,4 +1,4 @@
-//! The files that a process sees: an [`overlay`] of its node's disk over a [`lower`] layer from this machine, and the
+//! The files that a process sees: an [`overlay`] of its node's disk over a [`lower`] layer from the host, and the
 //! [`pseudo`] file systems `/proc`, `/sys` and `/dev`.
 
 mod allocation;

@@ -61,7 +61,7 @@ impl Caller<'_> {
 
     pub(in crate::linux::kernel) async fn mkdirat(&self, dirfd: DirFd, path: CStrPtr, mode: u32) -> Result {
         let path = self.path(path)?;
-        // A linked process begins in `/`, whose listing lacks the directories of this machine. So it can create its `etc`.
+        // A linked process begins in `/`, whose listing lacks the directories of the host. So it can create its `etc`.
         if self.process.is_linked()
             && !path.starts_with('/')
             && let Ok(place) = self.walk(dirfd, &path, Last::Keep)
@@ -101,7 +101,7 @@ impl Caller<'_> {
             .map(|_| 0)
     }
 
-    /// Creates the file of a local socket, and returns its number on the disk.
+    /// Creates the file of a Unix socket, and returns its number on the disk.
     pub(in crate::linux::kernel) async fn create_socket_file(&self, path: &[u8]) -> Result<u64> {
         let in_use = |failure| {
             if failure == Failure::Errno(libc::EEXIST) { Failure::Errno(libc::EADDRINUSE) } else { failure }
@@ -111,7 +111,7 @@ impl Caller<'_> {
         disks::number_at(&place.path)
     }
 
-    /// Returns the number on the disk of a local socket to which the caller may connect.
+    /// Returns the number on the disk of a Unix socket to which the caller may connect.
     pub(in crate::linux::kernel) fn socket_file(&self, path: &[u8]) -> Result<u64> {
         let place = self.find(DirFd::CWD, &encode(path), Last::Follow)?;
         self.check_access(&place.status, libc::W_OK)?;

@@ -30,7 +30,7 @@ impl From<Flags> for Last {
 }
 
 impl Caller<'_> {
-    /// Leaves a call of the test itself to Linux, since its files are those of this machine.
+    /// Leaves a call of the test itself to Linux, since its files are those of the host.
     pub(in crate::linux::kernel) fn only_on_node(&self) -> Result<()> {
         if self.process.is_test() { Err(Failure::Native) } else { Ok(()) }
     }
@@ -138,7 +138,7 @@ impl Caller<'_> {
         Ok(place)
     }
 
-    /// Returns what is at a path. Shared libraries are found anywhere on this machine.
+    /// Returns what is at a path. Shared libraries are found anywhere on the host.
     pub(super) fn find(&self, dirfd: DirFd, path: &str, last: Last) -> Result<Place> {
         match self.walk(dirfd, path, last).and_then(Place::existing) {
             Err(Failure::Errno(libc::ENOENT)) => self.library(path).map_or(errno(libc::ENOENT), Ok),
@@ -166,7 +166,7 @@ impl Caller<'_> {
         Ok(flags.has(libc::AT_EMPTY_PATH) && self.memory.get_optional(path)?.is_none_or(|first| first == 0))
     }
 
-    /// Returns the shared library or the test's program that this machine has at a path.
+    /// Returns the shared library or the test's program that the host has at a path.
     pub(super) fn library(&self, path: &str) -> Option<Place> {
         let (name, files) = (last_name(path), &self.kernel.files);
         let is_own =
@@ -181,7 +181,7 @@ impl Caller<'_> {
         })
     }
 
-    /// Returns whether a path that the node lacks means the same on this machine: no part of it was removed or moved.
+    /// Returns whether a path that the node lacks means the same on the host: no part of it was removed or moved.
     fn may_ask_machine(&self, path: &str) -> bool {
         let is_in_place = with_disk(|disk| {
             let mut parts = Path::new(path).ancestors().filter_map(Path::to_str);
@@ -197,7 +197,7 @@ impl Caller<'_> {
             && is_in_place == Ok(true)
     }
 
-    /// Follows a path at which something may be created. Any directory of this machine appears for that, empty, since
+    /// Follows a path at which something may be created. Any directory of the host appears for that, empty, since
     /// packages create directories for their servers.
     pub(super) fn walk_to_create(&self, dirfd: DirFd, path: &str, last: Last) -> Result<Place> {
         match self.walk(dirfd, path, last) {

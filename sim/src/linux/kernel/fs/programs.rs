@@ -75,7 +75,7 @@ fn move_to_data_volume(disk: &mut Disk, number: u64) {
 }
 
 impl Files {
-    /// Makes parts of this machine visible, creates the directories that programs expect, and gives the first process its
+    /// Makes parts of the host visible, creates the directories that programs expect, and gives the first process its
     /// working directory.
     pub(in crate::linux::kernel) fn mount(&self, boot: &Boot<'_>, process: &Process) -> Result<()> {
         self.lower.user.set(Some(boot.user));
@@ -113,7 +113,7 @@ impl Files {
     }
 
     fn create_first_directories(&self, user: u32) -> Result<()> {
-        // Where this machine has a link in place of one, that stays.
+        // Where the host has a link in place of one, that stays.
         for path in ["/tmp", "/var/tmp", "/run/lock"] {
             _ = self.provide_shared(path, Volume::Root);
         }

@@ -43,7 +43,8 @@ impl Files {
         // Each start of a node counts from 0 again.
         let starts = with_world(|world| world.nodes[running_node().index()].starts);
         let entry = Entry::Pseudo(Pseudo::Reports(reader.clone(), starts << 40 | self.next_serial()));
-        // The C++ SDK never flushes. glibc does so after each line if `fstat` describes a terminal.
+        // The C++ SDK never flushes, so the file poses as a terminal, for which glibc flushes after each
+        // line.
         let status =
             Status { file_type: libc::S_IFCHR, rdev: libc::makedev(TERMINAL_MAJOR, 0), ..place.status };
         PseudoFile::open(Place { entry, status, ..place.clone() }, flags)

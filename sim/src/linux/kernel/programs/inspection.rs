@@ -93,7 +93,7 @@ impl Caller<'_> {
             }
             GETREGS => self.memory.put(data, &registers.get())?,
             _ => {
-                // As for a set of registers that the processor lacks.
+                // As for a set of registers that the CPU lacks.
                 ensure(address == libc::NT_PRSTATUS as u64, libc::EINVAL)?;
                 let room: Buffer = self.memory.get(data)?;
                 self.memory.scatter(&[room], bytes_of(&registers.get()))?;

@@ -37,7 +37,7 @@ pub(super) struct Programs {
     last_pid: Cell<pid_t>,
     /// The user of the first process.
     pub(super) user: Cell<u32>,
-    /// The number of processors; 0 in the kernel of linked processes, which see one.
+    /// The number of CPUs; 0 in the kernel of linked processes, which see one.
     pub(super) processors: Cell<u32>,
     pub(super) processor: std::cell::OnceCell<String>,
     /// The bytes of memory; `None` in the kernel of linked processes.
@@ -52,13 +52,13 @@ pub(crate) struct Boot<'a> {
     pub(crate) last_pid: pid_t,
     pub(crate) user: u32,
     pub(crate) processors: u32,
-    /// The lines of `/proc/cpuinfo` that all processors share.
+    /// The lines of `/proc/cpuinfo` that all CPUs share.
     pub(crate) processor: String,
     pub(crate) memory: u64,
     /// The programs whose installations it sees.
     pub(crate) programs: &'a [PathBuf],
     pub(crate) folder: &'a Path,
-    /// The files and folders of this machine that it sees besides the system's.
+    /// The files and folders of the host that it sees besides the system's.
     pub(crate) readable: &'a [PathBuf],
     pub(crate) hidden: Option<&'a Path>,
     pub(crate) container: Option<&'a Container>,

@@ -10,7 +10,7 @@ use crate::linux::kernel::failure::{Result, ensure, errno};
 /// The size of `sockaddr_storage`.
 pub(super) const LONGEST: usize = 128;
 
-/// The name of a local socket.
+/// The name of a Unix socket.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum LocalName {
     #[default]

@@ -19,7 +19,7 @@ calls! { |_sys|
     /// A sandbox would have to be enforced, and none is simulated.
     Absent(ENOSYS) seccomp | landlock_create_ruleset | landlock_add_rule | landlock_restrict_self | add_key | request_key
         | keyctl | memfd_secret;
-    /// These observe the real kernel and processor, which differ between runs.
+    /// These observe the real kernel and CPU, which differ between runs.
     Absent(ENOSYS) perf_event_open | bpf | kcmp | userfaultfd;
     /// Simulated disks have neither fanotify nor file handles.
     Absent(ENOSYS) fanotify_init | fanotify_mark | name_to_handle_at | open_by_handle_at;

@@ -1,4 +1,4 @@
-//! The table of system calls: for each one its handler, or the error with which it is absent. A test generates
+//! The table of system calls: for each one its handler, or the error with which it is unsupported. A test generates
 //! `docs/reference/system-calls.md` from it.
 
 mod absent;

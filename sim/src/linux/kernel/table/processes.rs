@@ -18,7 +18,7 @@ calls! { |sys|
     Exec execve | execveat(_path: u64) => ENTRANCE;
     Exec exit | exit_group | set_tid_address | set_robust_list | get_robust_list(_first: u64) => ENTRANCE;
     Exec rt_sigreturn() => ENTRANCE;
-    /// The bases of FS and GS. The processor has neither shadow stacks nor AMX.
+    /// The bases of FS and GS. The CPU has neither shadow stacks nor AMX.
     #[cfg(target_arch = "x86_64")]
     Exec arch_prctl(_option: u64) => ENTRANCE;
     Full wait4(pid, status, options, usage).await;

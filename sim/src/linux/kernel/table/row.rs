@@ -22,7 +22,7 @@ pub(super) enum Support {
     Partial,
     /// Simulated for executables, and unsupported for linked processes.
     Exec,
-    /// It fails with this error, and is [reported](crate::linux::kernel::failure::unsupported).
+    /// It fails with this error, and is [reported](crate::linux::kernel::failure::absent).
     Absent(c_int),
     /// It fails with this error without a report: libraries try it routinely, and fall back on a call that is simulated.
     Optional(c_int),
@@ -92,6 +92,6 @@ macro_rules! calls {
     (@handler $sys:ident [$name:ident $($alias:ident)*] [$arguments:tt] [$($wait:tt)?]) => {
         super::row::Returned::into_result($sys.$name $arguments $(.$wait)?)
     };
-    (@handler $sys:ident $names:tt [] []) => { unreachable!("an absent call has no handler") };
+    (@handler $sys:ident $names:tt [] []) => { unreachable!("an unsupported call has no handler") };
 }
 pub(super) use calls;

@@ -1,4 +1,4 @@
-//! C's `FILE` streams. libc makes their system calls itself, so without the trap they would reach this machine.
+//! C's `FILE` streams. libc makes their system calls itself, so without the trap they would reach the host.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::null_mut;

@@ -1,4 +1,4 @@
-//! The processor's time-stamp counter. For a process it counts the nanoseconds of its node's monotonic clock.
+//! The CPU's time-stamp counter. For a process it counts the nanoseconds of its node's monotonic clock.
 //!
 //! Linux makes `rdtsc` and `rdtscp` fault. Reading a node's clock may let other threads run, which a handler on the one stack
 //! for signals must not. So the handler makes the interrupted code call a routine, which asks by a system call.
@@ -56,19 +56,19 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
     let (cause, registers) =
         unsafe { ((*info).si_code, &mut (*context.cast::<ucontext_t>()).uc_mcontext.gregs) };
     let address = registers[REG_RIP as usize] as usize;
-    // SAFETY: with this cause the processor has fetched the instruction and refused it.
+    // SAFETY: with this cause the CPU has fetched the instruction and refused it.
     let Some(length) = (cause == libc::SI_KERNEL).then(|| unsafe { length(address) }).flatten() else {
         return pass_on(PREVIOUS.get(), signal, info, context);
     };
     if length == 3 {
-        // The number of the processor.
+        // The number of the CPU.
         registers[REG_RCX as usize] = 0;
     }
     if process().is_some() {
         registers[REG_RAX as usize] = (address + length) as i64;
         registers[REG_RIP as usize] = read_clock as *const () as i64;
     } else {
-        // SAFETY: every x86-64 processor has the instruction.
+        // SAFETY: every x86-64 CPU has the instruction.
         let count = with_counter(|| unsafe { std::arch::x86_64::_rdtsc() });
         registers[REG_RAX as usize] = (count & 0xffff_ffff) as i64;
         registers[REG_RDX as usize] = (count >> 32) as i64;

@@ -105,7 +105,7 @@ impl Thread {
         self.preemption.called_at.set(self.machine.now());
     }
 
-    /// Perhaps stalls a thread that has become ready in a system call, as if it had to wait for a processor.
+    /// Perhaps stalls a thread that has become ready in a system call, as if it had to wait for a CPU.
     pub(super) async fn wake_up(&self, number: i64) {
         self.visit_call(Place::WakeUp { tid: self.kernel.tid, number }).await;
     }
@@ -171,8 +171,9 @@ impl Thread {
         Ok(())
     }
 
-    /// Returns whether a thread that runs alone neither keeps its breakpoints nor walks. In a long
-    /// run of servers, those stops would cost as much as all system calls, and few lead to a stall.
+    /// Returns whether to avoid ptrace stops: a thread that runs alone then drops its breakpoints and is not
+    /// single-stepped. In a long run of servers, those stops would cost as much as all system calls, and few
+    /// lead to a stall.
     fn saves_stops(&self) -> bool {
         self.is_server() && with_world(|world| world.executables.reached_breakpoints > DENSE_BREAKPOINTS)
     }
@@ -246,7 +247,7 @@ impl Thread {
         let Some(visit) = self.parallel_stalls().map(|it| it.visit(place, interest)) else { return Ok(None) };
         self.trace_other_side(self.registers);
         let Some(time) = visit.stall else { return Ok(Some(visit)) };
-        // On one processor an instruction is indivisible.
+        // On one CPU an instruction is indivisible.
         let is_pinned = self.caller(&*self.space).affinity(&self.kernel).is_power_of_two();
         let update = self
             .instruction_at(self.registers.rip)

@@ -57,7 +57,7 @@ pub(super) struct Interest {
     pub(super) must_last: bool,
     /// Whether a sleep or a timeout has just ended.
     pub(super) is_timer: bool,
-    /// Whether this is one of few breakpoints, each of which has to stall more often.
+    /// Whether there are only a few breakpoints, so that each one has to stall more often.
     pub(super) is_sparse: bool,
     /// The stall that [`handoffs`](super::handoffs) asks for. Three in four of these take place.
     pub(super) aimed_ns: Option<u64>,

@@ -1,4 +1,4 @@
-//! The processor that programs see: x86-64-v3 with AES, less what the host lacks.
+//! The CPU that programs see: x86-64-v3 with AES, less what the host lacks.
 
 use std::arch::x86_64::{__cpuid_count, CpuidResult};
 use std::sync::LazyLock;
@@ -8,7 +8,7 @@ const VENDOR: &[u8; 12] = b"GenuineIntel";
 const BRAND: &[u8] = b"Stormglass x86-64-v3 @ 1.00GHz";
 /// Family 6, model 60: a Haswell.
 const SIGNATURE: u32 = 0x0003_06c3;
-/// The bytes of an `xsave` area. The instruction obeys the real processor, so there is room for AVX-512, and its compact
+/// The bytes of an `xsave` area. The instruction obeys the real CPU, so there is room for AVX-512, and its compact
 /// variants are not announced.
 const XSAVE_SIZE: u32 = 2816;
 const LINE: u32 = 64;
@@ -36,11 +36,11 @@ static FEATURES: LazyLock<Features> = LazyLock::new(|| Features {
 #[expect(unsafe_code, reason = "older versions of Rust declare it unsafe")]
 fn host(leaf: u32) -> CpuidResult {
     let cpuid: unsafe fn(u32, u32) -> CpuidResult = __cpuid_count;
-    // SAFETY: every processor with x86-64 has the instruction.
+    // SAFETY: every CPU with x86-64 has the instruction.
     unsafe { cpuid(leaf, 0) }
 }
 
-/// Returns the lines of `/proc/cpuinfo` that name the processor and the features for which scripts look.
+/// Returns the lines of `/proc/cpuinfo` that name the CPU and the features for which scripts look.
 pub(crate) fn describe_processor() -> String {
     let basic = [
         (0, "pni"),
@@ -89,7 +89,7 @@ pub(super) fn leaf(leaf: u32, index: u32, core: u32, count: u32) -> [u32; 4] {
     match (leaf, index) {
         (0, _) => [13, word(VENDOR, 0), word(VENDOR, 2), word(VENDOR, 1)],
         (1, _) => {
-            // What every processor with x86-64 has, from the FPU to SSE2, and whether there are several cores.
+            // What every CPU with x86-64 has, from the FPU to SSE2, and whether there are several cores.
             let oldest =
                 bits((0..=9).chain(11..=17).chain([19, 23, 24, 25, 26])) | u32::from(count > 1) << 28;
             [SIGNATURE, core << 24 | count << 16 | (LINE / 8) << 8, FEATURES.basic, oldest]

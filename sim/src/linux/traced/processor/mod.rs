@@ -20,7 +20,7 @@ const ESCAPE: u8 = 0x0f;
 const HLT: u8 = 0xf4;
 /// The most bytes of one of these instructions.
 const LONGEST: u64 = 5;
-/// Runtimes examine the processor with their first generated code. Faulting makes each stop about half as slow again, so it
+/// Runtimes examine the CPU with their first generated code. Faulting makes each stop about half as slow again, so it
 /// ends after this many.
 const FAULTING_STOPS: u32 = 1000;
 const CARRY_FLAG: u64 = 1;

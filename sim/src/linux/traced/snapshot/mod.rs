@@ -56,7 +56,7 @@ impl Snapshot {
         Ok(Snapshot { spaces, memories, pinned })
     }
 
-    /// Returns the processor time of the real processes, which Linux adds to that of children only when they end.
+    /// Returns the CPU time of the real processes, which Linux adds to that of children only when they end.
     pub fn processor_time(&self) -> Duration {
         self.spaces.iter().map(|space| meter::processor_time(&space.tracee)).sum()
     }
@@ -65,7 +65,7 @@ impl Snapshot {
     /// It ends with this thread, or at once if it cannot trace its processes.
     ///
     /// # Errors
-    /// If this machine refuses a process.
+    /// If the host refuses a process.
     pub fn fork(&self) -> io::Result<Option<pid_t>> {
         let (mut reader, mut writer) = io::pipe()?;
         let parent = std::process::id();
@@ -119,7 +119,7 @@ impl Snapshot {
         };
         _ = branch.map(|branch| wait(branch, 0));
         while let Ok(pid @ 1..) = wait(-1, libc::WNOHANG) {
-            // This machine may have killed an original.
+            // The host may have killed an original.
             let tracees = self.spaces.iter().map(|space| &space.tracee);
             tracees.filter(|tracee| i64::from(tracee.pid()) == pid).for_each(|tracee| tracee.disown());
         }

@@ -30,7 +30,7 @@ const TRAP_FLAG: u64 = 0x100;
 const RESUME_FLAG: u64 = 0x1_0000;
 /// The results for which Linux would start a system call again: `ERESTARTSYS` and its relatives.
 const RESTART_ERRORS: RangeInclusive<c_int> = -516..=-512;
-/// The number of the processor's breakpoints.
+/// The number of the CPU's breakpoints.
 pub(super) const BREAKPOINTS: usize = 4;
 /// The debug register that enables them, with two bits for each.
 const CONTROL: usize = 7;
@@ -63,7 +63,7 @@ pub(super) enum Stop {
 }
 
 fn lost<T>() -> Result<T> {
-    refuse("this machine has ended a real process of the node, perhaps for lack of memory")
+    refuse("the host has ended a real process of the node, perhaps for lack of memory")
 }
 
 /// Returns the next status of a child.
@@ -168,7 +168,7 @@ impl Tracee {
 
     /// Writes the register at an offset in `struct user`.
     fn set_register(&self, offset: usize, value: u64) -> Result<()> {
-        // SAFETY: only has numbers.
+        // SAFETY: the request takes only integers, and no pointers.
         unsafe { self.request(libc::PTRACE_POKEUSER as u64, offset as u64, value) }
     }
 
@@ -224,9 +224,9 @@ impl Tracee {
 
     fn set_debug_register(&self, index: usize, value: u64) -> Result<()> {
         match self.set_register(offset_of!(libc::user, u_debugreg) + 8 * index, value) {
-            Err(Failure::Errno(_)) => refuse(
-                "several processors: this host has no hardware breakpoints; give the node one processor",
-            ),
+            Err(Failure::Errno(_)) => {
+                refuse("several CPUs: the host has no hardware breakpoints; set the node's `processors` to 1")
+            }
             result => result,
         }
     }
@@ -290,7 +290,7 @@ impl Tracee {
         if self.signal_info()?[1] as c_int != libc::TRAP_TRACE {
             return Ok(Some(stop));
         }
-        // Processors differ in whether they report a breakpoint at which a step has ended.
+        // CPUs differ in whether they report a breakpoint at which a step has ended.
         Ok((self.has_breakpoints() && self.breakpoints().contains(&registers.rip))
             .then_some(Stop::Breakpoint))
     }
@@ -358,7 +358,7 @@ impl Tracee {
     fn copy(&self) -> Result<Tracee> {
         let flags = libc::CLONE_PARENT | libc::CLONE_PTRACE | libc::SIGCHLD;
         let pid = match self.call(libc::SYS_clone, [flags as u64, 0, 0, 0, 0, 0]) {
-            Err(Failure::Errno(_)) => refuse("fork: this machine has no room for another process"),
+            Err(Failure::Errno(_)) => refuse("fork: the host has no room for another process"),
             result => result,
         };
         let mut copy = Tracee::adopt(self.launcher.clone(), pid? as pid_t)?;

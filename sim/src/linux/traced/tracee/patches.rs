@@ -14,7 +14,7 @@ impl Tracee {
     /// Replaces a byte of a private mapping, even a read-only one. Returns the old byte.
     pub(in super::super) fn patch(&self, address: u64, byte: u8) -> Result<u8> {
         let mut word = [0; 8];
-        // SAFETY: the first request writes one word to `word`, and the second only has numbers.
+        // SAFETY: the first request writes one word to `word`, and the second takes only integers.
         unsafe {
             self.request(libc::PTRACE_PEEKTEXT as u64, address & !7, word.as_mut_ptr() as u64)?;
             let old = std::mem::replace(&mut word[address as usize % 8], byte);

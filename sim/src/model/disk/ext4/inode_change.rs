@@ -1,7 +1,7 @@
 //! The entries of ext4's journal that change an inode.
 //!
-//! A change of length or content is an unfinished sync of the file, which the commit completes.
-//! That keeps it in order with the program's own syncs.
+//! A change of length or content is modelled as an unfinished sync of the file, which the journal commit
+//! completes. That keeps it in order with the program's own syncs.
 
 use std::rc::Rc;
 
@@ -24,7 +24,7 @@ pub(super) enum Effect {
     Extension,
     /// The file is shortened. `discarded` are the dirty blocks from `first_block` on.
     Truncation { first_block: u64, discarded: Blocks },
-    /// The attributes change. These were the permissions before.
+    /// The attributes change. The value holds the previous permissions.
     Attributes(Permissions),
 }
 

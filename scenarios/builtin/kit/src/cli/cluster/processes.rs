@@ -1,4 +1,4 @@
-//! The processes of a cluster on this machine.
+//! The processes of a cluster on this host.
 
 use std::fs::{self, File};
 use std::io;

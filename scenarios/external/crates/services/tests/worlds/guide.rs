@@ -24,7 +24,7 @@ fn the_cause_is_told_and_the_fix_holds() {
         String::from_utf8(program.args(["--ignored", test]).current_dir(&folder).output().unwrap().stdout)
             .unwrap()
     };
-    // The meaning of a seed changes with the simulator, and many seeds fail.
+    // Try several seeds, because the run that a seed gives changes with the simulator. Many of them fail.
     let mut outputs = (0..40).map(|seed| output(Some(&seed.to_string()), "guide::as_written::"));
     let failed = outputs.find(|output| output.contains("power loss: /visits")).unwrap_or_default();
     let fixed = output(None, "guide::fixed::");

@@ -79,7 +79,7 @@ fn with_disk_of<R>(node: NodeId, act: impl FnOnce(&mut Disk) -> R) -> R {
     with_world(|world| world.with_disk(node, |disk, _, _| act(disk)))
 }
 
-/// Creates a file in the memory of this machine.
+/// Creates a file in the memory of the host.
 pub(crate) fn memory_file() -> Result<std::fs::File> {
     // SAFETY: a valid name.
     let number = unsafe { libc::memfd_create(c"mapped file".as_ptr(), libc::MFD_CLOEXEC) };
@@ -147,9 +147,7 @@ impl Mirror {
                 if known.contains_key(&(at / PAGE)) || *bytes != ZEROS[..bytes.len()] {
                     known.entry(at / PAGE).or_insert_with(|| ZEROS.into())[within..][..bytes.len()]
                         .copy_from_slice(bytes);
-                    self.memory
-                        .write_all_at(bytes, at)
-                        .expect("this machine has no memory for a mapped file");
+                    self.memory.write_all_at(bytes, at).expect("the host has no memory for a mapped file");
                 }
                 at += bytes.len() as u64;
             }

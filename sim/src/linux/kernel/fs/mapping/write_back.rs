@@ -35,8 +35,8 @@ impl Files {
         CONTEXT.with(|context| context.world.try_borrow().ok().map(|world| world.now))
     }
 
-    /// Writes back the mapped files that are due, after a system call that began at `began`. A call
-    /// that has not waited may be that of an allocator, and does nothing.
+    /// Writes back the mapped files that are due, after a system call that began at `began`. It does nothing
+    /// if the call has not waited, because that call may come from an allocator.
     pub(in crate::linux::kernel) fn write_back_mappings(&self, began: u64) {
         const SCAN_INTERVAL: u64 = 1_000_000_000;
         let next_scan = &self.mappings.next_scan;

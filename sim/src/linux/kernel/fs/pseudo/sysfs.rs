@@ -1,4 +1,4 @@
-//! `/sys`: the processors, the memory and the interfaces of a node, which is the root of its cgroups.
+//! `/sys`: the CPUs, the memory and the interfaces of a node, which is the root of its cgroups.
 
 use super::procfs::cpu_list;
 use super::{Computed, Pseudo};
@@ -46,7 +46,7 @@ fn all_processors(caller: &Caller<'_>) -> String {
     cpu_list(u64::MAX >> (64 - caller.processors())) + "\n"
 }
 
-/// Returns a set of processors as words of 32 bits.
+/// Returns a set of CPUs as words of 32 bits.
 pub(super) fn cpu_mask(set: u64) -> String {
     if set >> 32 == 0 { format!("{set:x}") } else { format!("{:x},{:08x}", set >> 32, set as u32) }
 }

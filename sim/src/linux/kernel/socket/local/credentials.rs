@@ -1,4 +1,4 @@
-//! The credentials that local sockets tell their peers.
+//! The credentials that Unix sockets tell their peers.
 
 use crate::linux::kernel::Caller;
 use crate::linux::kernel::abi::{c_struct, from_bytes};

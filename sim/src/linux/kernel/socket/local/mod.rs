@@ -1,4 +1,4 @@
-//! Local sockets (`AF_UNIX`): names, connections and closing. [`queue`] moves their data.
+//! Unix sockets (`AF_UNIX`): names, connections and closing. [`queue`] moves their data.
 
 mod credentials;
 mod queue;

@@ -1,4 +1,4 @@
-//! The data of local sockets: sending, receiving, and the events that follow from the queues.
+//! The data of Unix sockets: sending, receiving, and the events that follow from the queues.
 
 use std::rc::Rc;
 use std::task::Poll;

@@ -1,4 +1,4 @@
-//! The options of sockets whose value is a number, and those that are absent.
+//! The options of sockets whose value is a number, and those that are unsupported.
 
 use std::ffi::c_int;
 
@@ -18,7 +18,7 @@ pub(in crate::linux::kernel::socket) enum Name {
     Priority,
     /// Concerns urgent data, which nothing can send.
     InlineUrgent,
-    /// Go sets it on every UDP socket, and its old versions on TCP sockets too. A broadcast itself is absent.
+    /// Go sets it on every UDP socket, and its old versions on TCP sockets too. A broadcast itself is unsupported.
     Broadcast,
     NoDelay,
     Cork,
@@ -51,7 +51,7 @@ pub(in crate::linux::kernel::socket) enum Name {
     PassCredentials,
     ReceiveErrors,
     ReceiveErrorsV6,
-    /// Java sets some of these on every UDP socket. They only concern multicast, which itself is absent.
+    /// Java sets some of these on every UDP socket. They only concern multicast, which itself is unsupported.
     MulticastTimeToLive,
     MulticastLoop,
     MulticastAll,

@@ -16,7 +16,7 @@ mod surrealkv;
 
 use std::path::{Path, PathBuf};
 
-/// Returns an empty folder on this machine.
+/// Returns an empty folder on the host.
 fn scratch(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     _ = std::fs::remove_dir_all(&folder);
