@@ -1,4 +1,7 @@
 //! The faults of `--nemesis`. Each kind begins and ends in turns, independently of the others.
+//!
+//! Partitions, pauses and crashes are strikes for the harness's injector. The other kinds change the
+//! rates of links and clocks, which a strike cannot express.
 
 use std::time::Duration;
 
@@ -6,7 +9,7 @@ use clap::ValueEnum;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use stormglass_harness::internal::span;
-use stormglass_sim::NodeId;
+use stormglass_harness::weather::{Kind, Strike, Target};
 use stormglass_sim::chance::{Ratio, Stream};
 use stormglass_sim::net::LinkConfig;
 use stormglass_sim::time::{ClockFault, sleep};
@@ -68,34 +71,28 @@ async fn alternate(test: &Test, kinds: Vec<Nemesis>, end: Duration) {
     let stream = world.stream(&format!("nemesis {}", first.name()));
     let left = || end.saturating_sub(world.now());
     // Uniform up to `most`. The calm value of a draw gives the mean, not an endless series of instants.
-    let wait = |most: Duration| {
-        sleep(most.mul_f64(((stream.below(1000) + 500) % 1000 + 1) as f64 / 1000.0).min(left()))
-    };
+    let draw =
+        |most: Duration| most.mul_f64(((stream.below(1000) + 500) % 1000 + 1) as f64 / 1000.0).min(left());
     let longest = 2 * test.settings.nemesis_interval;
     // Even a short test has a fault.
-    wait(longest.min(left() / 2)).await;
+    sleep(draw(longest.min(left() / 2))).await;
     while !left().is_zero() {
         let kind = kinds[stream.below(kinds.len() as u64) as usize];
         let fault = Fault::draw(test, kind, stream);
         let is_enabled = test.stage.fault_enabled(kind.name());
+        let lasts = draw(longest);
         if is_enabled {
-            record(test, "start", kind, fault.begin());
+            fault.inject(lasts).await
+        } else {
+            sleep(lasts).await
         }
-        wait(longest).await;
-        if is_enabled {
-            record(test, "stop", kind, String::new());
-            fault.end().await;
-        }
-        wait(longest).await;
+        sleep(draw(longest)).await;
     }
 }
 
 fn record(test: &Test, verb: &str, kind: Nemesis, what: String) {
     let (world, f) = (test.stage.world(), format!("{verb}-{}", kind.name()));
     world.note(format!("{f} {what}").trim_end());
-    if verb == "start" {
-        test.stage.add_weather(format!("at {}: {}: {what}", span(world.now()), kind.name()));
-    }
     let history = &mut test.network.journal.borrow_mut().history;
     let at = history.time(world.now());
     history.nemesis(at, f, what);
@@ -117,46 +114,52 @@ impl<'a> Fault<'a> {
         Fault { test, kind, nodes, variant: stream.below(1000) }
     }
 
-    /// Begins the fault, and describes it.
-    fn begin(&self) -> String {
-        let (world, Node { id, name, .. }) = (self.test.stage.world(), self.nodes[0]);
-        let percent = 5 + self.variant % 46;
+    /// Injects the fault, and returns when it has ended.
+    async fn inject(&self, lasts: Duration) {
+        let (world, node) = (self.test.stage.world(), self.nodes[0]);
+        let outage = |kind| vec![Strike::new(kind, Duration::ZERO, lasts, [Target::Node(node.id)])];
         match self.kind {
-            Nemesis::Partition => return self.partition(),
+            Nemesis::Partition => self.partition(lasts).await,
+            Nemesis::Pause => self.strike(outage(Kind::Pauses), node.name.clone()).await,
+            Nemesis::Crash => {
+                self.strike(outage(Kind::PowerLosses), node.name.clone()).await;
+                node.connect();
+                self.test.initialize(node).await;
+                self.test.offer_topology(node).await;
+            }
             Nemesis::Loss | Nemesis::Duplicate => {
+                let percent = 5 + self.variant % 46;
                 self.set_links(Ratio::percent(percent));
-                return format!("{percent} % of the messages between nodes");
+                self.keep(lasts, format!("{percent} % of the messages between nodes")).await;
+                self.set_links(Ratio::ZERO);
             }
             Nemesis::Clock => {
                 let sign = if self.variant.is_multiple_of(2) { 1 } else { -1 };
                 let (millis, drift) =
                     (sign * (1 << (self.variant / 2 % 17)), (self.variant as i64 - 500) * 200);
-                world.skew(*id, ClockFault::Offset(millis * 1_000_000));
-                world.skew(*id, ClockFault::Drift(drift));
-                return format!("{name} by {millis} ms, with a drift of {drift} ppm");
-            }
-            Nemesis::Pause => world.pause(*id),
-            Nemesis::Crash => world.power_off(*id),
-        }
-        name.clone()
-    }
-
-    async fn end(&self) {
-        let (world, node) = (self.test.stage.world(), self.nodes[0]);
-        match self.kind {
-            Nemesis::Partition => world.heal(),
-            Nemesis::Loss | Nemesis::Duplicate => self.set_links(Ratio::ZERO),
-            Nemesis::Clock => {
+                world.skew(node.id, ClockFault::Offset(millis * 1_000_000));
+                world.skew(node.id, ClockFault::Drift(drift));
+                self.keep(lasts, format!("{} by {millis} ms, with a drift of {drift} ppm", node.name)).await;
                 world.skew(node.id, ClockFault::Offset(0));
                 world.skew(node.id, ClockFault::Drift(0));
             }
-            Nemesis::Pause => world.resume(node.id),
-            Nemesis::Crash => {
-                node.restart();
-                self.test.initialize(node).await;
-                self.test.offer_topology(node).await;
-            }
         }
+    }
+
+    /// Injects strikes, and records their beginning and end in the history.
+    async fn strike(&self, strikes: Vec<Strike>, what: String) {
+        record(self.test, "start", self.kind, what);
+        self.test.stage.strike_now(strikes, &Vec::from_iter(self.nodes.iter().map(|node| node.id))).await;
+        record(self.test, "stop", self.kind, String::new());
+    }
+
+    /// Records a changed rate, and waits until it is to end.
+    async fn keep(&self, lasts: Duration, what: String) {
+        let stage = &self.test.stage;
+        stage.add_weather(format!("at {}: {}: {what}", span(stage.world().now()), self.kind.name()));
+        record(self.test, "start", self.kind, what);
+        sleep(lasts).await;
+        record(self.test, "stop", self.kind, String::new());
     }
 
     fn set_links(&self, share: Ratio) {
@@ -174,25 +177,28 @@ impl<'a> Fault<'a> {
     }
 
     /// Cuts off one node, a third or a half; or leaves each node a different majority, its neighbours in a ring.
-    fn partition(&self) -> String {
-        let (world, count) = (self.test.stage.world(), self.nodes.len());
-        let ids: Vec<NodeId> = self.nodes.iter().map(|node| node.id).collect();
+    async fn partition(&self, lasts: Duration) {
+        let count = self.nodes.len();
+        let targets = Vec::from_iter(self.nodes.iter().map(|node| Target::Node(node.id)));
+        let cut_off = |side: &[Target]| Strike::new(Kind::Partitions, Duration::ZERO, lasts, side.to_vec());
         let names = |nodes: &[&Node]| nodes.iter().map(|node| &*node.name).collect::<Vec<_>>().join(" ");
         let minority = match self.variant % 4 {
             0 => 1,
             1 => (count / 3).max(1),
             3 if count > 3 => {
                 let reach = (count / 2).div_ceil(2);
-                for low in 0..count {
+                let cuts = (0..count).filter_map(|low| {
                     let is_far = |high: &usize| (high - low).min(count - (high - low)) > reach;
-                    let far: Vec<NodeId> = (low + 1..count).filter(is_far).map(|high| ids[high]).collect();
-                    world.partition(&[ids[low]], &far);
-                }
-                return format!("a ring of majorities, {}", names(&self.nodes));
+                    let far = Vec::from_iter((low + 1..count).filter(is_far).map(|high| targets[high]));
+                    (!far.is_empty()).then(|| cut_off(&[targets[low]]).from(far))
+                });
+                return self
+                    .strike(cuts.collect(), format!("a ring of majorities, {}", names(&self.nodes)))
+                    .await;
             }
             _ => count / 2,
         };
-        world.partition(&ids[..minority], &ids[minority..]);
-        format!("{} | {}", names(&self.nodes[..minority]), names(&self.nodes[minority..]))
+        let what = format!("{} | {}", names(&self.nodes[..minority]), names(&self.nodes[minority..]));
+        self.strike(vec![cut_off(&targets[..minority])], what).await;
     }
 }

@@ -104,14 +104,8 @@ impl Node {
         node
     }
 
-    /// Starts the program again after a crash.
-    pub(super) fn restart(&self) {
-        self.network.world.restart(self.id);
-        self.connect();
-    }
-
     /// Spawns the tasks that carry messages. They run on the node, so they pause and crash with it.
-    fn connect(&self) {
+    pub(super) fn connect(&self) {
         self.log.runs_on(self.id);
         let (outbox, mut printed) = unbounded_channel();
         self.outbox.replace(Some(outbox));

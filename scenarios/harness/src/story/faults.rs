@@ -9,7 +9,7 @@ use stormglass_sim::activity::Phase;
 use super::stage::Stage;
 use crate::outcome::Tested;
 use crate::verdict::Gap;
-use crate::weather::{FaultPlan, Kind, Missed, Shared, Strike, Target, Weather};
+use crate::weather::{FaultPlan, Kind, Missed, Shared, Strike, Target, Weather, strike_now};
 
 impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
@@ -95,6 +95,20 @@ impl Stage {
                 .or(stall)
                 .or(storm.slow.contains(&server).then_some(Kind::SlowNodes))
         })
+    }
+
+    /// Returns whether generated workloads should mostly read during this storm.
+    #[doc(hidden)]
+    pub fn storm_wants_reads(&self) -> bool {
+        self.shared(|storm| storm.wants_reads)
+    }
+
+    /// Injects strikes at named nodes now, for a front end that plans its own faults. Returns when all
+    /// have ended.
+    #[doc(hidden)]
+    pub async fn strike_now(&self, strikes: Vec<Strike>, servers: &[NodeId]) {
+        let shared = self.record.borrow().storm.clone();
+        strike_now(self.world(), &shared, strikes, servers).await;
     }
 
     /// Completes when a strike next begins or ends.

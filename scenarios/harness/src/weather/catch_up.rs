@@ -28,7 +28,7 @@ pub(super) fn draw(
     let has_room = !away.is_outage() || weather.max_down > 1;
     let restart = dice
         .pick(&weather.allowed(&[Crashes, PowerLosses, Restarts]))
-        .filter(|_| has_room && dice.percent(60));
+        .filter(|_| has_room && dice.percent(80));
     let lasts = scale / 100 * (dice.below(20) as u32 + if restart.is_some() { 40 } else { 28 });
     let mut strikes = vec![Strike::new(away, at, lasts, [Target::Leader]).drawn(drawn)];
     let turn = lasts / 8 / servers as u32;

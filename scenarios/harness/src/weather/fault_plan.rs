@@ -45,6 +45,8 @@ pub struct FaultPlan {
     pub(crate) rules: Vec<Rule>,
     /// The strategy that has made the plan, if the servers are executables.
     pub(crate) strategy: Option<Strategy>,
+    /// Whether the faults leave outdated leaders behind, whose mistakes only reads can show.
+    pub(crate) wants_reads: bool,
     /// A crash that follows all other faults.
     pub(crate) final_outage: Option<Strike>,
     pub(crate) max_down: usize,
@@ -145,6 +147,7 @@ impl FaultPlan {
             strikes,
             rules: Vec::new(),
             strategy: None,
+            wants_reads: false,
             final_outage: None,
             max_down: usize::MAX,
         }
@@ -222,6 +225,7 @@ impl FaultPlan {
             strikes: Vec::new(),
             rules: Vec::new(),
             strategy: None,
+            wants_reads: false,
             final_outage: None,
             max_down: weather.max_down,
         }

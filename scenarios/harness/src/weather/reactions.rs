@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::{Action, Event};
+use stormglass_sim::activity::{Action, DiskOperation, Event};
 
 use super::partition::Shape;
 use super::strike::{Drawn, Roles};
@@ -22,6 +22,9 @@ const MAX_HOLD: Duration = Duration::from_millis(400);
 
 /// A message is large if it has this many times the mean size.
 const LARGE: usize = 4;
+
+/// The percentage of the renames of a catch-up that are struck.
+const RENAME_SHARE: u64 = 70;
 
 /// A class of events.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -129,6 +132,8 @@ pub(crate) struct Rule {
     pub(super) from: Duration,
     /// Whether it ignores the shapes that occurred before it began.
     pub(super) only_new: bool,
+    /// The roles whose first server is the only one that it strikes, with one response at a time.
+    pub(super) subject: Option<Roles>,
     /// The most responses to one shape.
     pub(super) repeats: u64,
     /// The duration of which the lengths of faults are shares.
@@ -175,6 +180,7 @@ impl Rule {
                 },
                 from: onset + dice.duration(scale / 2, 4),
                 only_new: false,
+                subject: None,
                 repeats: dice.pick(&[1, 1, 3, 6])?,
                 scale,
                 weather: *weather,
@@ -183,24 +189,27 @@ impl Rule {
         (0..count).filter_map(draw).collect()
     }
 
-    /// Draws the rule for a server that returns at `from` and must catch up.
+    /// Draws the rule for a server that must catch up when the strike `away` has ended.
+    ///
+    /// An interrupted catch-up starts again, so one seed can crash the server at several of its steps.
     pub(super) fn for_return(
         weather: &Weather,
         dice: &mut Dice,
-        from: Duration,
+        away: &Strike,
         scale: Duration,
     ) -> Option<Rule> {
-        let mut sources = vec![Source::CatchUp, Source::CatchUp, Source::Disk, Source::Disk, Source::Log];
+        use Source::*;
+        let mut sources = vec![CatchUp, CatchUp, CatchUp, Disk, Disk, Disk, Disk, Disk, Log];
         sources.retain(|source| !source.allowed(weather).is_empty());
         let source = dice.pick(&sources)?;
-        let only_new = source != Source::CatchUp;
-        let share = if only_new { 12 << dice.below(2) } else { 100 };
+        let only_new = source != CatchUp;
         Some(Rule {
             source,
             salt: dice.below(u64::MAX),
-            share,
-            from,
+            share: if only_new { 8 << dice.below(3) } else { 100 },
+            from: away.end(),
             only_new,
+            subject: away.drawn.map(|drawn| drawn.roles).filter(|_| source == Disk),
             repeats: 1,
             scale,
             weather: *weather,
@@ -218,7 +227,17 @@ impl Rule {
             }
             _ => false,
         };
-        is_of_source && !is_of_lock_file(event) && Dice(self.salt ^ event.shape).percent(self.share)
+        // Crashes during its start would keep a returning server from ever beginning to catch up.
+        let is_starting = self.subject.is_some() && past.recovering.contains(&event.node);
+        // A rename usually commits a change of several files, so its order matters most.
+        let share = match event.action {
+            Action::Changes { operation: DiskOperation::Rename, .. } if self.only_new => RENAME_SHARE,
+            _ => self.share,
+        };
+        is_of_source
+            && !is_starting
+            && !is_of_lock_file(event)
+            && Dice(self.salt ^ event.shape).percent(share)
     }
 
     /// Returns the response to the `nth` occurrence of a selected shape.

@@ -39,15 +39,16 @@ pub(super) fn draw(
 ) -> Vec<Strike> {
     use Kind::*;
     let mut pick = |kinds: &[Kind]| dice.pick(&weather.allowed(kinds));
-    let away =
-        pick(&[Partitions, Partitions, Partitions, Partitions, Partitions, Pauses, Pauses, Pauses, Crashes]);
+    let away = pick(&[
+        Partitions, Partitions, Partitions, Partitions, Partitions, Pauses, Pauses, Pauses, Pauses, Crashes,
+    ]);
     let Some(away) = away.filter(|_| servers >= 3) else { return Vec::new() };
     let rotation = Rotation {
         away,
         companions: (servers - 3) / 2,
         prelude: pick(&[Holds, Holds, Holds, WriteErrors, SyncErrors]),
         restart: pick(&[Crashes, PowerLosses, PowerLosses, Restarts])
-            .filter(|_| dice.percent(if away == Pauses { 20 } else { 75 })),
+            .filter(|_| dice.percent(if away == Pauses { 10 } else { 75 })),
         scale,
     };
     let pace = dice.duration(scale * 2 / 5, 2).min(if away == Pauses { scale / 5 } else { scale });

@@ -30,6 +30,16 @@ pub(super) struct Targets {
 }
 
 impl Targets {
+    pub(super) fn new(world: World, servers: &[NodeId], clients: &[NodeId], max_down: usize) -> Targets {
+        Targets {
+            world,
+            servers: servers.into(),
+            all: servers.iter().chain(clients).copied().collect(),
+            down: Rc::new(Cell::new(0)),
+            max_down: max_down.min(servers.len()),
+        }
+    }
+
     pub(super) fn clients(&self) -> &[NodeId] {
         &self.all[self.servers.len()..]
     }
@@ -45,13 +55,7 @@ impl FaultPlan {
         servers: &[NodeId],
         clients: &[NodeId],
     ) {
-        let targets = Targets {
-            world,
-            servers: servers.into(),
-            all: servers.iter().chain(clients).copied().collect(),
-            down: Rc::new(Cell::new(0)),
-            max_down: self.max_down.min(servers.len()),
-        };
+        let targets = Targets::new(world, servers, clients, self.max_down);
         if let Some(link) = &self.link {
             world.links(link.clone());
         }
@@ -85,6 +89,7 @@ impl FaultPlan {
         let storm = join(inject::sleep_in_storm(shared, self.lasts), inject::run(&targets, shared, self));
         select(Box::pin(storm), join_all(faults)).await;
         end_faults(&targets);
+        shared.borrow_mut().wants_reads = false;
         if let Some(outage) = &self.final_outage {
             inject::run(&targets, shared, &FaultPlan::of(vec![outage.clone()])).await;
         }

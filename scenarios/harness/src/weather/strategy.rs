@@ -64,19 +64,16 @@ impl FaultPlan {
         let dice = &mut Dice(random);
         let scale = self.lasts.min(MAX_SCALE);
         let onset = self.strikes.first().map_or(scale / 10, |first| first.at);
-        // A restart repairs whatever is wrong in a server's memory, so some seeds have none.
-        let keeps_memory = |kind: Kind| {
-            !kind.is_outage() && kind != Kind::CrashPoints || matches!(kind, Kind::Pauses | Kind::Upgrades)
+        let wanted = match dice.below(8) {
+            _ if weather.every_kind => Strategy::Events,
+            0..3 => Strategy::Rotation,
+            3..6 => Strategy::CatchUp,
+            _ => Strategy::Events,
         };
-        let mut weather = *weather;
-        if dice.percent(35)
-            && !weather.every_kind
-            && self.strikes.iter().any(|it| matches!(it.kind, Kind::Partitions | Kind::Pauses))
-        {
-            weather = Kind::all().filter(|kind| !keeps_memory(*kind)).fold(weather, Weather::without);
-            self.strikes.retain(|strike| keeps_memory(strike.kind));
-        }
-        let weather = &weather;
+        let weather = &match wanted != Strategy::CatchUp && dice.percent(30) {
+            true => self.avoid_restarts(weather),
+            false => *weather,
+        };
         self.rules = Rule::draw_some(weather, dice, onset, scale);
         if self.rules.is_empty() {
             return;
@@ -87,20 +84,23 @@ impl FaultPlan {
         }
         // The planned faults end early, so that the rules can also strike the recovery from them.
         let healed = onset + (self.lasts - onset) * 9 / 10;
-        match dice.below(8) {
-            _ if weather.every_kind => {}
-            0..3 => self.replace_episodes(
-                Strategy::Rotation,
-                rotation::draw(weather, dice, onset..healed, scale, servers),
-            ),
-            3..5 => {
+        match wanted {
+            Strategy::Rotation => {
+                let strikes = rotation::draw(weather, dice, onset..healed, scale, servers);
+                self.wants_reads = !strikes.is_empty() && strikes.iter().all(|it| it.kind == Kind::Pauses);
+                if self.wants_reads {
+                    self.rules.clear();
+                }
+                self.replace_episodes(wanted, strikes);
+            }
+            Strategy::CatchUp => {
                 let strikes = catch_up::draw(weather, dice, onset / 2, scale, servers);
                 if let Some(away) = strikes.first() {
-                    self.rules = Vec::from_iter(Rule::for_return(weather, dice, away.end(), scale));
+                    self.rules = Vec::from_iter(Rule::for_return(weather, dice, away, scale));
                 }
-                self.replace_episodes(Strategy::CatchUp, strikes);
+                self.replace_episodes(wanted, strikes);
             }
-            _ => {}
+            Strategy::Episodes | Strategy::Events => {}
         }
         for strike in self.strikes.iter_mut().filter(|strike| strike.at < healed) {
             strike.lasts = strike.lasts.min(healed - strike.at);
@@ -112,5 +112,19 @@ impl FaultPlan {
             self.disks.clear();
             self.clocks.take_if(|_| !weather.every_kind);
         }
+    }
+
+    /// Removes the faults that restart a server, because a restart repairs whatever is wrong in its
+    /// memory. Returns the weather without them. Changes nothing if too few faults would remain.
+    fn avoid_restarts(&mut self, weather: &Weather) -> Weather {
+        let keeps_memory = |kind: Kind| {
+            !kind.is_outage() && kind != Kind::CrashPoints || matches!(kind, Kind::Pauses | Kind::Upgrades)
+        };
+        let has_others = self.strikes.iter().any(|it| matches!(it.kind, Kind::Partitions | Kind::Pauses));
+        if weather.every_kind || !has_others {
+            return *weather;
+        }
+        self.strikes.retain(|strike| keeps_memory(strike.kind));
+        Kind::all().filter(|kind| !keeps_memory(*kind)).fold(*weather, Weather::without)
     }
 }

@@ -27,6 +27,14 @@ pub(crate) struct Load {
     pub(crate) bias: Bias,
 }
 
+impl Load {
+    /// Returns the load that is most likely to show a stale read: many reads of a key that changes.
+    pub(crate) fn for_stale_reads(weights: &Weights) -> Load {
+        let bias = Bias { read_percent: weights.read_percent.or(Some(70)), keys: Keys::Hot };
+        Load { follows_faults: true, bias, ..Load::default() }
+    }
+}
+
 /// The loads of one seed.
 pub(crate) struct Phases {
     /// The virtual time in which the load varies.

@@ -85,7 +85,11 @@ impl Workload {
     fn load(&self, run: &Run) -> Load {
         let duration = run.setup.storm.as_ref().map_or(STORM, |storm| storm.after + storm.lasts);
         let phases = self.phases.get_or_init(|| Phases::draw(run.world, duration, &run.setup.weights));
-        let load = phases.as_ref().map(|phases| phases.at(run.world.now())).unwrap_or_default();
+        let load = if run.stage.storm_wants_reads() && !run.setup.weights.is_steady {
+            Load::for_stale_reads(&run.setup.weights)
+        } else {
+            phases.as_ref().map(|phases| phases.at(run.world.now())).unwrap_or_default()
+        };
         // The check `progress` needs clients that keep writing, so it rules out phases with few writes.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
         let mut load = if lacks_writes && run.setup.progress.is_some() { Load::default() } else { load };
@@ -183,15 +187,18 @@ impl Adapter {
         for mut read in reads {
             read["final"] = true.into();
             let give_up_at = self.run.world.now() + DAMAGED_TIMEOUT.min(self.run.setup.deadline / 4);
-            while self.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await != Role::Answer
-                || self.should_read_again()
-            {
+            loop {
+                let is_answered = self.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await == Role::Answer;
+                if is_answered && !self.should_read_again() {
+                    break;
+                }
                 sleep(RETRY).await;
                 let may_give_up = match workload.damage.get() {
                     Damage::None => false,
                     Damage::Minority => workload.has_final_reads.get(),
                     Damage::HalfOrMore => {
-                        workload.has_final_reads.get() || self.run.world.now() >= give_up_at
+                        // A damaged server may refuse to answer, but what it does answer is checked.
+                        workload.has_final_reads.get() || !is_answered && self.run.world.now() >= give_up_at
                     }
                 };
                 if may_give_up {

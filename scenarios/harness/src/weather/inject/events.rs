@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::{Either, join, join_all, select};
+use futures::future::{Either, OptionFuture, join, join_all, select};
 use futures::stream::{self, StreamExt};
 use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Action, DiskOperation, Event, Occurrence, next_event};
@@ -64,6 +64,7 @@ impl Injector<'_> {
         let sends = move |it: &Event| {
             it.node == node && matches!(it.action, Action::Sent { to, .. } if servers.contains(&to))
         };
+        self.prompt_client(due.random >> 8);
         let event = self.before(latest, next_event(Box::new(sends))).await?.event;
         let at = self.now();
         // Most strikes let it finish a broadcast, and the others interrupt it.
@@ -101,6 +102,8 @@ impl Injector<'_> {
             false
         };
         self.before(rule.from.min(end), next_event(Box::new(learn))).await;
+        let subject = OptionFuture::from(rule.subject.map(|roles| self.ranking(roles))).await;
+        let subject = subject.and_then(|ranking| ranking.first().copied());
         let next = |_| {
             let (rule, history, servers) = (rule.clone(), history.clone(), self.targets.servers.clone());
             let past = self.past.clone();
@@ -110,7 +113,11 @@ impl Injector<'_> {
                     return false;
                 }
                 past.borrow_mut().add(event, &servers);
+                // A second hold would stop the threads that are meant to run during the first.
+                let is_free =
+                    |node| node == event.node && history.borrow().values().all(|it| it.busy.is_empty());
                 rule.selects(event, &past.borrow(), &servers)
+                    && subject.is_none_or(is_free)
                     && history.borrow().get(&event.shape).is_none_or(has_room)
             }))
         };
@@ -169,7 +176,9 @@ impl Injector<'_> {
         join_all(holds.into_iter().map(&inject)).await;
         // The held thread continues only after the strikes have begun.
         join(join_all(others.into_iter().map(&inject)), async { drop(occurrence) }).await;
-        self.until(end.min(self.now() + response.rest)).await;
+        if rule.subject.is_none() {
+            self.until(end.min(self.now() + response.rest)).await;
+        }
     }
 
     /// Returns the phrase that relates a strike to its event.

@@ -57,6 +57,8 @@ pub(crate) struct Shared {
     pub(crate) missed: Vec<Missed>,
     /// Those that wait for the next beginning or end of a strike.
     pub(crate) listeners: Vec<oneshot::Sender<()>>,
+    /// Whether generated workloads should mostly read during this storm.
+    pub(crate) wants_reads: bool,
     /// Resolves when the story wants the storm to end before its time.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
 }
@@ -121,25 +123,12 @@ struct Injector<'a> {
 
 /// Injects the strikes, and returns when all have ended.
 pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &FaultPlan) {
+    shared.borrow_mut().wants_reads = plan.wants_reads;
     let strikes = &plan.strikes;
     if strikes.is_empty() && plan.rules.is_empty() {
         return;
     }
-    let world = targets.world;
-    let injector = Injector {
-        world,
-        targets,
-        shared,
-        traffic: Traffic::new(targets),
-        began: world.now(),
-        rankings: RefCell::default(),
-        leader: Cell::default(),
-        leaders: RefCell::default(),
-        printer: Cell::default(),
-        postponed: Cell::default(),
-        past: Rc::default(),
-        cuts: RefCell::default(),
-    };
+    let injector = Injector::new(targets, shared);
     if strikes
         .iter()
         .any(|it| it.targets.contains(&Target::FormerLeader) || it.others.contains(&Target::FormerLeader))
@@ -153,6 +142,20 @@ pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &Faul
     let reactive = join_all(plan.rules.iter().map(|rule| injector.follow(rule, plan.lasts)));
     select(pin!(future::join3(planned, reactive, injector.follow_script())), pin!(injector.traffic.watch()))
         .await;
+}
+
+/// Injects strikes at named nodes at once, and returns when all have ended. The caller has planned
+/// them and decided that they happen, so this draws nothing.
+pub(crate) async fn strike_now(
+    world: World,
+    shared: &RefCell<Shared>,
+    strikes: Vec<Strike>,
+    servers: &[NodeId],
+) {
+    let targets = Targets::new(world, servers, &[], usize::MAX);
+    let injector = Injector::new(&targets, shared);
+    let due = |strike| Due { strike, ranking: servers.to_vec(), random: 0, cause: None };
+    join_all(strikes.into_iter().map(|strike| injector.strike(due(strike)))).await;
 }
 
 impl Due {
@@ -171,7 +174,24 @@ impl Due {
     }
 }
 
-impl Injector<'_> {
+impl<'a> Injector<'a> {
+    fn new(targets: &'a Targets, shared: &'a RefCell<Shared>) -> Self {
+        Injector {
+            world: targets.world,
+            targets,
+            shared,
+            traffic: Traffic::new(targets),
+            began: targets.world.now(),
+            rankings: RefCell::default(),
+            leader: Cell::default(),
+            leaders: RefCell::default(),
+            printer: Cell::default(),
+            postponed: Cell::default(),
+            past: Rc::default(),
+            cuts: RefCell::default(),
+        }
+    }
+
     /// Waits until this time of the storm. Faults with one time strike in one step.
     async fn until(&self, time: Duration) {
         let left = (self.began + time).saturating_sub(self.world.now());
@@ -239,7 +259,20 @@ impl Injector<'_> {
         self.announce_change();
     }
 
+    /// Lets one waiting client send its next request now.
+    fn prompt_client(&self, random: u64) {
+        let listeners = &mut self.shared.borrow_mut().listeners;
+        listeners.retain(|listener| !listener.is_canceled());
+        if let Some(index) = random.checked_rem(listeners.len() as u64) {
+            _ = listeners.remove(index as usize).send(());
+        }
+    }
+
     fn announce_change(&self) {
+        if self.shared.borrow().wants_reads {
+            // All clients would otherwise wait for the paused leader, and none would write to its successor.
+            return;
+        }
         let listeners = std::mem::take(&mut self.shared.borrow_mut().listeners);
         listeners.into_iter().for_each(|listener| _ = listener.send(()));
     }
