@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::sort::Sort;
+
 /// One operation to draw.
 pub(crate) struct Bar {
     pub(crate) client: u64,
@@ -23,7 +25,7 @@ const SHORTEST_LABEL: usize = 6;
 
 /// Draws one row per client, or several if its bars overlap, in at most `width` columns.
 pub(crate) fn draw(mut bars: Vec<Bar>, width: usize) -> String {
-    bars.sort_by_key(|bar| (bar.call, bar.ret));
+    bars.order_by_key(|bar| (bar.call, bar.ret));
     let count = bars.len();
     // Each bar needs a column of its own, unless it has the same times as another. So at most `width` bars
     // fit, and the latest ones are kept.

@@ -3,6 +3,7 @@
 use crate::check::check;
 use crate::history::Operation;
 use crate::model::{Model, Next, Seen};
+use crate::sort::Sort;
 use crate::verdict::{Budget, Verdict};
 use std::collections::BTreeMap;
 
@@ -53,7 +54,7 @@ pub fn check_client_order<M: Model>(
 fn ranks<I, O>(history: &[Operation<I, O>]) -> Vec<Option<usize>> {
     let times = |index: &usize| (history[*index].call, history[*index].returned_at());
     let mut sorted: Vec<usize> = (0..history.len()).collect();
-    sorted.sort_by_key(|index| (history[*index].client, times(index)));
+    sorted.order_by_key(|index| (history[*index].client, times(index)));
     let mut ranks = vec![None; history.len()];
     for own in sorted.chunk_by(|one, other| history[*one].client == history[*other].client) {
         if own.windows(2).all(|pair| times(&pair[0]).1 <= Some(times(&pair[1]).0)) {

@@ -41,10 +41,12 @@ mod check;
 mod client_names;
 mod client_order;
 mod combine;
+#[cfg(not(lean))]
 pub mod consistency;
 mod direct;
 mod explain;
 mod fault;
+#[cfg(not(lean))]
 pub mod format;
 mod grouped;
 mod history;
@@ -54,6 +56,7 @@ mod model;
 pub mod models;
 mod object;
 pub mod online;
+#[cfg(not(lean))]
 pub mod page;
 mod partitions;
 mod path;
@@ -62,9 +65,12 @@ mod renamed;
 mod role;
 mod round_robin;
 mod shrink;
+mod sort;
+#[cfg(not(lean))]
 pub mod transactions;
 mod verdict;
 mod wing_gong;
+#[cfg(not(lean))]
 pub mod workloads;
 
 pub use check::{Checker, check, check_detailed, check_parallel, holds};
@@ -86,6 +92,8 @@ pub use refine::{Refined, refine};
 #[expect(deprecated, reason = "programs that use the old names compile")]
 pub use renamed::{Judge, judge, judge_by, judge_on, tell};
 pub use role::{Answer, Role};
+#[doc(hidden)]
+pub use sort::Sort;
 #[expect(deprecated, reason = "programs that use the old names compile")]
 pub use verdict::Judgement;
 pub use verdict::{Budget, CheckResult, Counterexample, Verdict, Why};

@@ -1,6 +1,7 @@
 //! The partitions of a history by key, and the order of the whole history from an order for each partition.
 
 use crate::interner::Interner;
+use crate::sort::Sort;
 use std::cmp::Ordering;
 
 /// The operations of each partition. Its memory can be reused.
@@ -118,7 +119,7 @@ pub(crate) fn merge(
                 points.push((point, *index as usize));
             }
         }
-        points.sort_by_key(|(point, _)| *point);
+        points.order_by_key(|(point, _)| *point);
         merged.extend(points.into_iter().map(|(_, index)| index));
         return;
     }

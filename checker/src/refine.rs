@@ -18,6 +18,7 @@
 //! duration at one instant may have had any order.
 
 use crate::history::Operation;
+use crate::sort::Sort;
 use rustc_hash::FxHashMap;
 
 /// The result of [`refine`].
@@ -156,7 +157,7 @@ fn ties<I, O>(operations: &[Operation<I, O>]) -> (Vec<(u64, u64)>, usize) {
         operations.iter().for_each(&mut note);
     } else {
         let mut order: Vec<u32> = (0..operations.len() as u32).collect();
-        order.sort_by_key(|at| key(&operations[*at as usize]));
+        order.order_by_key(|at| key(&operations[*at as usize]));
         order.iter().for_each(|at| note(&operations[*at as usize]));
     }
     ties.retain(|(_, client)| !clients[client].overlaps);

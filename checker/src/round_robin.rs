@@ -7,6 +7,7 @@
 use crate::fault::Fault;
 use crate::object::{Object, View};
 use crate::partitions::Partitions;
+use crate::sort::Sort;
 use crate::verdict::{Budget, Why};
 use crate::wing_gong::{DeadEnd, Search, Status, Unfit, search};
 use std::collections::BTreeMap;
@@ -188,7 +189,7 @@ pub(crate) fn decide_on(
         assign(parts.len(), budget, &mut |batch| {
             let handed = batch.iter().filter(|turn| workers[turn.part % workers.len()].send(**turn).is_ok());
             let mut answers: Vec<_> = answers.iter().take(handed.count()).collect();
-            answers.sort_by_key(|(part, _)| *part);
+            answers.order_by_key(|(part, _)| *part);
             let mut reports: Vec<Report> = Vec::new();
             for (_, taken) in answers {
                 reports.extend(taken.unwrap_or_else(|panic| resume_unwind(panic)));

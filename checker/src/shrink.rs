@@ -12,6 +12,7 @@
 use crate::direct::{self, Ruling};
 use crate::fault::Fault;
 use crate::object::{Object, View};
+use crate::sort::Sort;
 use crate::wing_gong::{DeadEnd, Status, needed, search_of_all};
 use std::collections::BTreeSet;
 
@@ -144,7 +145,7 @@ impl<'a> Minimizer<'a> {
     fn new(object: &'a dyn Object, views: &[View], keep: impl Fn(&View) -> bool) -> Self {
         let mut operations: Vec<Remembered> =
             views.iter().map(|view| Remembered { view: *view, kept: keep(view) }).collect();
-        operations.sort_by_key(|operation| (operation.view.call, operation.view.index));
+        operations.order_by_key(|operation| (operation.view.call, operation.view.index));
         Self {
             object,
             operations,

@@ -1,6 +1,7 @@
 //! The program order: the operations of each client in their order.
 
 use crate::object::{Object, View};
+use crate::sort::Sort;
 use std::collections::BTreeMap;
 
 /// Returns the operations of each client in their order. Of two operations, the first is the one that
@@ -13,7 +14,7 @@ pub(super) fn programs(object: &dyn Object) -> Result<BTreeMap<u64, Vec<usize>>,
         programs.entry(object.client(at)).or_default().push(at);
     }
     for program in programs.values_mut() {
-        program.sort_by_key(|at| place(&object.view(*at)));
+        program.order_by_key(|at| place(&object.view(*at)));
         let mut before: Option<View> = None;
         for view in program.iter().map(|at| object.view(*at)) {
             if let Some(before) = before.filter(|before| !follows(&view, before)) {

@@ -24,6 +24,7 @@
 
 use super::{Entry, Ruling};
 use crate::fault::Fault;
+use crate::sort::Sort;
 
 /// The chain and the level of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,7 +70,7 @@ pub(super) fn order(entries: &[Entry<'_>], placed: Vec<(Place, usize)>, fault: F
 /// Does the same for the operations in `room`.
 pub(super) fn order_in(entries: &[Entry<'_>], room: &mut Room, fault: Fault) -> Ruling {
     let Room { placed, zones, order } = room;
-    placed.sort_unstable_by_key(|(place, at)| (*place, entries[*at].call, *at));
+    placed.order_by_key(|(place, at)| (*place, entries[*at].call, *at));
     let placed = &placed[..];
     zones.clear();
     for (at, (place, entry)) in placed.iter().enumerate() {

@@ -23,6 +23,7 @@
 use super::refusals::{self, Shows};
 use super::{Entry, Role, Ruling, sums};
 use crate::fault::Fault;
+use crate::sort::Sort;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -114,7 +115,7 @@ fn late(
         }
     }
     // By count, and then by call, in which order they were added.
-    reads.sort_by_key(|(count, _)| *count);
+    reads.order_by_key(|(count, _)| *count);
     let mut order = Vec::with_capacity(entries.len());
     let mut reads = reads.into_iter().peekable();
     for count in 0..=placed.len() {

@@ -3,6 +3,7 @@
 use super::{Room, Ruling, rule_once, witness};
 use crate::fault::Fault;
 use crate::object::{Object, View};
+use crate::sort::Sort;
 use crate::wing_gong::{DeadEnd, Status, search};
 use rustc_hash::FxHashMap;
 
@@ -30,7 +31,7 @@ fn explain(object: &dyn Object, views: &[View], room: &mut Room) -> Option<Vec<u
 /// operation until there is none.
 pub(crate) fn dead_end(object: &dyn Object, views: &[View], key: Option<&str>) -> DeadEnd {
     let mut by_ret: Vec<usize> = (0..views.len()).filter(|at| views[*at].ret.is_some()).collect();
-    by_ret.sort_unstable_by_key(|at| (views[*at].ret, views[*at].call, *at));
+    by_ret.order_by_key(|at| (views[*at].ret, views[*at].call, *at));
     // Forgetting replies only permits more, so bisection finds the first return that cannot be explained.
     let (mut explained, mut too_many) = (0, by_ret.len());
     let (mut order, mut room) = (Vec::new(), Room::default());
@@ -55,7 +56,7 @@ pub(crate) fn dead_end(object: &dyn Object, views: &[View], key: Option<&str>) -
     let mut is_placed = vec![false; views.len()];
     order.iter().for_each(|at| is_placed[*at] = true);
     let mut by_call = by_ret.clone();
-    by_call.sort_unstable_by_key(|at| (views[*at].call, *at));
+    by_call.order_by_key(|at| (views[*at].call, *at));
     let (mut first_ret, mut first_call) = (0, 0);
     loop {
         while by_ret.get(first_ret).is_some_and(|at| is_placed[*at]) {

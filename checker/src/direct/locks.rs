@@ -28,6 +28,7 @@ use super::chains::{self, Place};
 use super::refusals::{self, Shows};
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
+use crate::sort::Sort;
 
 pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
     if entries.iter().any(|entry| entry.completed && entry.ret == u64::MAX) {
@@ -39,9 +40,8 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
         .enumerate()
         .filter_map(|(at, entry)| owner_and_kind(entry).map(|(o, r)| (o, r, at)))
         .collect();
-    by_owner.sort_unstable_by_key(|(owner, releases, at)| {
-        (*owner, *releases, entries[*at].call, entries[*at].ret, *at)
-    });
+    by_owner
+        .order_by_key(|(owner, releases, at)| (*owner, *releases, entries[*at].call, entries[*at].ret, *at));
     for owned in by_owner.chunk_by(|one, other| one.0 == other.0) {
         if let Err(releases) = holds.pair(&Owned::of(entries, owned)) {
             return if holds.is_sure {
@@ -182,7 +182,7 @@ impl Holds<'_, '_> {
         let entries = self.entries;
         let mut turns: Vec<(usize, bool)> = owned.acquires.iter().map(|at| (*at, false)).collect();
         turns.extend(owned.releases.iter().map(|at| (*at, true)));
-        turns.sort_unstable_by_key(|(at, releases)| (entries[*at].call, entries[*at].ret, *releases, *at));
+        turns.order_by_key(|(at, releases)| (entries[*at].call, entries[*at].ret, *releases, *at));
         let mut perhaps_acquires = owned.perhaps_acquires.iter().copied();
         let mut perhaps_releases = owned.perhaps_releases.iter().copied();
         let (mut holding, mut has_gaps) = (None, false);

@@ -35,6 +35,7 @@
 use super::queues::Cut;
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
+use crate::sort::Sort;
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,7 +68,7 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
     };
     let mut takes: Vec<usize> =
         (0..entries.len()).filter(|at| entries[*at].role == Role::TakeLeast(None)).collect();
-    takes.sort_unstable_by_key(|at| (entries[*at].call, *at));
+    takes.order_by_key(|at| (entries[*at].call, *at));
     let Some(perhaps) = takes.first().map(|at| entries[*at].call) else { return Ruling::Wrong(wrong) };
     let mut given = values.clone();
     let mut left = takes.iter().copied();
@@ -141,7 +142,7 @@ fn values(entries: &[Entry<'_>]) -> Result<Vec<Value>, Ruling> {
     }
     let mut values: Vec<Value> = by_name.into_values().collect();
     values.retain(|value| value.out.is_some() || entries[value.into].completed);
-    values.sort_unstable_by_key(|value| (value.priority, value.into));
+    values.order_by_key(|value| (value.priority, value.into));
     Ok(values)
 }
 

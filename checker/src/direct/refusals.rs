@@ -10,6 +10,7 @@
 
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
+use crate::sort::Sort;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -46,7 +47,7 @@ pub(super) fn insert<'a, S: Copy + Eq>(
         _ => None,
     };
     let gaps = Gaps::of(entries, &order, initial, becomes);
-    refusals.sort_unstable_by_key(|(call, at, _)| (*call, *at));
+    refusals.order_by_key(|(call, at, _)| (*call, *at));
     let mut standing: Vec<(usize, usize)> = Vec::with_capacity(refusals.len());
     // The inserted operations that may not have returned yet, by return, and the last gap of those that have.
     let mut open = BinaryHeap::new();
@@ -67,7 +68,7 @@ pub(super) fn insert<'a, S: Copy + Eq>(
         standing.push((gap, at));
         open.push(Reverse((ret, gap)));
     }
-    standing.sort_by_key(|(gap, _)| *gap);
+    standing.order_by_key(|(gap, _)| *gap);
     let mut whole = Vec::with_capacity(order.len() + standing.len());
     let mut standing = standing.into_iter().peekable();
     for gap in 0..=order.len() {

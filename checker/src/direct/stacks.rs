@@ -29,6 +29,7 @@
 use super::queues::{Value, cuts, out_of_order, unknown_removals, values};
 use super::{Entry, Ruling};
 use crate::fault::Fault;
+use crate::sort::Sort;
 
 /// The remaining steps, as a stack.
 enum Work {
@@ -62,7 +63,7 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
         }
         popped.push(value);
     }
-    popped.sort_unstable_by_key(|value| (value.ended(), value.into));
+    popped.order_by_key(|value| (value.ended(), value.into));
     match rule_of(entries, popped, fault) {
         Ruling::Wrong(_) => Ruling::Unsure,
         ruling => ruling,
@@ -101,7 +102,7 @@ fn deadlines(
             work.push((group, above));
         }
     }
-    found.sort_by_key(|(deadline, _)| *deadline);
+    found.order_by_key(|(deadline, _)| *deadline);
     found
 }
 

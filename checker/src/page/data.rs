@@ -7,6 +7,7 @@ use crate::client_names::ClientNames;
 use crate::explain::{Clock, Explainer, escaped};
 use crate::history::Operation;
 use crate::model::{Model, Next};
+use crate::sort::Sort;
 use crate::verdict::Verdict;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,7 +108,7 @@ pub(super) fn gather<M: Model>(
     let wrong = verdict.counterexample();
     let is_wrong = |key: &Option<&str>| wrong.is_some_and(|wrong| wrong.key.as_deref() == *key);
     let mut picked: Vec<(&Option<&str>, &Vec<usize>)> = keys.iter().collect();
-    picked.sort_by_key(|(key, _)| !is_wrong(key));
+    picked.order_by_key(|(key, _)| !is_wrong(key));
     picked.truncate(MOST_KEYS);
     let most = |wrong_key| match wrong {
         Some(_) if wrong_key => MOST_OF_WRONG,
@@ -210,7 +211,7 @@ impl<'a, M: Model> Gatherer<'a, M> {
             }
             drawn.push(one);
         }
-        drawn.sort_by_key(|one| one.call);
+        drawn.order_by_key(|one| one.call);
         drawn
     }
 

@@ -6,6 +6,7 @@ use super::anomaly::{Anomaly, Beyond, Phenomenon, Why};
 use super::faults::Fault;
 use super::history::{Op, Saw, Scalar, Status, Transaction};
 use super::reads;
+use crate::sort::Sort;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
@@ -247,7 +248,7 @@ pub(super) fn sessions(history: &[Transaction]) -> BTreeMap<u64, Vec<usize>> {
         sessions.entry(transaction.client).or_default().push(txn);
     }
     for session in sessions.values_mut() {
-        session.sort_by_key(|txn| {
+        session.order_by_key(|txn| {
             (history[*txn].call, history[*txn].returned.unwrap_or(history[*txn].call), *txn)
         });
     }

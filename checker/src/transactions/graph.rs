@@ -9,6 +9,7 @@ use super::anomaly::{Beyond, Dependency};
 use super::facts::{At, Facts, Key, sessions};
 use super::faults::Fault;
 use super::level::{Cycles, Level};
+use crate::sort::Sort;
 use petgraph::graph::{DiGraph, NodeIndex};
 use rustc_hash::FxHashSet;
 
@@ -142,7 +143,7 @@ impl Graph {
         self.overwritten(&readers, &key.writes);
         let mut seen: Vec<_> =
             key.sights.iter().filter_map(|sight| Some((sight.version?, sight.at))).collect();
-        seen.sort_by_key(|(version, at)| (version.txn(), version.op(), at.txn()));
+        seen.order_by_key(|(version, at)| (version.txn(), version.op(), at.txn()));
         for group in seen.chunk_by(|(one, _), (other, _)| one == other) {
             let readers: Vec<At> = group.iter().map(|(_, at)| *at).collect();
             let wrote = |at: &At| key.writes.binary_search_by_key(&at.txn(), |write| write.txn()).ok();

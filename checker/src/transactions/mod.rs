@@ -82,6 +82,7 @@ pub use isolation::Isolation;
 pub use level::Level;
 pub use recorded::{Keys, Recorded, read};
 
+use crate::sort::Sort;
 use crate::verdict::Budget;
 use facts::Facts;
 use graph::Graph;
@@ -164,7 +165,7 @@ fn check_facts(facts: &Facts<'_>, level: Level, budget: Budget) -> Verdict {
     anomalies.extend(cycles::find(facts, &graph, level));
     anomalies.retain(|anomaly| level.forbids(anomaly.phenomenon, anomaly.beyond));
     if !anomalies.is_empty() {
-        anomalies.sort_by_key(|anomaly| (anomaly.phenomenon, anomaly.beyond));
+        anomalies.order_by_key(|anomaly| (anomaly.phenomenon, anomaly.beyond));
         return Verdict::Violated { anomalies };
     }
     let search = |graph: Graph| Search::new(facts, graph, level);

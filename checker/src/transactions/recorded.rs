@@ -6,6 +6,7 @@ use super::jsonl;
 use crate::format::events::{Context, Events, Pairs};
 use crate::format::fields::Expected;
 use crate::format::{Error, Format, Imported, Options, begin};
+use crate::sort::Sort;
 use std::io::BufRead;
 
 /// The kind of the keys of a history.
@@ -105,7 +106,7 @@ fn paired(
             transaction.returned = transaction.returned.and(end);
         }
     }
-    read.sort_by_key(|(_, transaction)| transaction.call);
+    read.order_by_key(|(_, transaction)| transaction.call);
     let timed = pairs.timed();
     let (lines, transactions) = read.into_iter().unzip();
     let recorded = Recorded { transactions, lines, format, timed };

@@ -3,6 +3,7 @@
 use super::kind::Kind;
 use super::report::Malformed;
 use super::run::{Case, Entry, Run};
+use crate::sort::Sort;
 use std::collections::BTreeMap;
 
 /// An add that did not fail.
@@ -148,7 +149,7 @@ fn diverged(run: &mut Run<'_>, first: Entry<'_>, read: Entry<'_>) -> Result<(), 
 pub(super) fn bounds(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), Malformed> {
     let called = adds(run, entries)?;
     let mut acknowledged: Vec<Add<'_>> = called.iter().copied().filter(|add| add.entry.is_ok()).collect();
-    acknowledged.sort_by_key(|add| add.entry.end());
+    acknowledged.order_by_key(|add| add.entry.end());
     let prefixes = |adds: &[Add<'_>], change: fn(&mut Range, i128)| {
         let sums = adds.iter().scan(Range::default(), |sum, add| {
             change(sum, add.by);

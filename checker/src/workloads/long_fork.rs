@@ -6,6 +6,7 @@ use super::operation::Element;
 use super::report::Malformed;
 use super::run::{Case, Entry, Run};
 use crate::format::edn::Value;
+use crate::sort::Sort;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A read of a group.
@@ -78,7 +79,7 @@ pub(super) fn check(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), Malf
     for mut reads in groups.into_values() {
         run.count("reads", reads.len());
         // Without a fork, each is then a subset of the next.
-        reads.sort_by_key(|read| read.present.len());
+        reads.order_by_key(|read| read.present.len());
         reads.windows(2).for_each(|pair| compare(run, &pair[0], &pair[1]));
     }
     Ok(())

@@ -42,6 +42,7 @@ pub use report::{Anomaly, Malformed, Report, Verdict};
 pub use workload::Workload;
 
 use crate::client_names::ClientNames;
+use crate::sort::Sort;
 use crate::transactions::{Isolation, Level};
 use crate::verdict::Budget;
 use operation::Element;
@@ -112,7 +113,7 @@ pub fn check(workload: Workload, history: &[Operation], settings: &Settings) -> 
         run.undecided("no operation succeeded, so there is nothing to check");
     }
     for (key, mut entries) in keys {
-        entries.sort_by_key(|entry| entry.call);
+        entries.order_by_key(|entry| entry.call);
         run.key = key;
         let check = match workload {
             Workload::Echo => replies::echo,

@@ -7,6 +7,7 @@ use crate::format::events::{Ended, Events, Kind, Pairs, Process};
 use crate::format::fields::Expected;
 use crate::format::{Error, Format, Imported, Object, Objects, Options};
 use crate::format::{begin, is_absent, nanoseconds, porcupine, process_of, unknown_field};
+use crate::sort::Sort;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
 
@@ -174,7 +175,7 @@ fn paired(file: &str, format: Format, mut events: Events<impl BufRead>) -> Resul
         operation
     };
     let mut operations: Vec<Operation> = all.into_iter().map(timed).collect();
-    operations.sort_by_key(|operation| operation.call);
+    operations.order_by_key(|operation| operation.call);
     let (remarks, has_events) = (pairs.remarks()?, pairs.has_events());
     let recorded = Recorded { operations, format, timed: pairs.timed() };
     Ok(Imported {

@@ -7,6 +7,7 @@ use super::report::{Anomaly, Malformed, Report, Verdict};
 use super::workload::Workload;
 use crate::explain::{duration, escaped};
 use crate::format::edn::Value;
+use crate::sort::Sort;
 use crate::transactions::Phenomenon;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -207,7 +208,7 @@ impl<'a> Run<'a> {
             *is_violation =
                 forbidden.contains(kind) || !workload.allows().contains(kind) && !allowed.contains(kind);
         }
-        anomalies.sort_by_key(|anomaly| !anomaly.is_violation);
+        anomalies.order_by_key(|anomaly| !anomaly.is_violation);
         self.remarks.extend(mixed_types(&anomalies));
         let verdict = match self.undecided {
             _ if anomalies.iter().any(|anomaly| anomaly.is_violation) => Verdict::Violated,

@@ -4,6 +4,7 @@ use super::kind::Kind;
 use super::operation::Element;
 use super::report::Malformed;
 use super::run::{Case, Entry, Run};
+use crate::sort::Sort;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 
@@ -174,7 +175,7 @@ pub(super) fn all_reads(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), 
             member.missed(run, Kind::Diverged, known, read, "; a later read has it");
         }
     }
-    stale.sort_by_key(|(_, known, read)| Reverse(read.call - known.end()));
+    stale.order_by_key(|(_, known, read)| Reverse(read.call - known.end()));
     for (member, known, read) in stale {
         member.missed(run, Kind::Stale, known, read, ", the longest delay");
     }

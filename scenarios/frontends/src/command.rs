@@ -12,7 +12,7 @@ use stormglass_harness::internal::{
     parse, parse_words, print_json, printable, recording,
 };
 
-use crate::{bundle, cargo, check, confirm, exec, generate, init, inspect, maelstrom, story_file};
+use crate::{bundle, cargo, confirm, exec, generate, init, inspect, maelstrom, story_file};
 
 #[derive(Subcommand)]
 enum Command {
@@ -23,7 +23,7 @@ enum Command {
     /// Run one program under many seeds, in virtual time, and print the failing seeds
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
-    Check(Box<check::Check>),
+    Check(Box<stormglass_check::Check>),
     /// Stop a run of executables at a given time, and run a command on a node or copy its files
     Inspect(Box<inspect::Inspect>),
     /// Run a finding on the real kernel, in private namespaces, and count how often it fails in the same way

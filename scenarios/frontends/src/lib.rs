@@ -5,7 +5,6 @@ mod assertions;
 mod base;
 mod bundle;
 mod cargo;
-mod check;
 mod command;
 mod confirm;
 #[cfg_attr(not(feature = "containers"), path = "containers/absent.rs")]

@@ -2,8 +2,8 @@
 
 use stormglass_checker::workloads::Workload;
 
-use crate::check::{Against, BuiltIn};
 use crate::generator::Mix;
+use stormglass_check::{Against, BuiltIn};
 
 /// A workload whose operations Stormglass generates.
 pub(crate) struct Generated {

@@ -10,7 +10,7 @@ pub use crate::cli::save_failure::{Saved, save_failure};
 pub use crate::cli::search::{Search, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
-pub use crate::cli::{Harness, USAGE, exit_code, parse, parse_words, test_command};
+pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
 pub use crate::outcome::{Identity, Origin, Symptoms};
 pub use crate::page::{HistoryPage, Operation, Page, circle};
@@ -22,6 +22,7 @@ pub use crate::story::history::violation;
 pub use crate::story::servers::Servers;
 pub use crate::story::starts::SharedStarts;
 pub use crate::support::error::{CommandError, CommandResult};
+pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::file_kind::FileKind;
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::log_line::{Level as LogLevel, Line as LogLine};
@@ -52,53 +53,5 @@ pub mod recording {
     pub use crate::recording::changes::is_installed;
     pub use crate::recording::{
         FOLDER, Manifest, end, is_hash, is_of_bundle, mark_variable, may_run_on_host,
-    };
-}
-
-/// What `#[stormglass::story]` expands to.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! story_test {
-    ($($test:tt)*) => { $crate::story_test_with! { [$crate::internal::test_command] $($test)* } };
-}
-
-/// The same, with the function that runs the command lines of the test program.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! story_test_with {
-    ([$command:path] $name:ident $should_panic:literal [$($key:ident = $value:expr),* $(,)?] [$($of_test:tt)*] [$($function:tt)*]) => {
-        #[::core::prelude::v1::test]
-        $($of_test)*
-        fn $name() {
-            $($function)*
-
-            static TEST: $crate::internal::StoryTest = $crate::internal::StoryTest {
-                program: $crate::internal::TestProgram {
-                    path: ::core::concat!(::core::module_path!(), "::", ::core::stringify!($name)),
-                    file: ::core::file!(),
-                    package: ::core::option_env!("CARGO_PKG_NAME"),
-                    binary: ::core::option_env!("CARGO_BIN_NAME"),
-                    is_integration: ::core::option_env!("CARGO_TARGET_TMPDIR").is_some(),
-                },
-                should_panic: $should_panic,
-                settings: |settings| settings$(.$key($value))*,
-                story: |stage| ::std::boxed::Box::pin($name(stage)),
-                command: $command,
-                next: ::std::sync::OnceLock::new(),
-            };
-            const _: () = {
-                extern "C" fn register() {
-                    TEST.register();
-                }
-                #[used]
-                #[cfg_attr(target_vendor = "apple", unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs"))]
-                #[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".init_array"))]
-                static REGISTER: extern "C" fn() = register;
-            };
-            TEST.run();
-        }
-    };
-    ($($other:tt)*) => {
-        ::core::compile_error!("the settings of a story are written `name = value`, with commas between them");
     };
 }

@@ -130,6 +130,10 @@ pub fn needs_threads(message: &str) -> bool {
 #[doc(hidden)]
 pub use linked::point;
 
+/// The beginning of the line that the simulator adds to the output of a failed executable.
+#[doc(hidden)]
+pub const UNSUPPORTED_NOTE: &str = "stormglass: it has asked for what is not simulated: ";
+
 /// A main function of any kind.
 pub(crate) type AnyMain = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 

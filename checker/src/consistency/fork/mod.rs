@@ -25,6 +25,7 @@ use crate::combine::linearization;
 use crate::history::Operation;
 use crate::model::Model;
 use crate::object::{Modelled, Object, malformed};
+use crate::sort::Sort;
 use crate::verdict::{Budget, Why};
 use search::Search;
 use std::collections::BTreeMap;
@@ -182,7 +183,7 @@ fn minimized(object: &dyn Object, mut kept: Vec<usize>, each: Budget, fault: For
     const SETUP_STATES: u64 = 16;
     let mut left = WORK / object.len().max(1) as u64;
     let mut minimal = true;
-    kept.sort_by_key(|at| (object.view(*at).ret, *at));
+    kept.order_by_key(|at| (object.view(*at).ret, *at));
     // Last replies first: a reply that is dropped stays dropped.
     for at in kept.clone().into_iter().rev() {
         if left == 0 {

@@ -4,6 +4,7 @@ use super::super::ALLOCATION;
 use super::super::programs::place;
 use super::{Fault, Verdict};
 use crate::object::{Object, States, View, following};
+use crate::sort::Sort;
 use crate::verdict::{Budget, Why};
 use crate::wing_gong;
 use rustc_hash::FxHashSet;
@@ -92,7 +93,7 @@ impl<'a> Search<'a> {
         let needed = needed(&views, &keys, object);
         let (mut programs, mut optional) = (Vec::new(), Vec::new());
         for mut session in sessions.into_values() {
-            session.sort_by_key(|index| place(&views[*index]));
+            session.order_by_key(|index| place(&views[*index]));
             let mut program = Vec::new();
             for index in session {
                 match views[index].ret {

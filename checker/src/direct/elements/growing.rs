@@ -14,6 +14,7 @@
 use super::super::{Entry, Role, Ruling};
 use super::Indices;
 use crate::fault::Fault;
+use crate::sort::Sort;
 use smol_str::SmolStr as Text;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +50,7 @@ pub(super) fn rule(entries: &[Entry<'_>], of: Indices, fault: Fault) -> Ruling {
             _ => {}
         }
     }
-    reads.sort_by_key(|(seen, at)| (seen.len(), entries[*at].call, *at));
+    reads.order_by_key(|(seen, at)| (seen.len(), entries[*at].call, *at));
     let mut growing = Growing { entries, elements, from: (0, None), points: Vec::new() };
     match growing.run(&reads, fault) {
         Err(replies) => Ruling::Wrong(replies),

@@ -16,6 +16,7 @@ mod member;
 
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
+use crate::sort::Sort;
 use std::collections::BTreeMap;
 
 /// Indices into the entries.
@@ -70,6 +71,6 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
     if !is_sure {
         return Ruling::Unsure;
     }
-    points.sort_by_key(|(point, _)| *point);
+    points.order_by_key(|(point, _)| *point);
     Ruling::Holds(points.into_iter().map(|(_, at)| at).collect())
 }

@@ -12,6 +12,7 @@ use crate::direct::Entry;
 use crate::direct::registers::{INITIAL, Room};
 use crate::fault::Fault;
 use crate::grouped::Grouped;
+use crate::sort::Sort;
 
 /// Returns a read that violates the condition, and the other operations whose replies show it.
 pub(super) fn wrong(entries: &[Entry<'_>], room: &Room, fault: Fault) -> Option<Vec<usize>> {
@@ -21,7 +22,7 @@ pub(super) fn wrong(entries: &[Entry<'_>], room: &Room, fault: Fault) -> Option<
     let overwriting = Overwriting::new(entries, makes, room);
     let mut by_call: Vec<u32> = (0..entries.len() as u32).collect();
     if !by_call.is_sorted_by_key(|at| entries[*at as usize].call) {
-        by_call.sort_unstable_by_key(|at| entries[*at as usize].call);
+        by_call.order_by_key(|at| entries[*at as usize].call);
     }
     let writers = by_call.iter().map(|at| (makes[*at as usize], (entries[*at as usize].call, 0, *at)));
     let mut writers = Grouped::new(room.values(), writers);

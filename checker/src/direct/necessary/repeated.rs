@@ -3,6 +3,7 @@
 use super::{earliest, latest};
 use crate::direct::{Entry, Role};
 use crate::fault::Fault;
+use crate::sort::Sort;
 use rustc_hash::FxHashMap;
 
 /// The appends of one element.
@@ -47,9 +48,9 @@ pub(super) fn wrong_list(entries: &[Entry<'_>], fault: Fault) -> Option<Vec<usiz
     }
     reads.sort_unstable();
     for appends in appends.values_mut() {
-        appends.by_call.sort_unstable_by_key(|at| entries[*at].call);
+        appends.by_call.order_by_key(|at| entries[*at].call);
         appends.by_return = appends.by_call.iter().copied().filter(|at| entries[*at].completed).collect();
-        appends.by_return.sort_unstable_by_key(|at| entries[*at].ret);
+        appends.by_return.order_by_key(|at| entries[*at].ret);
     }
     let mut settled = Vec::new();
     let (mut place, mut called) = (0, 0);
@@ -88,8 +89,8 @@ fn lost<'s, 'a>(
     settled: &'s mut [Settled<'a>],
     fault: Fault,
 ) -> Option<(usize, &'s Settled<'a>)> {
-    reads.sort_unstable_by_key(|(_, at)| (earliest(&entries[*at], fault), *at));
-    settled.sort_unstable_by_key(|copy| (copy.since, copy.length, copy.element));
+    reads.order_by_key(|(_, at)| (earliest(&entries[*at], fault), *at));
+    settled.order_by_key(|copy| (copy.since, copy.length, copy.element));
     let mut settled = settled.iter().peekable();
     let mut last: Option<&Settled<'_>> = None;
     for (length, read) in reads {

@@ -1,6 +1,7 @@
 //! The operations of a counter in the order of their returns, and those that are in flight at each.
 
 use crate::direct::{Entry, Role};
+use crate::sort::Sort;
 use std::collections::BTreeMap;
 
 /// A completed operation.
@@ -66,7 +67,7 @@ impl Timeline {
                 unknown.entry(value).or_default().push((call, entry));
             }
         }
-        operations.sort_by_key(|operation| operation.ret);
+        operations.order_by_key(|operation| operation.ret);
         unknown.values_mut().for_each(|calls| calls.sort_unstable());
         let unknown = unknown.into_iter().map(|(value, calls)| Unknown { value, calls }).collect();
         let mut timeline = Self { operations, in_flight: Vec::new(), unknown, grows };

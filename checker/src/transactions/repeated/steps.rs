@@ -4,6 +4,7 @@
 //! longest one, so that its length says all that matters of a list.
 
 use crate::grouped::Grouped;
+use crate::sort::Sort;
 use crate::transactions::anomaly::Beyond;
 use crate::transactions::facts::{Facts, sessions};
 use crate::transactions::history::{Op, Saw, Scalar, Status, Transaction};
@@ -99,7 +100,7 @@ impl<'a> Steps<'a> {
         let is_optional = |step: &Step<'_>| history[step.txn].status != Status::Ok;
         let may_be_read = |write: &Write<'_>| write.version.is_none_or(|version| is_read[version]);
         all.retain(|step| !is_optional(step) || step.writes.iter().any(may_be_read));
-        all.sort_by_key(|step| {
+        all.order_by_key(|step| {
             let transaction = &history[step.txn];
             let time =
                 if is_optional(step) { transaction.call } else { transaction.end().unwrap_or(u64::MAX) };

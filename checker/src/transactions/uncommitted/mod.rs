@@ -15,6 +15,7 @@ use super::history::{Op, Saw, Scalar, Status, Transaction};
 use super::level::Level;
 use super::order::{Outcome, Search};
 use super::{Initial, cycles};
+use crate::sort::Sort;
 use crate::verdict::Budget;
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,7 +104,7 @@ pub(super) fn check(initial: &Initial, history: &[Transaction], budget: Budget) 
             }
         }
     }
-    anomalies.sort_by_key(|anomaly| anomaly.phenomenon);
+    anomalies.order_by_key(|anomaly| anomaly.phenomenon);
     Verdict::Violated { anomalies }
 }
 

@@ -5,7 +5,7 @@ use stormglass_checker::ClientNames;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 
-use crate::check::edn;
+use stormglass_check::edn;
 
 #[derive(Default)]
 pub(super) struct History {

@@ -22,7 +22,7 @@ use super::nemesis::Nemesis;
 use super::settings::Settings;
 use super::store::Store;
 use super::workload::Workload;
-use crate::check::{
+use stormglass_check::{
     AnomalyClass, CheckSpec, Conclusion, Coverage, Level, READ_BACK_CLAIM, Replicas, Report, changes,
     observes,
 };

@@ -140,12 +140,17 @@ fn print(stream: Stream, line: &str) {
 
 /// Returns a line as text that cannot control a terminal.
 pub(crate) fn shown(line: &[u8]) -> String {
-    printable(&String::from_utf8_lossy(line.trim_ascii_end()).replace('\t', "    "))
+    printable(&without_colors(&String::from_utf8_lossy(line.trim_ascii_end())).replace('\t', "    "))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn colors_are_dropped_and_other_escape_sequences_are_shown() {
+        assert_eq!(shown(b"\x1b[1;31mERROR\x1b[m \x1b[2J some"), r"ERROR \u{1b}[2J some");
+    }
 
     #[test]
     fn a_long_backtrace_does_not_hide_its_panic() {

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use stormglass_harness::internal::{Origin, Symptoms};
-use stormglass_sim::process::{Exit, Program, Stream};
+use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 
 use super::failed_tests::FailedTests;
 use super::last_error::LastError;
@@ -50,6 +50,10 @@ impl SymptomReader {
     }
 
     fn read(&mut self, stream: Stream, line: &[u8]) {
+        // Many programs probe for unsupported features, so this note does not identify a failure.
+        if line.starts_with(UNSUPPORTED_NOTE.as_bytes()) {
+            return;
+        }
         // Skip JSON lines without a log level. They are operations or messages, which make up most of the
         // output of some programs.
         if stream == Stream::Stdout
@@ -86,8 +90,13 @@ impl SymptomReader {
     }
 }
 
+/// Removes the escape sequences that set colours, and keeps all others.
 pub(crate) fn without_colors(line: &str) -> String {
     let mut parts = line.split("\x1b[");
-    let first = parts.next();
-    first.into_iter().chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest))).collect()
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let command = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        plain.extend(command.strip_prefix('m').map_or(["\x1b[", part], |text| ["", text]));
+    }
+    plain
 }

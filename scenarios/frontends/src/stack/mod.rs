@@ -70,19 +70,31 @@ fn module(file: &Rc<File>) -> Option<Rc<Module>> {
     })
 }
 
+/// A return address on a stack, or the address at which its thread has stopped.
+struct Call {
+    /// The address within its file.
+    address: u64,
+    /// The functions there, including inlined ones. A stripped file has none.
+    frames: Vec<Frame>,
+}
+
 /// Returns the frames that have a name, the innermost first.
 pub(crate) fn frames(thread: &ThreadState) -> Vec<Frame> {
+    calls(thread).into_iter().flat_map(|call| call.frames).collect()
+}
+
+fn calls(thread: &ThreadState) -> Vec<Call> {
     let word = |address: u64| {
         let bytes = thread.stack.get(address.checked_sub(thread.rsp)? as usize..)?;
         bytes.first_chunk().copied().map(u64::from_le_bytes)
     };
     let ThreadState { mut rip, mut rsp, mut rbp, .. } = *thread;
-    let mut frames = Vec::new();
+    let mut calls = Vec::new();
     for _ in 0..MAX_FRAMES {
         let rule = thread.code.iter().find(|code| code.addresses.contains(&rip)).and_then(|code| {
             let module = module(&code.file)?;
             let address = module.address_of(rip - code.addresses.start + code.offset)?;
-            frames.extend(module.frames(address));
+            calls.push(Call { address, frames: module.frames(address) });
             module.rule(address)
         });
         let rule = rule.unwrap_or(FRAME_POINTER);
@@ -95,7 +107,7 @@ pub(crate) fn frames(thread: &ThreadState) -> Vec<Frame> {
         // The address within the call.
         rip = back - 1;
     }
-    frames
+    calls
 }
 
 /// Describes the innermost place of a thread in the program's own code; or, unless `is_own`, the innermost one.
@@ -121,6 +133,12 @@ pub(crate) fn top_functions(thread: &ThreadState) -> Vec<String> {
     let mut names = Vec::from_iter(frames.iter().map(name));
     // The depth of a recursion does not matter.
     names.dedup();
+    // All crashes deep inside a stripped library have the same callers, so only the address tells them apart.
+    if let Some(top) = calls(thread).get(..TOP_FRAMES).filter(|_| !names.is_empty())
+        && top.iter().all(|call| call.frames.is_empty())
+    {
+        names.insert(0, format!("a library at {:#x}", top[0].address));
+    }
     names.truncate(TOP_FRAMES);
     names
 }

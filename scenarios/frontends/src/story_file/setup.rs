@@ -18,7 +18,7 @@ use super::operations::weights::Weights;
 use super::placeholders::Host;
 use super::schema::{self, File, Group, Mistake, forbid};
 use super::templates::Templates;
-use crate::check::{CheckSpec, CheckTable, Spelling};
+use stormglass_check::{CheckSpec, CheckTable, Spelling};
 
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;

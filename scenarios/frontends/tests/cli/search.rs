@@ -144,6 +144,14 @@ fn a_story_adds_its_own_operations() {
     }
     let script = SET.replace("*add*)", "*compact*) echo '{\"error\":\"unknown\"}';; *add*)");
     run(&toml, &script).map(|ran| ran.stdout("no `compact` was ever answered"));
+    // An operation that fails in most runs leaves a campaign undecided only if it fails in all.
+    for (test, code) in [("false", 3), ("[ $((luck % 4)) = 0 ]", 0)] {
+        let script = script.replace("*compact*)", &format!("*compact*) {test} && echo {{}} ||"));
+        let Some(folder) = story(&toml, &format!("luck=$(od -An -N1 -tu1 /dev/urandom)\n{script}")) else {
+            return;
+        };
+        call(folder.path(), "fuzz s.toml --from 0 --seeds 12").code(code);
+    }
     run(&toml.replace("compact", "add"), SET)
         .map(|ran| ran.code(64).stderr(":10: `add` is a generated operation"));
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use clap::Args;
+#[cfg(not(lean))]
 use clap::builder::RangedU64ValueParser;
 
 use super::Pool;
@@ -14,18 +14,19 @@ pub fn cores() -> usize {
 }
 
 /// The limits on one run.
-#[derive(Args, Clone, Copy, Debug)]
+#[cfg_attr(not(lean), derive(clap::Args))]
+#[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Maximum CPU time of one run; the limit on real time is ten times this [default: the story's own
     /// limit, or else 30s, and 2m for a story file]
-    #[arg(long, visible_alias = "cpu-limit", alias = "patience", value_name = "TIME", value_parser = duration)]
+    #[cfg_attr(not(lean), arg(long, visible_alias = "cpu-limit", alias = "patience", value_name = "TIME", value_parser = duration))]
     pub(crate) timeout: Option<Duration>,
     /// Memory limit of a worker process, and of each node that runs an executable
-    #[arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes)]
+    #[cfg_attr(not(lean), arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes))]
     pub memory: u64,
     /// Let the worker run with address randomisation; it then runs no world with processes, which need fixed
     /// addresses
-    #[arg(long, hide = true)]
+    #[cfg_attr(not(lean), arg(long, hide = true))]
     pub(crate) any_addresses: bool,
 }
 
@@ -37,6 +38,7 @@ impl Default for Limits {
 
 impl Limits {
     /// Gives the option `--timeout` a fixed default, for a command whose runs have no story to set one.
+    #[cfg(not(lean))]
     pub fn with_default_timeout(option: clap::Arg, default: &'static str) -> clap::Arg {
         option
             .default_value(default)
@@ -56,12 +58,13 @@ impl Limits {
 }
 
 /// The number of workers and the limits on each run.
-#[derive(Args, Clone, Copy, Default)]
+#[cfg_attr(not(lean), derive(clap::Args))]
+#[derive(Clone, Copy, Default)]
 pub struct Workers {
     /// Number of worker processes [default: number of cores]
-    #[arg(long, short, value_name = "J", value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    #[cfg_attr(not(lean), arg(long, short, value_name = "J", value_parser = RangedU64ValueParser::<usize>::new().range(1..)))]
     jobs: Option<usize>,
-    #[command(flatten)]
+    #[cfg_attr(not(lean), command(flatten))]
     limits: Limits,
 }
 

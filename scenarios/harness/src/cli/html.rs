@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use tempfile::NamedTempFile;
 
@@ -16,6 +16,7 @@ use crate::report;
 use crate::shrink::without_faults;
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::link::link;
 use crate::support::terminal::print_line;
 
 /// Runs a unit, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
@@ -193,21 +194,6 @@ pub fn save(path: &Path, html: &str) -> Result<(), CommandError> {
         print_line(&format!("  report:  {}", link(path)?))?;
     }
     Ok(())
-}
-
-/// Returns a `file:` URL, which terminals show as a link.
-pub(crate) fn link(path: &Path) -> Result<String, CommandError> {
-    let path: PathBuf = std::path::absolute(path)?;
-    let mut link = "file://".to_owned();
-    for byte in path.as_os_str().as_encoded_bytes() {
-        match byte {
-            b'/' | b'-' | b'_' | b'.' | b'~' | b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' => {
-                link.push(char::from(*byte))
-            }
-            other => link.push_str(&format!("%{other:02X}")),
-        }
-    }
-    Ok(link)
 }
 
 #[cfg(test)]

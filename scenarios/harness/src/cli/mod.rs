@@ -30,22 +30,14 @@ pub(crate) mod subject;
 mod trace_diff;
 
 use std::ffi::OsString;
-use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-pub(crate) use self::html::link;
 use crate::campaign::{Limits, serve};
 use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::{CommandError, CommandResult};
-use crate::support::terminal::print_note;
-
-/// Exit code for invalid arguments or input.
-pub const USAGE: u8 = 64;
-
-/// Exit code for an error of Stormglass itself.
-const INTERNAL: u8 = 70;
+use crate::support::exit::USAGE;
 
 const EXIT_CODES: &str = "Exit codes: 0 holds, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid arguments \
                           or input, 70 an error of Stormglass itself.";
@@ -143,22 +135,4 @@ fn print_message(error: clap::Error) -> u8 {
     // A closed stream cannot take the message.
     _ = error.print();
     if error.use_stderr() { USAGE } else { 0 }
-}
-
-/// Returns the exit code of the process, and prints the error if there is one.
-pub fn exit_code(result: CommandResult) -> ExitCode {
-    ExitCode::from(report_error(result))
-}
-
-/// Does the same as [`exit_code`], for a program that calls `exit`.
-pub(crate) fn report_error(result: CommandResult) -> u8 {
-    let (code, text) = match result {
-        Ok(code) => return code,
-        // The code that a shell shows for a process ended by SIGPIPE.
-        Err(CommandError::StdoutClosed) => return 141,
-        Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => (USAGE, text),
-        Err(CommandError::Internal(text)) => (INTERNAL, text),
-    };
-    print_note(text);
-    code
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stormglass_sim::chance::Overrides;
 
-use super::html::{link, page_html, repeat_with_trace};
+use super::html::{page_html, repeat_with_trace};
 use super::shrink::effort;
 use crate::campaign::{Baseline, Finding, Unit, Workers, write_atomically};
 use crate::outcome::Outcome;
@@ -13,6 +13,7 @@ use crate::page::Page;
 use crate::run::catalog::Catalog;
 use crate::shrink::{Effort, shrink};
 use crate::support::error::CommandError;
+use crate::support::link::link;
 use crate::support::shell::shell_word;
 use crate::support::terminal::print_note;
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use stormglass_checker::Sort;
+
 use super::report::{Counts, Report};
 use super::{Answer, Mutant, Tried};
 
@@ -41,7 +43,7 @@ pub(crate) fn markdown(report: &Report) -> String {
         }
     }
     let mut checks: Vec<(String, usize)> = checks.into_iter().collect();
-    checks.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    checks.order_by_key(|(_, count)| std::cmp::Reverse(*count));
     if !checks.is_empty() {
         text.push_str("\n## Checks that noticed mutants\n\n| check | mutants |\n| --- | ---: |\n");
         checks.iter().for_each(|(check, count)| _ = writeln!(text, "| {check} | {count} |"));

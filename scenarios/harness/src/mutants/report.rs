@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use owo_colors::OwoColorize;
 use serde::{Deserialize, Serialize};
+use stormglass_checker::Sort;
 
 use super::{Answer, Mutant, Tried};
 use crate::campaign::Schedules;
@@ -82,7 +83,7 @@ impl Report {
         });
         let mut found: Vec<Survivor<'_>> = survivor.collect();
         let share = |it: &Survivor<'_>| it.changed * 1000 / it.runs.max(1);
-        found.sort_by_key(|it| (std::cmp::Reverse((share(it), it.runs)), it.mutant.number));
+        found.order_by_key(|it| (std::cmp::Reverse((share(it), it.runs)), it.mutant.number));
         found
     }
 

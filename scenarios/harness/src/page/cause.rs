@@ -1,5 +1,7 @@
 //! A run as text for the terminal: the steps that matter most, and what the nodes logged.
 
+use stormglass_checker::Sort;
+
 use super::steps::{Look, Step};
 use super::trace::{Kind, Trace};
 use super::trail::{Row, Trail};
@@ -24,7 +26,7 @@ pub(super) fn cause(trace: &Trace<'_>, steps: &[Step], waits: &[String]) -> Stri
     chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
     chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
     chosen.truncate(STEPS);
-    chosen.sort_by_key(|step| (step.first, step.look));
+    chosen.order_by_key(|step| (step.first, step.look));
     let step = |step: &Step| {
         let own = step
             .text

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
+use stormglass_checker::Sort;
 
 use super::drawn::{Events, MessageData, RunData, StepData};
 use super::messages::{Message, Messages};
@@ -86,7 +87,7 @@ fn choose(steps: &[Step], past: &Past, most: usize) -> BTreeSet<usize> {
     let mut order: Vec<usize> = (0..steps.len()).collect();
     order.sort_by(|a, b| steps[*b].score.total_cmp(&steps[*a].score));
     let mut rest = order.split_off(order.len().min(MOST_IMPORTANT));
-    rest.sort_by_key(|index| past.end.abs_diff(steps[*index].first));
+    rest.order_by_key(|index| past.end.abs_diff(steps[*index].first));
     let mut room = most;
     let fits = |index: &usize| {
         // A send, a delivery, and perhaps the wait before them.

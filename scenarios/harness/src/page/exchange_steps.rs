@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::Sort as _;
+
 use super::messages::{Exchange, Message};
 use super::segments::Role;
 use super::spans::What;
@@ -166,7 +168,7 @@ fn said(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     let mut requests: Vec<&Message> =
         exchange.requests.iter().map(|request| &run.messages.all[*request]).collect();
     // The one that led to the failure comes first.
-    requests.sort_by_key(|request| !run.past.chain.contains(&request.sent));
+    requests.order_by_key(|request| !run.past.chain.contains(&request.sent));
     if requests[0].role != Role::Call {
         return String::new();
     }

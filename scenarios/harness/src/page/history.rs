@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::Sort;
+
 use super::data::MAX_EVENTS;
 use super::drawn::{Events, RunData, StepData};
 use super::words::{cut, list};
@@ -117,7 +119,7 @@ impl HistoryPage<'_> {
         first.extend(self.latest_faults());
         let distance = |index: &usize| (!first.contains(index), call(*index).abs_diff(middle));
         let mut all: Vec<usize> = (0..self.operations.len()).collect();
-        all.sort_by_key(distance);
+        all.order_by_key(distance);
         all.into_iter().take(MAX_EVENTS / 2).enumerate().map(|(rank, index)| (index, rank)).collect()
     }
 

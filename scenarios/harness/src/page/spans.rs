@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use stormglass_checker::Sort;
+
 use super::cuts::Cuts;
 use super::trace::{Detail, Kind, Trace};
 use super::words::{clock_fault, disk_fault, first_word};
@@ -96,7 +98,7 @@ pub(super) fn spans(trace: &Trace<'_>) -> Vec<Span> {
     }
     let mut spans = reader.spans;
     spans.extend(cuts.spans(trace));
-    spans.sort_by_key(|span| span.first);
+    spans.order_by_key(|span| span.first);
     spans
 }
 

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::Sort;
+
 use super::disk_steps::disk_steps;
 use super::exchange_steps::exchange_steps;
 use super::messages::Messages;
@@ -116,7 +118,7 @@ pub(super) fn steps(run: &Run<'_, '_>) -> Vec<Step> {
         let text = cut(run.witness.first().unwrap_or(&violation.claim), 240);
         steps.push(Step::new(Look::Violation, run.past.end, run.past.node, text, f64::MAX));
     }
-    steps.sort_by_key(|step| (step.first, step.look));
+    steps.order_by_key(|step| (step.first, step.look));
     weigh(run, &mut steps);
     steps
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use owo_colors::OwoColorize;
+use stormglass_checker::Sort;
 use stormglass_sim::Schedule;
 
 use super::tested::{coverage_lines, tested_lines};
@@ -47,7 +48,7 @@ pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Durat
             text.push_str(&format!("  still fails: {}  ({})\n", titles(outcome), printable(replay)));
         }
         let mut failures = Vec::from_iter(tally.failure_reports());
-        failures.sort_by_key(|failure| (failure.known.is_some(), Reverse(failure.runs.map(|it| it.count))));
+        failures.order_by_key(|failure| (failure.known.is_some(), Reverse(failure.runs.map(|it| it.count))));
         text.extend(failures.iter().map(|failure| failure_lines(failure, tally.runs, folder)));
         for warning in &tally.warnings {
             text.push_str(&format!("  {warning}\n"));

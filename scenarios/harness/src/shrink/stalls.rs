@@ -3,6 +3,7 @@
 //! Each place in a program has its own stream. Without one stall a run reaches other places, which would draw new ones. So
 //! all of these streams are calmed at once, and a candidate lists its stalls.
 
+use stormglass_checker::Sort;
 use stormglass_sim::chance::{Decision, Overrides};
 
 use super::part::{Part, is_switch};
@@ -29,7 +30,7 @@ impl Search<'_> {
         let bases = [steady, base];
         let Some(found) = self.candidates.first(2, &|nth| with(&bases[nth], &stalls))? else { return Ok(()) };
         // The shortest are removed first.
-        stalls.sort_by_key(|stall| stall.value);
+        stalls.order_by_key(|stall| stall.value);
         let mut first = |count, kept: &dyn Fn(usize) -> Vec<Decision>| {
             self.candidates.first(count, &|nth| with(&bases[found], &kept(nth)))
         };

@@ -6,6 +6,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io::Write;
 
+use stormglass_checker::Sort;
+
 use crate::campaign::StoryTally;
 use crate::outcome::{Outcome, Verdict};
 use crate::support::terminal::printable;
@@ -39,7 +41,7 @@ pub(super) fn why_undecided(mut tally: StoryTally) -> Option<String> {
 /// Shows the most frequent remarks of the runs.
 pub(super) fn show_warnings(tally: &StoryTally) {
     let mut notes = Vec::from_iter(&tally.tested.notes);
-    notes.sort_by_key(|(_, runs)| Reverse(**runs));
+    notes.order_by_key(|(_, runs)| Reverse(**runs));
     let thread = std::thread::current();
     let test = thread.name().unwrap_or("a test");
     for (note, runs) in notes {

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_sim::World;
 use stormglass_sim::chance::{Ratio, Stream};
 
@@ -102,7 +103,7 @@ pub(super) fn draw(weather: &Weather, world: World, storm: Duration, servers: us
     if weather.has(Kind::Upgrades) && has_target(Kind::Upgrades) {
         planner.upgrades();
     }
-    planner.strikes.sort_by_key(|strike| strike.at);
+    planner.strikes.order_by_key(|strike| strike.at);
     planner.strikes
 }
 

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_sim::chance::{Ratio, Stream};
 use stormglass_sim::fs::Fault;
 use stormglass_sim::net::{Latency, LinkConfig};
@@ -133,7 +134,7 @@ impl FaultPlan {
 
     /// Creates the plan of exactly these faults.
     pub(crate) fn of(mut strikes: Vec<Strike>) -> FaultPlan {
-        strikes.sort_by_key(|strike| strike.at);
+        strikes.order_by_key(|strike| strike.at);
         FaultPlan {
             lasts: strikes.iter().map(Strike::end).max().unwrap_or_default(),
             link: None,

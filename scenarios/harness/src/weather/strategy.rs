@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
@@ -51,7 +52,7 @@ impl FaultPlan {
             matches!(it.kind, Kind::Upgrades | Kind::Commands | Kind::ClientPauses) || it.kind.destroys_data()
         });
         self.strikes.extend(strikes);
-        self.strikes.sort_by_key(|strike| strike.at);
+        self.strikes.order_by_key(|strike| strike.at);
     }
 
     /// Draws a strategy, and adapts this plan of episodes to it.

@@ -300,10 +300,7 @@ impl Machine {
     pub(super) fn end_process(&self, process: &Rc<Process>, exit: Exit) {
         let absent = self.absent.borrow_mut().remove(&process.pid).filter(|_| !exit.is_success());
         let note = absent.clone().map(|features| {
-            format!(
-                "stormglass: it has asked for what is not simulated: {}",
-                Vec::from_iter(features).join("; ")
-            )
+            format!("{}{}", crate::process::UNSUPPORTED_NOTE, Vec::from_iter(features).join("; "))
         });
         if !self.is_first(process) {
             if let Some(features) = absent {

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::workloads;
 
 use super::settings::Settings;
-use crate::check::BuiltIn;
 use crate::generator::{Generator, Mix, Op, Shape};
 use crate::workloads::Generated;
+use stormglass_check::BuiltIn;
 pub(super) use worker::Worker;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -60,7 +60,7 @@ impl Workload {
     /// Returns whether the success of an operation shows that the nodes work: a write, or any request
     /// of a workload without data.
     pub(super) fn shows_progress(self, operation: &workloads::Operation) -> bool {
-        !self.mix().has_state() || crate::check::changes(operation) && operation.f != "crash"
+        !self.mix().has_state() || stormglass_check::changes(operation) && operation.f != "crash"
     }
 
     pub(super) fn is_set(self) -> bool {

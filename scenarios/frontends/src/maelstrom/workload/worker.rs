@@ -11,11 +11,11 @@ use stormglass_checker::workloads::{Operation, Outcome};
 use stormglass_sim::time::sleep;
 
 use super::{Op, Workload};
-use crate::check::edn;
 use crate::maelstrom::client::{Client, Failure, Field};
 use crate::maelstrom::history::{is_answered, micro_operations};
 use crate::maelstrom::message::Message;
 use crate::maelstrom::settings::Settings;
+use stormglass_check::edn;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -5,7 +5,7 @@ use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
 use super::recorded::Recorded;
-use crate::check::{
+use stormglass_check::{
     AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, Report,
 };
 

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::check::CheckSpec;
 use crate::generator::{self, Bias, Op, Shape};
 use crate::workloads::{Generated, Verbs, WORKLOADS};
+use stormglass_check::CheckSpec;
 
 /// The most keys that one final transaction reads.
 const FINAL_TXN_LENGTH: usize = 20;

@@ -35,8 +35,8 @@ pub(super) use line::{Fields, Line, Role, object_of};
 use line::{as_checked, name_of};
 use recorded::Recorded;
 
-use crate::check::{CheckSpec, Coverage, Ledger, Replicas, changes, is_refusal, observes};
 use crate::output::shown;
+use stormglass_check::{CheckSpec, Coverage, Ledger, Replicas, changes, is_refusal, observes};
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;

@@ -9,7 +9,7 @@ use stormglass_harness::internal::span;
 use stormglass_sim::World;
 
 use super::line::{Fields, is_empty, is_read, name_of, without_answer};
-use crate::check::{CheckSpec, edn};
+use stormglass_check::{CheckSpec, edn};
 
 pub(super) struct Recorded {
     world: World,

@@ -3,8 +3,8 @@
 use stormglass_harness::weather::Dice;
 
 use super::Generator;
-use crate::check::CheckSpec;
 use crate::story_file::schema::{File, Mistake, forbid};
+use stormglass_check::CheckSpec;
 
 /// The weight of reads, and that of writes, unless the story gives another.
 const DEFAULT_WEIGHT: u32 = 10;

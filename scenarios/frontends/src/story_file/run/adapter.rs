@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use stormglass_harness::internal::verdict::Gap;
+
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Job, Program, Stream};
 use stormglass_sim::sync::Semaphore;
@@ -176,8 +176,15 @@ impl Adapter {
         while workload.busy.get() > 0 {
             sleep(RESTART).await;
         }
-        for (name, _) in workload.own.take().into_iter().filter(|(_, is_answered)| !is_answered) {
-            self.run.stage.evidence(|evidence| evidence.add_gap(Gap::OperationFailed { name: name.into() }));
+        // A rare operation may time out in one storm, so only a campaign must see it succeed.
+        for (name, is_answered) in workload.own.take() {
+            let event = format!("the operation `{name}` is answered");
+            self.run.stage.expect_event(&event);
+            if is_answered {
+                self.run.stage.sometimes(&event);
+            } else {
+                self.run.stage.evidence(|evidence| evidence.note(format!("no `{name}` was ever answered")));
+            }
         }
         self.read_finally(pace, &workload).await;
     }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use stormglass_checker::Sort;
+
 use super::{MAX_MEASURED, measure};
 use crate::campaign::{Attachments, Campaign, Finding, Pool, build, write_atomically};
 use crate::support::error::CommandError;
@@ -21,7 +23,7 @@ impl Campaign {
         let failures = failures.filter(|failure| !failure.first.profile().is_loaded_from_file());
         // The best finding of every failure comes first.
         let mut ranked = Vec::from_iter(failures.flat_map(|failure| failure.findings.iter().enumerate()));
-        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.order_by_key(|(rank, _)| *rank);
         let time = MIN_TIME.max(self.elapsed() / 10);
         let began = Stopwatch::start();
         for (_, sample) in ranked {

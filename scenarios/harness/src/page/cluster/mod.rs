@@ -8,6 +8,7 @@ pub(super) mod logs;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use stormglass_checker::Sort;
 
 use self::key_lines::Window;
 use self::logs::Entry;
@@ -74,9 +75,9 @@ impl Cluster {
         let chosen: Vec<usize> = chosen.into_iter().map(|index| logs[index].event).collect();
         let left_out = logs.len().saturating_sub(MAX_ENTRIES);
         if left_out > 0 {
-            logs.sort_by_key(|entry| (!chosen.contains(&entry.event), entry.event.abs_diff(run.past.end)));
+            logs.order_by_key(|entry| (!chosen.contains(&entry.event), entry.event.abs_diff(run.past.end)));
             logs.truncate(MAX_ENTRIES);
-            logs.sort_by_key(|entry| entry.event);
+            logs.order_by_key(|entry| entry.event);
         }
         let key_lines = (0..logs.len()).filter(|index| chosen.contains(&logs[*index].event)).collect();
         Cluster { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }

@@ -9,6 +9,7 @@ mod suspects;
 mod values;
 
 use serde::Serialize;
+use stormglass_checker::Sort;
 
 use self::actions::{Action, Transfer, actions};
 pub(super) use self::rows::Row;
@@ -101,7 +102,7 @@ fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identit
 fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
     let failed = run.past.node;
     let mut mentions = Vec::from_iter(actions.iter().filter(|it| values::find(&it.text, value).is_some()));
-    mentions.sort_by_key(|action| action.event);
+    mentions.order_by_key(|action| action.event);
     // The report of the failure is already in the headline.
     while mentions.pop_if(|last| last.node == failed && last.transfer.is_none()).is_some() {}
     if !(1..=MAX_MENTIONS).contains(&mentions.len()) {

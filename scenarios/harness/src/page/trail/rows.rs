@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use stormglass_checker::Sort;
 
 use super::actions::Action;
 use super::suspects::Suspect;
@@ -122,9 +123,9 @@ pub(super) fn rows(
     }
     let mut rows = Vec::from_iter(rows.into_values());
     let distance = |row: &Row| suspects.iter().map(|it| at(it.fault.first).abs_diff(row.at)).min();
-    rows.sort_by_key(|row| (Reverse(row.rank), distance(row)));
+    rows.order_by_key(|row| (Reverse(row.rank), distance(row)));
     rows.iter_mut().take(SHOWN).for_each(|row| row.is_shown = true);
-    rows.sort_by_key(|row| row.event);
+    rows.order_by_key(|row| row.event);
     rows
 }
 

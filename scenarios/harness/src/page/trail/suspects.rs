@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use stormglass_checker::Sort;
+
 use super::actions::Action;
 use super::values::has_sibling;
 use crate::page::messages::Message;
@@ -127,7 +129,7 @@ pub(super) fn of_value<'a>(
 }
 
 fn best(mut suspects: Vec<Suspect<'_>>) -> Vec<Suspect<'_>> {
-    suspects.sort_by_key(|suspect| Reverse(suspect.fault.first));
+    suspects.order_by_key(|suspect| Reverse(suspect.fault.first));
     suspects.sort_by(|a, b| b.score.total_cmp(&a.score));
     let least = suspects.first().map_or(0.0, |best| best.score / 4.0);
     // A partition has a span for each node of one side.

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use super::seeds::Kept;
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
-use crate::cli::link;
 use crate::outcome::Outcome;
 use crate::page::Page;
 use crate::report::{self, headline};
 use crate::run::way;
 use crate::shrink::{Effort, shrink};
 use crate::support::error::CommandError;
+use crate::support::link::link;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_note, printable};
 use crate::testing::seeds::VARIABLE;
@@ -41,6 +41,8 @@ impl Failure {
                 && self.unit.schedule == settings.schedules.of(self.unit.seed);
             let kept = if self.kept.is_none() { self.reduce_and_keep(settings, &mut lines) } else { None };
             let replay = match self.kept.as_ref().filter(|_| !is_plain_seed) {
+                // There is no `replay` command, but the test runs its saved failures first.
+                Some(_) if cfg!(lean) => format!("{} {}", test.program.cargo_test(), test.program.test()),
                 Some(kept) => {
                     report::command(&format!("replay {}", shell_word(&kept.path.to_string_lossy())))
                 }

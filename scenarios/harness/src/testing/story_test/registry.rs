@@ -10,10 +10,12 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
+use stormglass_checker::Sort;
+
 use super::{Settings, StoryTest};
-use crate::cli;
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::exit::report_error;
 use crate::support::test_program::{self, KEYWORD};
 
 /// The last test of a list. It owns no memory, which the processes of a world would share.
@@ -39,7 +41,7 @@ impl StoryTest {
             let mut again = Command::new(std::env::current_exe().unwrap_or_else(|_| name.into()));
             self.program.pass(&mut again, command);
             let error = CommandError::Internal(format!("cannot start this program again: {}", again.exec()));
-            std::process::exit(cli::report_error(Err(error)).into());
+            std::process::exit(report_error(Err(error)).into());
         }
         if test_program::passed().is_some() {
             STDOUT.get_or_init(hide_stdout);
@@ -73,7 +75,7 @@ pub(super) fn run_command(test: &StoryTest) {
         }
         (test.command)(stories(arguments[0] == "worker")?, &arguments)
     };
-    std::process::exit(cli::report_error(run()).into());
+    std::process::exit(report_error(run()).into());
 }
 
 /// Returns the tests of this program.
@@ -97,6 +99,6 @@ fn stories(is_worker: bool) -> Result<Vec<Story>, CommandError> {
             stories.push(test.to_story(&settings));
         }
     }
-    stories.sort_by_key(Story::name);
+    stories.order_by_key(Story::name);
     Ok(stories)
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::OptionFuture;
+use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 
 use super::Injector;
@@ -33,14 +34,14 @@ impl Injector<'_> {
                 && !self.shared.borrow().outages.contains_key(server)
                 && !(roles.prefers_connected && self.is_in_minority(*server))
         };
-        servers.sort_by_key(|server| !is_available(server));
+        servers.order_by_key(|server| !is_available(server));
         if roles.is_aimed {
             let find = self.shared.borrow().find_leader.clone();
             let told = OptionFuture::from(find.map(|find| find())).await.flatten().filter(is_available);
             let available = Vec::from_iter(servers.iter().copied().filter(is_available));
             self.leader.set(told.map(|node| Leader { node, at: self.world.now() }));
             let leader = told.or_else(|| self.traffic.busiest(&available));
-            servers.sort_by_key(|server| Some(*server) != leader);
+            servers.order_by_key(|server| Some(*server) != leader);
             self.leaders.borrow_mut().extend(leader);
         }
         self.rankings.borrow_mut().insert(roles.random, servers.clone());

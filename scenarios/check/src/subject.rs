@@ -13,7 +13,7 @@ use super::{Against, CheckSpec, SpecError};
 
 /// A built-in checker.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum BuiltIn {
+pub enum BuiltIn {
     Model(Against),
     Workload(Workload),
 }
@@ -26,14 +26,14 @@ impl BuiltIn {
     }
 
     /// Returns the name of the option that selects it.
-    pub(crate) fn option(self) -> &'static str {
+    pub fn option(self) -> &'static str {
         match self {
             BuiltIn::Model(_) => "model",
             BuiltIn::Workload(_) => "workload",
         }
     }
 
-    pub(crate) fn name(self) -> String {
+    pub fn name(self) -> String {
         match self {
             BuiltIn::Model(model) => model.name(),
             BuiltIn::Workload(workload) => workload.to_string(),
@@ -41,7 +41,7 @@ impl BuiltIn {
     }
 
     /// Returns the levels at which it can check.
-    pub(crate) fn levels(self) -> Vec<Level> {
+    pub fn levels(self) -> Vec<Level> {
         match self {
             BuiltIn::Model(model) => Level::all_of(model),
             BuiltIn::Workload(workload) => model_of(workload).map(Level::all_of).unwrap_or_default(),
@@ -130,11 +130,11 @@ impl CheckSpec {
     }
 
     /// Returns the checker, unless it is a model program.
-    pub(crate) fn built_in(&self) -> Option<BuiltIn> {
+    pub fn built_in(&self) -> Option<BuiltIn> {
         self.subject.workload.map(BuiltIn::Workload).or(self.subject.model.map(BuiltIn::Model))
     }
 
-    pub(crate) fn has_program(&self) -> bool {
+    pub fn has_program(&self) -> bool {
         self.subject.model_program.is_some()
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::Budget;
+use stormglass_checker::Sort;
 use stormglass_checker::format::value::Value;
 use stormglass_checker::transactions::{Isolation, Keys, Op, Recorded, Saw, Scalar, Status, check_from};
 
@@ -92,7 +93,7 @@ fn candidates(recorded: &Recorded) -> Candidates {
     let written: BTreeSet<(&Scalar, &Scalar)> =
         ops.filter_map(|op| Some((op.key(), op.written()?))).collect();
     let mut committed: Vec<_> = all.filter(|transaction| transaction.status == Status::Ok).collect();
-    committed.sort_by_key(|transaction| transaction.returned);
+    committed.order_by_key(|transaction| transaction.returned);
     let (mut found, mut were_empty) = (Candidates::default(), BTreeSet::new());
     for op in committed.into_iter().flat_map(|transaction| &transaction.ops) {
         let Op::Read { key, saw: Some(saw) } = op else { continue };

@@ -15,7 +15,7 @@ use super::{Against, AnyModel, CheckError, FileResult, Level, Source, SpecError,
 
 // A doc comment here would replace the description of the command in its help.
 #[derive(Args, Clone)]
-pub(crate) struct CheckSpec {
+pub struct CheckSpec {
     #[command(flatten)]
     pub(super) subject: Subject,
     /// The model of one history, which [`CheckSpec::completed`] sets
@@ -128,7 +128,7 @@ impl CheckSpec {
     }
 
     /// Returns the check of one of Maelstrom's workloads, which also fails on the anomalies in `forbid`.
-    pub(crate) fn of_workload(workload: Workload, level: Option<Level>, forbid: Vec<Kind>) -> CheckSpec {
+    pub fn of_workload(workload: Workload, level: Option<Level>, forbid: Vec<Kind>) -> CheckSpec {
         CheckSpec {
             subject: Subject { workload: Some(workload), ..Subject::default() },
             model: super::subject::model_of(workload).unwrap_or(Against::Register),

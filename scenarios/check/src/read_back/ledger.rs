@@ -10,7 +10,7 @@ use super::balances;
 
 /// What the keys of a history hold.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::check) enum Data {
+pub(crate) enum Data {
     Registers(WriteOrder),
     /// Sets or lists.
     Elements,
@@ -21,7 +21,7 @@ pub(in crate::check) enum Data {
 /// The evidence that counts as proof that one write to a register has replaced another. Each variant also
 /// accepts the evidence of the variants before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::check) enum WriteOrder {
+pub(crate) enum WriteOrder {
     /// Nothing: the system may keep any of the writes.
     Unknown,
     /// The transaction of the second write had read the first.
@@ -45,7 +45,7 @@ pub(super) struct Change {
 }
 
 /// An index of the changes in a history. It stays valid while only reads are added to the history.
-pub(crate) struct Ledger {
+pub struct Ledger {
     pub(super) data: Data,
     changes: BTreeMap<Option<String>, Vec<Change>>,
 }
@@ -81,7 +81,7 @@ impl Ledger {
     }
 
     /// Returns whether an answered read lacks an acknowledged write.
-    pub(crate) fn is_behind(&self, history: &[Operation], read: &Operation) -> bool {
+    pub fn is_behind(&self, history: &[Operation], read: &Operation) -> bool {
         let mut reads = accesses(read).into_iter().filter(|access| access.verb == Verb::Read);
         reads.any(|access| !self.missed(history, &access).is_empty())
     }

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::Sort;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 
@@ -63,7 +64,7 @@ pub(super) fn is_possible(history: &[Operation], changes: &[Change], read: &Acce
 /// Returns whether some of the transfers add up to the differences.
 fn is_sum(differences: Vec<i128>, mut transfers: Vec<Transfer>) -> Option<bool> {
     // Taking the transfers account by account lets the bounds rule out most choices early.
-    transfers.sort_by_key(|it| (it.from.min(it.to), it.from.max(it.to)));
+    transfers.order_by_key(|it| (it.from.min(it.to), it.from.max(it.to)));
     let accounts = differences.len();
     let mut bounds = vec![0..1; accounts];
     for transfer in &transfers {

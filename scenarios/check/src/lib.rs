@@ -8,6 +8,8 @@
 //! The command finds its histories in a `store` and prints a `result`. A simulated run gets a `report`,
 //! which also says whether its final reads have all acknowledged writes (`read_back`).
 
+#![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
+
 mod any_model;
 mod class;
 mod convergence;
@@ -47,26 +49,24 @@ use stormglass_harness::internal::{
 };
 
 use self::any_model::AnyModel;
-pub(crate) use self::class::AnomalyClass;
-pub(crate) use self::error::{CheckError, SpecError, Spelling};
-pub(crate) use self::level::Level;
-pub(crate) use self::models::Against;
-pub(crate) use self::read_back::{
-    Coverage, Ledger, READ_BACK_CLAIM, Replicas, changes, is_refusal, observes,
-};
-pub(crate) use self::report::{Conclusion, Report, edn};
+pub use self::class::AnomalyClass;
+pub use self::error::{CheckError, SpecError, Spelling};
+pub use self::level::Level;
+pub use self::models::Against;
+pub use self::read_back::{Coverage, Ledger, READ_BACK_CLAIM, Replicas, changes, is_refusal, observes};
+pub use self::report::{Conclusion, Report, edn};
 use self::result::{FileResult, Outcome};
 use self::source::Source;
-pub(crate) use self::spec::CheckSpec;
+pub use self::spec::CheckSpec;
 use self::spec::FailedCas;
 use self::store::{History, Test};
-pub(crate) use self::subject::BuiltIn;
-pub(crate) use self::table::CheckTable;
+pub use self::subject::BuiltIn;
+pub use self::table::CheckTable;
 use self::workloads::Summary;
 
 #[derive(Args, Clone)]
 #[command(after_long_help = help::LINES)]
-pub(crate) struct Check {
+pub struct Check {
     /// Histories, or store folders of Jepsen or Maelstrom; - reads standard input
     #[arg(value_name = "FILE", required = true, value_parser = input_name)]
     files: Vec<String>,
@@ -84,7 +84,7 @@ pub(crate) struct Check {
 }
 
 impl Check {
-    pub(crate) fn execute(self) -> CommandResult {
+    pub fn execute(self) -> CommandResult {
         self.validate()?;
         let histories = self.files.iter().flat_map(|file| store::histories(file, self.spec.subject.workload));
         let histories: Vec<History> = histories.collect();

@@ -11,7 +11,7 @@ use stormglass_checker::transactions::Keys;
 use super::AnyModel;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Against {
+pub enum Against {
     Register,
     CasRegister,
     Kv,

@@ -13,7 +13,7 @@ use super::workloads::kind;
 use super::{BuiltIn, CheckSpec, SpecError, Test};
 
 /// The keys that have been read so far.
-pub(crate) struct CheckTable<'a> {
+pub struct CheckTable<'a> {
     spec: CheckSpec,
     /// The folder of the story file, against which relative paths are resolved.
     folder: &'a Path,
@@ -21,7 +21,7 @@ pub(crate) struct CheckTable<'a> {
 
 impl<'a> CheckTable<'a> {
     /// The options that say what is checked. The others are about files and their formats.
-    pub(crate) const KEYS: [&'static str; 14] = [
+    pub const KEYS: [&'static str; 14] = [
         "model",
         "workload",
         "level",
@@ -38,12 +38,12 @@ impl<'a> CheckTable<'a> {
         "memory",
     ];
 
-    pub(crate) fn new(folder: &'a Path) -> CheckTable<'a> {
+    pub fn new(folder: &'a Path) -> CheckTable<'a> {
         CheckTable { spec: CheckSpec::of_run(), folder }
     }
 
     /// Sets one of the [`KEYS`](Self::KEYS). The items of a list are separated by commas.
-    pub(crate) fn set(&mut self, key: &str, value: &str) -> Result<(), String> {
+    pub fn set(&mut self, key: &str, value: &str) -> Result<(), String> {
         self.parse(key, value).map_err(|why| match BuiltIn::named(value).map(BuiltIn::option) {
             Some(other) if matches!(key, "model" | "workload") => {
                 format!("{value} is a {other}: write {other} = \"{value}\"")
@@ -87,7 +87,7 @@ impl<'a> CheckTable<'a> {
     }
 
     /// Returns the specification, or an error if the keys conflict.
-    pub(crate) fn finish(mut self) -> Result<CheckSpec, SpecError> {
+    pub fn finish(mut self) -> Result<CheckSpec, SpecError> {
         let Subject { model, workload, model_program } = &self.spec.subject;
         if [model.is_some(), workload.is_some(), model_program.is_some()].iter().filter(|is| **is).count() > 1
         {

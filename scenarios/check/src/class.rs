@@ -8,7 +8,7 @@ use super::Level;
 
 /// What is wrong with a history, without the values and times of one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AnomalyClass {
+pub enum AnomalyClass {
     /// The operations on objects violate this consistency level.
     Level(Level),
     /// An anomaly of transactions.

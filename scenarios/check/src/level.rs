@@ -7,7 +7,7 @@ use stormglass_checker::transactions::{self, Isolation};
 use super::Against;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Level {
+pub enum Level {
     /// One order explains all operations and respects their real-time order
     Linearizable,
     /// One order explains all operations and keeps the order of each client
@@ -49,7 +49,7 @@ pub(crate) enum Level {
 
 impl Level {
     /// Returns the name on the command line.
-    pub(crate) fn name(self) -> String {
+    pub fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |name| name.get_name().into())
     }
 
@@ -85,7 +85,7 @@ impl Level {
     }
 
     /// Returns the guarantees of the level, for levels of sessions.
-    pub(crate) fn guarantees(self) -> &'static [Guarantee] {
+    pub fn guarantees(self) -> &'static [Guarantee] {
         match self {
             Level::ReadYourWrites => &[Guarantee::ReadYourWrites],
             Level::MonotonicReads => &[Guarantee::MonotonicReads],

@@ -10,7 +10,7 @@ use super::{Against, Level};
 
 /// How the user has written the options.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Spelling {
+pub enum Spelling {
     /// On the command line: `--level`.
     Flags,
     /// In a story file: `level`.
@@ -19,7 +19,7 @@ pub(crate) enum Spelling {
 
 /// A conflict between the options of a check.
 #[derive(Debug)]
-pub(crate) enum SpecError {
+pub enum SpecError {
     NoSubject,
     SeveralSubjects,
     MissingLevel(Against),
@@ -48,7 +48,7 @@ pub(crate) enum SpecError {
 }
 
 impl SpecError {
-    pub(crate) fn message(&self, spelling: Spelling) -> String {
+    pub fn message(&self, spelling: Spelling) -> String {
         let dash = if spelling == Spelling::Flags { "--" } else { "" };
         let levels = |model| Vec::from_iter(Level::all_of(model).into_iter().map(Level::name)).join(", ");
         match self {
@@ -114,7 +114,7 @@ impl SpecError {
 
 /// The reason why a history has no verdict.
 #[derive(Debug)]
-pub(crate) enum CheckError {
+pub enum CheckError {
     Open(io::Error),
     /// An operation cannot be read or does not fit the check. Lines are counted from 1.
     Invalid {

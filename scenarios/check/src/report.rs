@@ -12,7 +12,7 @@ use super::{
     AnomalyClass, AnyModel, BuiltIn, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict,
 };
 
-pub(crate) enum Conclusion {
+pub enum Conclusion {
     /// The check found nothing wrong. Whether the run passes also depends on its other evidence.
     NoViolation,
     Undecided {
@@ -27,27 +27,27 @@ pub(crate) enum Conclusion {
 }
 
 /// All cases of one kind of anomaly.
-pub(crate) struct Anomaly {
-    pub(crate) kind: Kind,
-    pub(crate) cases: usize,
+pub struct Anomaly {
+    pub kind: Kind,
+    pub cases: usize,
     /// One case in words.
-    pub(crate) sentence: String,
+    pub sentence: String,
 }
 
 /// The result of checking the history of a run.
-pub(crate) struct Report {
-    pub(crate) conclusion: Conclusion,
+pub struct Report {
+    pub conclusion: Conclusion,
     /// The anomalies that occurred but are allowed.
-    pub(crate) allowed: Vec<Anomaly>,
+    pub allowed: Vec<Anomaly>,
     /// What might explain a violation.
-    pub(crate) remarks: Vec<String>,
+    pub remarks: Vec<String>,
     /// The operations that are not linearizable, for the HTML report.
-    pub(crate) counterexample: Option<Box<Counterexample>>,
+    pub counterexample: Option<Box<Counterexample>>,
 }
 
 impl Report {
     /// Records that the named check has run, and which anomalies it has tolerated.
-    pub(crate) fn record(&self, check: &str, evidence: &mut Evidence) {
+    pub fn record(&self, check: &str, evidence: &mut Evidence) {
         if !matches!(self.conclusion, Conclusion::Undecided { .. }) {
             evidence.check_ran(check);
         }
@@ -62,7 +62,7 @@ impl Report {
 
 impl CheckSpec {
     /// Returns the name of the check in the evidence of a run.
-    pub(crate) fn title(&self) -> String {
+    pub fn title(&self) -> String {
         let subject = self.built_in().map_or_else(|| "model program".to_owned(), BuiltIn::name);
         match self.own_workload() {
             Some(_) => format!("the history ({subject})"),
@@ -71,12 +71,12 @@ impl CheckSpec {
     }
 
     /// Checks operations in the JSON lines of `stormglass check`, as the clients of story files print them.
-    pub(crate) fn check_lines(&self, lines: &str) -> Result<Report, CheckError> {
+    pub fn check_lines(&self, lines: &str) -> Result<Report, CheckError> {
         self.check_source(Source::Run(lines), &Test::default()).map(|result| self.report(result))
     }
 
     /// Checks operations against the workload of [`CheckSpec::of_workload`].
-    pub(crate) fn check_operations(
+    pub fn check_operations(
         &self,
         history: &[Operation],
         clients: &ClientNames,
@@ -120,7 +120,7 @@ impl CheckSpec {
     }
 
     /// Describes the operation of a JSON line in the words of the built-in model, if the check has one.
-    pub(crate) fn describe_line(&self, line: impl FnOnce() -> String) -> Result<Option<String>, CheckError> {
+    pub fn describe_line(&self, line: impl FnOnce() -> String) -> Result<Option<String>, CheckError> {
         let Some(model) = self.object_model() else { return Ok(None) };
         let line = line();
         let mut reader = Reader::<AnyModel, _>::new("", line.as_bytes()).ignoring(&self.ignore_fields);
@@ -129,7 +129,7 @@ impl CheckSpec {
     }
 
     /// Returns what the check demands, such as "the history is linearizable".
-    pub(crate) fn claim(&self) -> String {
+    pub fn claim(&self) -> String {
         match self.own_workload() {
             Some(workload) => format!("the history satisfies {workload}"),
             None => format!("the history is {}", self.level().adjective()),
@@ -137,7 +137,7 @@ impl CheckSpec {
     }
 
     /// Returns the opposite of the [`claim`](Self::claim).
-    pub(crate) fn negated_claim(&self) -> String {
+    pub fn negated_claim(&self) -> String {
         match self.own_workload() {
             Some(workload) => format!("the history violates {workload}"),
             None => format!("the history is not {}", self.level().adjective()),
@@ -146,7 +146,7 @@ impl CheckSpec {
 
     /// Returns whether the check treats the end of a history as the final state. Such a check could reject a
     /// prefix of a valid history.
-    pub(crate) fn needs_complete_history(&self) -> bool {
+    pub fn needs_complete_history(&self) -> bool {
         match self.own_workload() {
             None => self.level() == Level::Convergence,
             Some(Workload::Bank | Workload::Counter | Workload::LongFork | Workload::UniqueIds) => false,
@@ -156,13 +156,13 @@ impl CheckSpec {
     }
 
     /// Returns whether the lines of the history may mark final reads.
-    pub(crate) fn takes_final_marks(&self) -> bool {
+    pub fn takes_final_marks(&self) -> bool {
         self.own_workload().is_some()
     }
 }
 
 /// Converts JSON to a value of an [`Operation`].
-pub(crate) fn edn(json: &Json) -> Value {
+pub fn edn(json: &Json) -> Value {
     match json {
         Json::Null => Value::Nil,
         Json::Bool(value) => Value::Bool(*value),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use stormglass_checker::Sort;
 use stormglass_checker::format::fields::{Fields, Lines};
 use stormglass_checker::format::value::Value;
 use stormglass_checker::{Budget, ClientNames, Counterexample, Model, Operation, holds};
@@ -36,7 +37,7 @@ pub(super) fn hint(
         added.is_ok() && holds(model, &trial, BUDGET) == Some(true)
     };
     let mut returned: Vec<_> = history.iter().filter(|operation| operation.returned.is_some()).collect();
-    returned.sort_by_key(|operation| operation.returned_at());
+    returned.order_by_key(|operation| operation.returned_at());
     let returned: Vec<Fields> = returned.into_iter().map(|operation| fields::<AnyModel>(operation)).collect();
     let mut state = candidates(against, &returned).into_iter().find(explains)?;
     if let Value::Number(holder) = state

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use stormglass_checker::Sort;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 
@@ -73,7 +74,7 @@ pub(super) fn canonical(value: &Value) -> String {
 
 /// Returns whether the answer says that the operation has changed nothing, like that of a transfer
 /// from an empty account.
-pub(crate) fn is_refusal(operation: &Operation) -> bool {
+pub fn is_refusal(operation: &Operation) -> bool {
     operation.answer().is_some_and(|answer| {
         let result = answer.get("result").and_then(Value::name);
         let is_conditional = matches!(Verb::of(&operation.f), Verb::CompareAndSet | Verb::Transfer);
@@ -84,12 +85,12 @@ pub(crate) fn is_refusal(operation: &Operation) -> bool {
 }
 
 /// Returns whether the answer depends on the state, so that it can be wrong.
-pub(crate) fn observes(operation: &Operation) -> bool {
+pub fn observes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| access.observes(operation))
 }
 
 /// Returns whether the operation may store or delete data.
-pub(crate) fn changes(operation: &Operation) -> bool {
+pub fn changes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
 }
 
@@ -104,16 +105,16 @@ impl Access<'_> {
 
 /// Counts that say how many writes were read back, so that their loss would have been noticed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Coverage {
-    pub(crate) acknowledged: u64,
+pub struct Coverage {
+    pub acknowledged: u64,
     /// The acknowledged writes whose key was not observed afterwards.
-    pub(crate) unread: u64,
+    pub unread: u64,
 }
 
 impl Coverage {
-    pub(crate) fn of(history: &[Operation]) -> Coverage {
+    pub fn of(history: &[Operation]) -> Coverage {
         let mut answered = Vec::from_iter(history.iter().filter(|operation| operation.answer().is_some()));
-        answered.sort_by_key(|operation| operation.returned_at());
+        answered.order_by_key(|operation| operation.returned_at());
         let mut acknowledged = 0;
         let mut unread: BTreeMap<Option<String>, u64> = BTreeMap::new();
         for operation in answered {

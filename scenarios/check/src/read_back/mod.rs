@@ -16,20 +16,20 @@ use stormglass_checker::workloads::{Kind, Operation, Workload};
 use stormglass_harness::internal::printable;
 
 use self::access::{Access, Verb, accesses};
-pub(crate) use self::access::{Coverage, changes, is_refusal, observes};
-pub(crate) use self::ledger::Ledger;
+pub use self::access::{Coverage, changes, is_refusal, observes};
+pub use self::ledger::Ledger;
 use self::ledger::{Data, WriteOrder};
 use super::report::Anomaly;
 use super::{Against, AnomalyClass, CheckSpec, Conclusion, Level, Report};
 
-pub(crate) const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
+pub const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
 
 /// The maximum number of missing writes that a message lists.
 const MAX_LISTED: usize = 8;
 
 /// What a run expects of the replicas at its final reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Replicas {
+pub enum Replicas {
     MayLag,
     MustAgree,
 }
@@ -80,12 +80,12 @@ impl CheckSpec {
     }
 
     /// Returns the writes with which final reads are compared, if this check lets reads lag behind.
-    pub(crate) fn ledger(&self, history: &[Operation]) -> Option<Ledger> {
+    pub fn ledger(&self, history: &[Operation]) -> Option<Ledger> {
         Some(Ledger::new(self.read_back_data()?, history))
     }
 
     /// Adds the check of the final reads to the report on a complete history.
-    pub(crate) fn read_back(
+    pub fn read_back(
         &self,
         report: &mut Report,
         history: &[Operation],

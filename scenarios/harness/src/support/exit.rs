@@ -1,0 +1,30 @@
+//! Turns the result of a command into an exit code.
+
+use std::process::ExitCode;
+
+use super::error::{CommandError, CommandResult};
+use super::terminal::print_note;
+
+/// Exit code for invalid arguments or input.
+pub const USAGE: u8 = 64;
+
+/// Exit code for an error of Stormglass itself.
+pub(crate) const INTERNAL: u8 = 70;
+
+/// Returns the exit code of the process, and prints the error if there is one.
+pub fn exit_code(result: CommandResult) -> ExitCode {
+    ExitCode::from(report_error(result))
+}
+
+/// Does the same as [`exit_code`], for a program that calls `exit`.
+pub(crate) fn report_error(result: CommandResult) -> u8 {
+    let (code, text) = match result {
+        Ok(code) => return code,
+        // The code that a shell shows for a process ended by SIGPIPE.
+        Err(CommandError::StdoutClosed) => return 141,
+        Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => (USAGE, text),
+        Err(CommandError::Internal(text)) => (INTERNAL, text),
+    };
+    print_note(text);
+    code
+}

@@ -1,0 +1,49 @@
+//! The macros behind `#[stormglass::story]`.
+
+/// What `#[stormglass::story]` expands to.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! story_test {
+    ($($test:tt)*) => { $crate::story_test_with! { [$crate::internal::test_command] $($test)* } };
+}
+
+/// The same, with the function that runs the command lines of the test program.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! story_test_with {
+    ([$command:path] $name:ident $should_panic:literal [$($key:ident = $value:expr),* $(,)?] [$($of_test:tt)*] [$($function:tt)*]) => {
+        #[::core::prelude::v1::test]
+        $($of_test)*
+        fn $name() {
+            $($function)*
+
+            static TEST: $crate::internal::StoryTest = $crate::internal::StoryTest {
+                program: $crate::internal::TestProgram {
+                    path: ::core::concat!(::core::module_path!(), "::", ::core::stringify!($name)),
+                    file: ::core::file!(),
+                    package: ::core::option_env!("CARGO_PKG_NAME"),
+                    binary: ::core::option_env!("CARGO_BIN_NAME"),
+                    is_integration: ::core::option_env!("CARGO_TARGET_TMPDIR").is_some(),
+                },
+                should_panic: $should_panic,
+                settings: |settings| settings$(.$key($value))*,
+                story: |stage| ::std::boxed::Box::pin($name(stage)),
+                command: $command,
+                next: ::std::sync::OnceLock::new(),
+            };
+            const _: () = {
+                extern "C" fn register() {
+                    TEST.register();
+                }
+                #[used]
+                #[cfg_attr(target_vendor = "apple", unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs"))]
+                #[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".init_array"))]
+                static REGISTER: extern "C" fn() = register;
+            };
+            TEST.run();
+        }
+    };
+    ($($other:tt)*) => {
+        ::core::compile_error!("the settings of a story are written `name = value`, with commas between them");
+    };
+}
