@@ -22,7 +22,7 @@ const WHEEL: &str = "stormglass_cli";
 /// Make an archive and a wheel of the command, without the built-in systems. Publishes nothing
 #[derive(clap::Args)]
 pub(crate) struct Dist {
-    /// The command `stormglass`, built for this machine; without it, it is built in release
+    /// The command `stormglass`, built for the host; without it, it is built in release
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
     /// The folder for both files [default: dist in the target folder]

@@ -32,7 +32,6 @@
 
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
-use crate::sort::Sort;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -89,7 +88,7 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
 pub(super) fn unknown_removals(entries: &[Entry<'_>]) -> Vec<usize> {
     let is_unknown = |at: &usize| matches!(entries[*at].role, Role::Dequeue(None) | Role::Pop(None));
     let mut unknown: Vec<usize> = (0..entries.len()).filter(is_unknown).collect();
-    unknown.order_by_key(|at| entries[*at].call);
+    unknown.sort_by_key(|at| entries[*at].call);
     unknown
 }
 
@@ -141,7 +140,7 @@ pub(super) fn values(entries: &[Entry<'_>]) -> Result<Vec<Value>, Ruling> {
     }
     let mut values: Vec<Value> = by_name.into_values().collect();
     values.retain(|value| value.out.is_some() || entries[value.into].completed);
-    values.order_by_key(|value| (value.ended(), value.into));
+    values.sort_unstable_by_key(|value| (value.ended(), value.into));
     Ok(values)
 }
 
@@ -152,7 +151,7 @@ fn is_empty(entry: &Entry<'_>) -> bool {
 /// Returns the first possible instant of each empty answer, in the order of the instants.
 pub(super) fn cuts(entries: &[Entry<'_>], values: &[Value], fault: Fault) -> Result<Vec<Cut>, Ruling> {
     let mut empty: Vec<usize> = (0..entries.len()).filter(|at| is_empty(&entries[*at])).collect();
-    empty.order_by_key(|at| (entries[*at].call, *at));
+    empty.sort_unstable_by_key(|at| (entries[*at].call, *at));
     let mut cuts: Vec<Cut> = Vec::with_capacity(empty.len());
     // The elements are sorted by the beginnings of the intervals that they exclude.
     let mut next = 0;
@@ -192,7 +191,7 @@ pub(super) fn cuts(entries: &[Entry<'_>], values: &[Value], fault: Fault) -> Res
         }
         cuts.push((instant, at));
     }
-    cuts.order_by_key(|(instant, at)| (*instant, entries[*at].call, *at));
+    cuts.sort_unstable_by_key(|(instant, at)| (*instant, entries[*at].call, *at));
     Ok(cuts)
 }
 
@@ -225,10 +224,10 @@ pub(super) fn out_of_order(entries: &[Entry<'_>], of: &[Value]) -> Ruling {
 /// contradict each other. Those that are not dequeued come last, also after those that were dequeued at the
 /// end of time.
 fn in_order(mut values: Vec<Value>, fault: Fault) -> Result<Vec<Value>, (Value, Value)> {
-    values.order_by_key(|value| (value.into_call, value.into));
+    values.sort_unstable_by_key(|value| (value.into_call, value.into));
     let sorted = |end: fn(&Value) -> (u64, bool)| {
         let mut by_end: Vec<usize> = (0..values.len()).collect();
-        by_end.order_by_key(|at| (end(&values[*at]), *at));
+        by_end.sort_unstable_by_key(|at| (end(&values[*at]), *at));
         by_end
     };
     let by_into = sorted(|value| (value.into_ret, false));

@@ -1,4 +1,4 @@
-//! The front ends of Stormglass, above its harness: `check` for recorded histories, story files, `exec` for one program,
+//! The front ends of Stormglass, above its harness:  story files, `exec` for one program,
 //! `maelstrom` and `cargo`. Users depend on the crate `stormglass`.
 
 mod assertions;

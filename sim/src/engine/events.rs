@@ -64,8 +64,8 @@ pub struct Event {
     pub shape: u64,
 }
 
-/// An event that a caller has waited for. If it announces a disk change, the thread that makes the change is
-/// blocked until this value is dropped.
+/// An event that a caller has waited for. The thread that is about to change the disk, or has printed
+/// the line, is blocked until this value is dropped.
 pub struct Occurrence {
     /// The event.
     pub event: Event,
@@ -83,10 +83,12 @@ pub(crate) struct Waiters {
     waiting: Vec<Weak<Waiter>>,
     /// Whether any caller has ever waited for an event. Until then, no events are built.
     is_used: bool,
+    /// The holds for recently printed lines, until the thread that has printed them takes them.
+    line_holds: Vec<oneshot::Receiver<()>>,
 }
 
 impl Waiters {
-    pub(crate) const NONE: Waiters = Waiters { waiting: Vec::new(), is_used: false };
+    pub(crate) const NONE: Waiters = Waiters { waiting: Vec::new(), is_used: false, line_holds: Vec::new() };
 }
 
 /// Waits for the first matching event after this call. `matches` runs while the world is borrowed,
@@ -169,8 +171,21 @@ pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
     if with_world(|world| !world.event_waiters.waiting.is_empty()) {
         let line = String::from_utf8_lossy(line).into_owned();
         let shape = shape_of(&line, WORDS_OF_LINE);
-        announce_and_wake(&Event { node, action: Action::Printed(line), shape });
+        let holds = announce_and_wake(&Event { node, action: Action::Printed(line), shape });
+        with_world(|world| world.event_waiters.line_holds.extend(holds));
     }
+}
+
+/// Delivers the output of a thread. Returns a future for each hold that one of its lines has caused.
+pub(crate) fn holds_of_output(deliver: impl FnOnce()) -> Vec<oneshot::Receiver<()>> {
+    let take = || match are_awaited() {
+        true => with_world(|world| std::mem::take(&mut world.event_waiters.line_holds)),
+        false => Vec::new(),
+    };
+    // Earlier lines were printed by other threads.
+    take();
+    deliver();
+    take()
 }
 
 impl DiskOperation {

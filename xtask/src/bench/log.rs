@@ -22,7 +22,7 @@ pub(super) struct Log {
     write: Option<String>,
 }
 
-/// The results of one program: virtual seconds and committed entries per second of processor time.
+/// The results of one program: virtual seconds and committed entries per second of CPU time.
 #[derive(Default)]
 struct Measured {
     seconds: Vec<f64>,

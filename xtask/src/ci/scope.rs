@@ -46,6 +46,10 @@ impl Scope {
             }
         }
         let mut packages = workspace.with_dependents(changed.clone());
+        if packages.contains("stormglass-harness") {
+            // It compiles the same source, without depending on that package.
+            packages.insert("stormglass-test".to_owned());
+        }
         let mut systems: BTreeSet<String> =
             packages.iter().filter_map(|name| Some(name.strip_prefix(STORIES)?.to_owned())).collect();
         if guides {

@@ -1,4 +1,4 @@
-//! `cargo xtask cpython`: CPython's tests of system calls, on this machine and under `stormglass exec`.
+//! `cargo xtask cpython`: CPython's tests of system calls, on the host and under `stormglass exec`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,7 +23,7 @@ const REFUSED: &str = "refused";
 /// The tests that pass only on a machine: on each line a part of their names, a tab and the reason.
 const KNOWN: &str = include_str!("differences.tsv");
 
-/// Run CPython's tests on this machine and in a world, and print those that pass only on the machine
+/// Run CPython's tests on the host and in a world, and print those that pass only on the host
 ///
 /// It needs Debian's libpython3.11-testsuite, unshare and ip. It fails unless the differences are exactly those of
 /// `xtask/src/cpython/differences.tsv`.
@@ -66,9 +66,9 @@ impl Cpython {
             );
         }
         let Comparison { all, passed, surprises } = comparison;
-        println!("{all} tests pass on this machine, and {passed} of them in a world");
+        println!("{all} tests pass on the host, and {passed} of them in a world");
         match all {
-            0 => Err("no test passes on this machine".to_owned()),
+            0 => Err("no test passes on the host".to_owned()),
             _ if surprises.is_empty() => Ok(()),
             _ => Err(format!("not as differences.tsv says:\n{}", surprises.join("\n"))),
         }

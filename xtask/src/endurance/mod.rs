@@ -12,7 +12,7 @@ use process::{Campaign, Memory, Watch};
 use result::Kept;
 
 /// Run a campaign three times: undisturbed, with its memory measured; killed ten times and resumed; in two merged parts.
-/// Fails unless memory stays constant and the results are equal except for their processor time
+/// Fails unless memory stays constant and the results are equal except for their CPU time
 #[derive(clap::Args)]
 pub(crate) struct Endurance {
     /// Number of seeds

@@ -86,7 +86,7 @@ pub(super) fn is_the_same(one: &Path, other: &Path) -> Result<(), String> {
     }
 }
 
-/// Returns a result without its processor time, which differs from run to run.
+/// Returns a result without its CPU time, which differs from run to run.
 fn without_cpu_time(path: &Path) -> Result<String, String> {
     Ok(text(path)?.lines().filter(|line| !line.starts_with("  \"cpu_ms\": ")).collect::<Vec<_>>().join("\n"))
 }

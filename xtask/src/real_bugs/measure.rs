@@ -1,4 +1,4 @@
-//! Measures the processor time until a campaign or a stress loop fails.
+//! Measures the CPU time until a campaign or a stress loop fails.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -77,7 +77,7 @@ impl Subject {
         files.filter(|path| path.extension().is_some_and(|it| it == "json")).min()
     }
 
-    /// Repeats the workload on this machine. Returns `None` if it needs faults.
+    /// Repeats the workload on the host. Returns `None` if it needs faults.
     pub(super) fn stress(&self, budget: f64) -> Result<Option<Search>, String> {
         let mut stress = self.command();
         stress.arg("stress");
@@ -95,7 +95,7 @@ impl Subject {
     }
 }
 
-/// Ends a process once it is done or has used its budget. Returns its processor seconds, and whether it has ended by itself.
+/// Ends a process once it is done or has used its budget. Returns its CPU seconds, and whether it has ended by itself.
 #[expect(clippy::disallowed_methods, reason = "no world runs here")]
 fn watch(child: &mut Child, budget: f64, is_done: impl Fn() -> bool) -> (f64, bool) {
     let mut seconds = 0.0;
@@ -112,7 +112,7 @@ fn watch(child: &mut Child, budget: f64, is_done: impl Fn() -> bool) -> (f64, bo
     }
 }
 
-/// Returns the processor seconds of a process and all its descendants, given its folder in `/proc`.
+/// Returns the CPU seconds of a process and all its descendants, given its folder in `/proc`.
 pub(super) fn processor_time(process: &Path) -> f64 {
     let status = fs::read_to_string(process.join("stat")).unwrap_or_default();
     let fields = status.rsplit(')').next().unwrap_or_default().split_whitespace();

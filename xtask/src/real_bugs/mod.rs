@@ -31,11 +31,11 @@ pub(crate) struct RealBugs {
     /// Only cases whose names contain one of these
     names: Vec<String>,
 
-    /// The processor seconds for each faulty version [default: 60, for a cluster 120]
+    /// The CPU seconds for each faulty version [default: 60, for a cluster 120]
     #[arg(long)]
     seconds: Option<f64>,
 
-    /// The processor seconds for each fixed version, and for each stress loop [default: as --seconds; for a cluster as long as the search took, at least 20]
+    /// The CPU seconds for each fixed version, and for each stress loop [default: as --seconds; for a cluster as long as the search took, at least 20]
     #[arg(long, value_name = "SECONDS")]
     compare: Option<f64>,
 

@@ -5,12 +5,13 @@ use super::source::{code, line_of, words};
 use super::tree::{File, Tree};
 
 /// The folders of the framework, each with the crates of this project that it may depend on.
-const FRAMEWORK: [(&str, &[&str]); 6] = [
+const FRAMEWORK: [(&str, &[&str]); 7] = [
     ("sim", &[]),
     ("checker", &[]),
     ("scenarios/harness", &["sim", "checker", "macros"]),
+    ("scenarios/check", &["sim", "checker", "harness"]),
     // Its tests depend on it, to turn on its feature.
-    ("scenarios/frontends", &["sim", "checker", "harness", "tools"]),
+    ("scenarios/frontends", &["sim", "checker", "harness", "check", "tools"]),
     // It reads source; the code that it writes finds the simulator by its symbols.
     ("scenarios/mutants", &[]),
     // It compares the checker with recorded histories; everything else it runs as commands.

@@ -6,8 +6,15 @@ use super::Violation;
 use super::source::{code, heads, words};
 use super::tree::{File, Tree};
 
-const CRATES: [&str; 6] =
-    ["sim", "checker", "systems/base", "scenarios/harness", "scenarios/frontends", "scenarios/builtin/kit"];
+const CRATES: [&str; 7] = [
+    "sim",
+    "scenarios/check",
+    "checker",
+    "systems/base",
+    "scenarios/harness",
+    "scenarios/frontends",
+    "scenarios/builtin/kit",
+];
 
 /// Modules that import each other for a reason: each is one subject in several files.
 const ACCEPTED: [(&str, &[&str]); 0] = [];

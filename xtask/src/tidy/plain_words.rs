@@ -55,8 +55,15 @@ const PARAPHRASES: [(&str, &str); 22] = [
 ];
 
 /// The folders of the framework's crates.
-const FRAMEWORK: [&str; 6] =
-    ["scenarios/frontends/", "checker/", "scenarios/mutants/", "scenarios/harness/", "sim/", "xtask/"];
+const FRAMEWORK: [&str; 7] = [
+    "scenarios/check/",
+    "scenarios/frontends/",
+    "checker/",
+    "scenarios/mutants/",
+    "scenarios/harness/",
+    "sim/",
+    "xtask/",
+];
 
 /// Reads only prose, since released names in code keep their words.
 pub(super) fn terms_are_standard(tree: &Tree) -> Vec<Violation> {

@@ -13,6 +13,8 @@ use crate::shell::{Finished, call};
 pub(crate) const TESTS: &[Test] = &[
     ("identities::crashes_differ_by_cause_but_not_by_values", crashes_differ_by_cause_but_not_by_values),
     ("identities::signals_differ_by_their_stacks", signals_differ_by_their_stacks),
+    ("identities::crashes_in_a_stripped_library_differ", crashes_in_a_stripped_library_differ),
+    ("identities::an_unsupported_call_is_not_the_cause", an_unsupported_call_is_not_the_cause),
     ("identities::each_failed_test_is_a_failure", each_failed_test_is_a_failure),
     ("identities::assertions_and_anomalies_have_their_own", assertions_and_anomalies_have_their_own),
     ("identities::shrinking_keeps_the_failure", shrinking_keeps_the_failure),
@@ -23,6 +25,7 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 const NODE: &str = "[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\n";
+const COMPILED: &str = "[[node]]\nname = 'db'\nrun = ['./db']\n";
 const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
 const DRAW: &str = "n=$(($(od -An -N2 -tu2 /dev/urandom)))\n";
 const FUZZ: &str = "fuzz s.toml --from 1 --seeds 24 --jobs 1";
@@ -63,18 +66,47 @@ fn crashes_differ_by_cause_but_not_by_values() {
 }
 
 fn signals_differ_by_their_stacks() {
-    let Some(folder) = story("[[node]]\nname = 'db'\nrun = ['./db']", "") else { return };
+    let Some(folder) = story(COMPILED, "") else { return };
     let source = "#include <unistd.h>
         void append(int *p) { *p = 1; }
         void compact(int *p) { *p = 2; }
         int main(void) { char n; getentropy(&n, 1); (n & 1 ? append : compact)(0); }";
-    fs::write(folder.path().join("db.c"), source).unwrap();
-    assert!(Command::new("cc").args(["db.c", "-o", "db"]).current_dir(&folder).status().unwrap().success());
+    build(folder.path(), source, "cc db.c -o db");
     call(folder.path(), FUZZ)
         .code(1)
         .stdout("(SIGSEGV) in append < main ")
         .stdout("(SIGSEGV) in compact < main ")
         .stdout("; 2 distinct failures");
+}
+
+/// Writes `db.c`, and runs a shell command that compiles it.
+fn build(folder: &Path, source: &str, command: &str) {
+    fs::write(folder.join("db.c"), source).unwrap();
+    assert!(Command::new("sh").args(["-c", command]).current_dir(folder).status().unwrap().success());
+}
+
+fn crashes_in_a_stripped_library_differ() {
+    let Some(folder) = story(&format!("{COMPILED}files = {{ 'lib.so' = 'lib.so' }}"), "") else { return };
+    let library = "static void step(int *p, int depth, int n) {
+            if (depth) step(p, depth - 1, n); else if (n & 1) p[0] = 1; else p[1] = 2;
+        }
+        void serve(int n) { step(0, 3, n); }";
+    build(folder.path(), library, "cc -s -shared -fPIC db.c -o lib.so");
+    let source = "#include <unistd.h>
+        void serve(int);
+        int main(void) { char n; getentropy(&n, 1); serve(n); }";
+    build(folder.path(), source, "cc db.c ./lib.so -o db");
+    call(folder.path(), FUZZ).code(1).stdout("in a library at 0x").stdout("; 2 distinct failures");
+}
+
+fn an_unsupported_call_is_not_the_cause() {
+    let Some(folder) = story(COMPILED, "") else { return };
+    let source = r#"#include <stdio.h>
+        #include <sys/syscall.h>
+        #include <unistd.h>
+        int main(void) { syscall(SYS_io_uring_setup, 0, 0); fputs("the log is torn\n", stderr); return 1; }"#;
+    build(folder.path(), source, "cc db.c -o db");
+    call(folder.path(), FUZZ).code(1).stdout("io_uring_setup").stdout("exit code 1: the log is torn");
 }
 
 fn each_failed_test_is_a_failure() {

@@ -16,6 +16,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("search::faults_at_events_spare_a_pid_file", faults_at_events_spare_a_pid_file),
     ("search::a_sequence_waits_for_a_line", a_sequence_waits_for_a_line),
     ("search::a_hold_stops_only_one_thread", a_hold_stops_only_one_thread),
+    ("search::a_thread_is_held_at_a_log_line", a_thread_is_held_at_a_log_line),
+    ("search::reads_dominate_while_leaders_are_paused", reads_dominate_while_leaders_are_paused),
     ("search::a_delay_has_one_direction", a_delay_has_one_direction),
     ("search::the_mix_varies_unless_it_is_steady", the_mix_varies_unless_it_is_steady),
     ("search::a_story_adds_its_own_operations", a_story_adds_its_own_operations),
@@ -56,14 +58,16 @@ fn faults_at_events_spare_a_pid_file() {
 }
 
 fn faults_respect_their_kinds_and_max_down() {
-    let toml = format!("{SCRIPTED}count = 3\n[faults]\nkinds = ['crashes', 'partitions']\nstorm = '2s'");
+    let toml = format!(
+        "{SCRIPTED}count = 3\nleader = 'f'\n[faults]\nkinds = ['crashes', 'partitions']\nstorm = '2s'"
+    );
     let Some(folder) =
         story(&toml, "for word in a b c d e f; do echo $word; echo >$word; done; exec sleep 999")
     else {
         return;
     };
     let mut strategies = BTreeSet::new();
-    for seed in 0..16 {
+    for seed in 0..24 {
         let ran = call(folder.path(), &format!("run s.toml --seed {seed} --json --trace t.jsonl")).code(0);
         let outcome: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
         let keys = |name: &str| outcome["tested"][name].as_object().unwrap().keys().cloned();
@@ -76,7 +80,7 @@ fn faults_respect_their_kinds_and_max_down() {
             assert!((0..=1).contains(&down), "seed {seed}: {line}");
         }
     }
-    assert_eq!(Vec::from_iter(strategies), ["catch-up", "episodes", "events", "rotation"]);
+    assert_eq!(Vec::from_iter(strategies), ["catch-up", "elections", "episodes", "events", "rotation"]);
 }
 
 fn a_sequence_waits_for_a_line() {
@@ -100,6 +104,34 @@ fn a_hold_stops_only_one_thread() {
     let script =
         "(sleep 1; echo >file; date +'held until %S') & sleep 2; echo >other; date +'free at %S'; sleep 999";
     run(&toml, script).map(|ran| ran.code(0).stderr("held until 05").stderr("free at 02"));
+    let toml = toml.replace("nodes = ['db']", "on = 'elected', nodes = ['printer']");
+    let script = script.replace("echo >file", "echo elected");
+    run(&toml, &script).map(|ran| ran.code(0).stderr("held until 06").stderr("free at 02"));
+}
+
+fn a_thread_is_held_at_a_log_line() {
+    // The server never uses its disk. It fails if printing a line takes a second.
+    let script =
+        "sleep 8; for word in {a..z}; do SECONDS=0; echo $word; ((SECONDS)) && exit 1; done; sleep 999";
+    for (kind, code, expected) in [("holds", 1, "held thread: db, right after db printed"), ("stalls", 0, "")]
+    {
+        let Some(folder) = story(&format!("{SCRIPTED}[faults]\nkinds = ['{kind}']"), script) else { return };
+        call(folder.path(), "fuzz s.toml --from 0 --seeds 20 -j1 --fail-fast").code(code).stdout(expected);
+    }
+}
+
+fn reads_dominate_while_leaders_are_paused() {
+    let client = ADAPTER.replace("[check]\nworkload = 'set'", "rate = 10\n[check]\nmodel = 'kv'");
+    let script = r#"while read -r line; do echo "$line" >&2; echo '{"type":"fail"}'; done"#;
+    let toml = format!("deadline = '1s'\n{NODE}count = 3\n{client}\n[faults]\nkinds = ['pauses']");
+    let Some(folder) = story(&toml, script) else { return };
+    let runs = (0..20).map(|seed| call(folder.path(), &format!("run s.toml --seed {seed} --logs --json")));
+    let rotations = Vec::from_iter(runs.filter(|ran| ran.out.contains("\"rotation\"")).take(3));
+    assert_eq!(rotations.len(), 3);
+    for ran in rotations {
+        let operations = ran.err.lines().filter(|line| line.contains("\"op\"")).take(90);
+        assert!(operations.filter(|line| line.contains("\"get\"")).count() > 52, "{}", ran.err);
+    }
 }
 
 fn a_delay_has_one_direction() {

@@ -14,6 +14,7 @@ pub(crate) const TESTS: &[Test] = &[
         "tested::only_a_fault_that_took_effect_explains_an_exit",
         only_a_fault_that_took_effect_explains_an_exit,
     ),
+    ("tested::the_answer_of_a_damaged_server_is_checked", the_answer_of_a_damaged_server_is_checked),
     ("tested::a_second_server_is_checked_like_the_first", a_second_server_is_checked_like_the_first),
     ("tested::jobs_and_supervised_exits_are_no_false_alarms", jobs_and_supervised_exits_are_no_false_alarms),
     (
@@ -97,6 +98,15 @@ fn only_a_fault_that_took_effect_explains_an_exit() {
         let audit = "[[client]]\nname = 'audit'\nphase = 'final'\non = 'n1'\nrun = ['false']";
         run(&(toml(3) + audit), &with_data).unwrap().code(3).stdout("audit did not run");
     }
+}
+
+fn the_answer_of_a_damaged_server_is_checked() {
+    let node =
+        "deadline = '20s'\n[[node]]\nname = 'n'\ncount = 1\nrun = ['sh', '-c', 'seq 9 >data; sleep 999']\n";
+    let client = "[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\n[check]\nworkload = 'set'\n";
+    let garbage =
+        r#"while read -r line; do case $line in *add*) echo {};; *) echo '{"output":[9999]}';; esac done"#;
+    run(&format!("{node}{client}{}", fault("bit-rot")), garbage).map(|ran| ran.code(1).stdout("9999"));
 }
 
 fn a_second_server_is_checked_like_the_first() {

@@ -55,7 +55,8 @@ pub enum Kind {
     Commands,
     /// The messages from one server to another arrive late, all at once. The other direction works.
     Delays,
-    /// One thread of a process or an executable waits before it changes the disk, while the others run.
+    /// One thread of a process or an executable waits before it changes the disk or after it prints a
+    /// line, while the others run.
     Holds,
 }
 

@@ -15,6 +15,7 @@
 mod aim;
 mod catch_up;
 mod crash_points;
+mod elections;
 mod episodes;
 mod fault_plan;
 mod inject;
@@ -59,6 +60,7 @@ pub struct Weather {
     pub(crate) max_down: usize,
     pub(crate) may_outlast_clients: bool,
     final_outage: Option<Duration>,
+    leader_line: Option<&'static str>,
 }
 
 impl Weather {
@@ -72,6 +74,7 @@ impl Weather {
             max_down: 1,
             may_outlast_clients: false,
             final_outage: None,
+            leader_line: None,
         }
     }
 
@@ -79,6 +82,12 @@ impl Weather {
     #[doc(hidden)]
     pub fn may_outlast_clients(self, may_outlast_clients: bool) -> Weather {
         Weather { may_outlast_clients, ..self }
+    }
+
+    /// Names the text that a server prints when it becomes the leader, so that faults can strike then.
+    #[doc(hidden)]
+    pub fn leader_line(self, leader_line: Option<&'static str>) -> Weather {
+        Weather { leader_line, ..self }
     }
 
     /// Keeps a minority of the servers down for this long after all other faults have ended, so that

@@ -33,6 +33,8 @@ enum Source {
     /// The changes to its disk that a restarted server makes before it sends anything.
     Recovery,
     Log,
+    /// The log line by which a server announces that it has become the leader.
+    Leader,
     Network,
     /// Unusually large messages between servers, such as those of a snapshot.
     CatchUp,
@@ -79,7 +81,11 @@ impl Source {
         let is_crash_point =
             matches!(self, Source::Disk | Source::Recovery) && weather.has(Kind::CrashPoints);
         let weather = if is_crash_point { weather.crashes() } else { *weather };
-        weather.allowed(self.responses())
+        let mut kinds = weather.allowed(self.responses());
+        // A blocked log acts like a stalled disk that pauses a thread.
+        let blocks_log = weather.has(Kind::Holds) || weather.has(Kind::Stalls) && weather.has(Kind::Pauses);
+        kinds.retain(|kind| self == Source::Disk || *kind != Kind::Holds || blocks_log);
+        kinds
     }
 
     /// Returns the kinds of responses, each as often as it is likely.
@@ -98,6 +104,9 @@ impl Source {
                 SyncErrors,
                 FullDisks,
             ],
+            Source::Leader => {
+                &[Partitions, Partitions, Partitions, Holds, Holds, Pauses, Crashes, PowerLosses]
+            }
             Source::Recovery => &[Crashes, PowerLosses],
             Source::CatchUp => &[Partitions, Partitions, Partitions, Pauses, Crashes, PowerLosses, Resets],
             Source::Log => &[
@@ -111,6 +120,9 @@ impl Source {
                 Pauses,
                 Delays,
                 Stalls,
+                Holds,
+                Holds,
+                Holds,
                 Restarts,
                 Commands,
             ],
@@ -161,9 +173,10 @@ impl Rule {
         dice: &mut Dice,
         onset: Duration,
         scale: Duration,
+        servers: usize,
     ) -> Vec<Rule> {
-        let mut sources =
-            vec![Source::Disk, Source::Disk, Source::Recovery, Source::Log, Source::Network, Source::CatchUp];
+        let mut sources = vec![Source::Disk, Source::Disk, Source::Recovery, Source::Log, Source::Network];
+        sources.push(if servers > 1 { Source::CatchUp } else { Source::Disk });
         sources.retain(|source| !source.allowed(weather).is_empty());
         let count = 1 + dice.below(3);
         let draw = |_| {
@@ -173,10 +186,12 @@ impl Rule {
                 source,
                 salt: dice.below(u64::MAX),
                 share: match source {
+                    // A single server needs no election, so it can take more crashes in one storm.
+                    Source::Disk if servers == 1 => 15 << dice.below(3),
                     Source::Disk => 6 << dice.below(3),
                     Source::Log | Source::Network => 10 << dice.below(3),
                     Source::Recovery => 25 << dice.below(2),
-                    Source::CatchUp => 50 << dice.below(2),
+                    Source::CatchUp | Source::Leader => 50 << dice.below(2),
                 },
                 from: onset + dice.duration(scale / 2, 4),
                 only_new: false,
@@ -187,6 +202,26 @@ impl Rule {
             })
         };
         (0..count).filter_map(draw).collect()
+    }
+
+    /// Draws a rule that strikes the winners of the next few elections.
+    pub(super) fn for_new_leaders(
+        weather: &Weather,
+        dice: &mut Dice,
+        from: Duration,
+        scale: Duration,
+    ) -> Rule {
+        Rule {
+            source: Source::Leader,
+            salt: dice.below(u64::MAX),
+            share: 100,
+            from,
+            only_new: false,
+            subject: None,
+            repeats: 2 + dice.below(6),
+            scale,
+            weather: *weather,
+        }
     }
 
     /// Draws the rule for a server that must catch up when the strike `away` has ended.
@@ -221,6 +256,9 @@ impl Rule {
             (Source::Disk, Action::Changes { .. })
             | (Source::Log, Action::Printed(_))
             | (Source::Network, Action::Connects(_) | Action::Sent { .. }) => true,
+            (Source::Leader, Action::Printed(line)) => {
+                self.weather.leader_line.is_some_and(|text| line.contains(text))
+            }
             (Source::Recovery, Action::Changes { .. }) => past.recovering.contains(&event.node),
             (Source::CatchUp, Action::Sent { to, bytes }) => {
                 servers.contains(to) && bytes * past.messages >= LARGE * past.bytes
@@ -240,10 +278,23 @@ impl Rule {
             && Dice(self.salt ^ event.shape).percent(share)
     }
 
+    fn draw_length(&self, kind: Kind, is_brief: bool, times: &mut Dice) -> Duration {
+        match kind {
+            Kind::Holds if self.source == Source::Disk => times.duration(MAX_HOLD, 4),
+            _ if self.source == Source::Recovery => times.duration(self.scale / 400, 3),
+            _ if is_brief => times.duration(self.scale / 50, 6),
+            // The others should move on so far that the interrupted transfer is outdated.
+            _ if self.source == Source::CatchUp => times.duration(self.scale * 3 / 5, 1),
+            _ if self.source == Source::Leader => times.duration(self.scale / 4, 1),
+            _ => times.duration(self.scale * 2 / 5, 2),
+        }
+    }
+
     /// Returns the response to the `nth` occurrence of a selected shape.
     pub(super) fn respond(&self, event: &Event, nth: u64, servers: &[NodeId]) -> Option<Response> {
-        // All occurrences get the same kind of response, with different times.
-        let choices = &mut Dice(!(self.salt ^ event.shape));
+        // All occurrences get the same kind of response with different times, except for elections.
+        let variant = if self.source == Source::Leader { nth } else { 0 };
+        let choices = &mut Dice(!(self.salt ^ event.shape ^ variant));
         let times = &mut Dice(choices.below(u64::MAX) ^ nth);
         let kind = choices.pick(&self.source.allowed(&self.weather))?;
         let roles = Roles { random: times.below(u64::MAX), is_aimed: false, prefers_connected: true };
@@ -267,14 +318,7 @@ impl Rule {
             _ => vec![own],
         };
         let is_brief = choices.percent(if kind.restarts() || self.source == Source::Disk { 85 } else { 15 });
-        let lasts = match kind {
-            Kind::Holds => times.duration(MAX_HOLD, 4),
-            _ if self.source == Source::Recovery => times.duration(self.scale / 400, 3),
-            _ if is_brief => times.duration(self.scale / 50, 6),
-            // The others should move on so far that the interrupted transfer is outdated.
-            _ if self.source == Source::CatchUp => times.duration(self.scale * 3 / 5, 1),
-            _ => times.duration(self.scale * 2 / 5, 2),
-        };
+        let lasts = self.draw_length(kind, is_brief, times);
         let shape = choices.pick(&[
             Shape::IsolateOne,
             Shape::IsolateOne,
@@ -294,7 +338,12 @@ impl Rule {
             && kind.restarts()
             && self.weather.allows(Kind::Holds)
             && choices.percent(65);
-        let is_delayed = self.source == Source::Log || self.source == Source::Network && choices.percent(50);
+        let is_delayed = match self.source {
+            _ if kind == Kind::Holds => false,
+            Source::Log => true,
+            Source::Leader | Source::Network => choices.percent(50),
+            Source::Disk | Source::Recovery | Source::CatchUp => false,
+        };
         Some(Response {
             awaits: peer.filter(|_| {
                 !is_delayed && choices.percent(if self.source == Source::CatchUp { 75 } else { 30 })
@@ -314,6 +363,7 @@ impl fmt::Display for Rule {
             Source::Recovery => "disk changes in a recovery",
             Source::CatchUp => "large messages",
             Source::Log => "log lines",
+            Source::Leader => return write!(f, "faults at new leaders, after {}", span(self.from)),
             Source::Network => "messages",
         };
         let new = if self.only_new { "new " } else { "" };

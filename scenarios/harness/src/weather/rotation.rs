@@ -22,6 +22,8 @@ struct Rotation {
     away: Kind,
     /// The servers that leave besides the leader.
     companions: usize,
+    /// Whether a paused leader is also cut off, until shortly after it has resumed.
+    cuts_off: bool,
     /// The fault that restarts the pivot.
     restart: Option<Kind>,
     /// The fault of the pivot's disk that precedes its restart.
@@ -49,6 +51,7 @@ pub(super) fn draw(
         prelude: pick(&[Holds, Holds, Holds, WriteErrors, SyncErrors]),
         restart: pick(&[Crashes, PowerLosses, PowerLosses, Restarts])
             .filter(|_| dice.percent(if away == Pauses { 10 } else { 75 })),
+        cuts_off: away == Pauses && weather.has(Partitions) && dice.percent(80),
         scale,
     };
     let pace = dice.duration(scale * 2 / 5, 2).min(if away == Pauses { scale / 5 } else { scale });
@@ -93,6 +96,12 @@ impl Rotation {
             ..plain
         };
         let minority = [Target::Leader].into_iter().chain((1..=self.companions).map(Target::Follower));
+        if self.cuts_off {
+            // It then handles the messages of its own term and new requests before it learns of its successor.
+            let delay = dice.duration(lasts / 2, 2);
+            let cut = Strike::new(Kind::Partitions, at + delay, lasts - delay + lasts / 16, minority.clone());
+            strikes.push(cut.drawn(Drawn { awaits: None, ..drawn }));
+        }
         // A partition overlaps the next one, so that the leader never reaches those that return.
         let lasts =
             if self.away.is_outage() { lasts.saturating_sub(MILLISECOND) } else { lasts + MILLISECOND };

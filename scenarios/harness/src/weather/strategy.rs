@@ -9,7 +9,7 @@ use stormglass_sim::chance::Ratio;
 
 use super::reactions::Rule;
 use super::storm::stream;
-use super::{FaultPlan, Kind, Strike, Weather, catch_up, rotation};
+use super::{FaultPlan, Kind, Strike, Weather, catch_up, elections, rotation};
 use crate::support::dice::Dice;
 use crate::support::streams::STRATEGY;
 
@@ -27,6 +27,8 @@ pub(crate) enum Strategy {
     Rotation,
     /// One server falls far behind, and faults follow the events of its return.
     CatchUp,
+    /// Faults strike each new leader right after its election.
+    Elections,
 }
 
 impl Strategy {
@@ -37,6 +39,7 @@ impl Strategy {
             Strategy::Events => "events",
             Strategy::Rotation => "rotation",
             Strategy::CatchUp => "catch-up",
+            Strategy::Elections => "elections",
         }
     }
 }
@@ -69,13 +72,14 @@ impl FaultPlan {
             _ if weather.every_kind => Strategy::Events,
             0..3 => Strategy::Rotation,
             3..6 => Strategy::CatchUp,
+            6 if servers > 2 && weather.leader_line.is_some() => Strategy::Elections,
             _ => Strategy::Events,
         };
         let weather = &match wanted != Strategy::CatchUp && dice.percent(30) {
             true => self.avoid_restarts(weather),
             false => *weather,
         };
-        self.rules = Rule::draw_some(weather, dice, onset, scale);
+        self.rules = Rule::draw_some(weather, dice, onset, scale, servers);
         if self.rules.is_empty() {
             return;
         }
@@ -88,7 +92,8 @@ impl FaultPlan {
         match wanted {
             Strategy::Rotation => {
                 let strikes = rotation::draw(weather, dice, onset..healed, scale, servers);
-                self.wants_reads = !strikes.is_empty() && strikes.iter().all(|it| it.kind == Kind::Pauses);
+                self.wants_reads = strikes.iter().any(|it| it.kind == Kind::Pauses)
+                    && !strikes.iter().any(|it| it.kind.restarts());
                 if self.wants_reads {
                     self.rules.clear();
                 }
@@ -100,6 +105,10 @@ impl FaultPlan {
                     self.rules = Vec::from_iter(Rule::for_return(weather, dice, away, scale));
                 }
                 self.replace_episodes(wanted, strikes);
+            }
+            Strategy::Elections => {
+                self.rules = vec![Rule::for_new_leaders(weather, dice, onset, scale)];
+                self.replace_episodes(wanted, elections::draw(weather, dice, onset..healed, scale));
             }
             Strategy::Episodes | Strategy::Events => {}
         }

@@ -7,6 +7,7 @@ use super::record::Recorder;
 use super::thread::{End, Next, Thread};
 use super::tracee::Registers;
 use super::{describe, image};
+use crate::engine::events::holds_of_output;
 use crate::linux::kernel::abi::{Argument, DirFd, Flags, Ptr};
 use crate::linux::kernel::{Call, Failure, Memory, Result, absent, errno, refuse};
 use crate::process::Exit;
@@ -45,7 +46,9 @@ impl Thread {
         };
         memory.record(&self.process, self.kernel.tid, call, &result);
         let has_waited = self.note_call(call, &result);
-        self.machine.deliver_output();
+        for released in holds_of_output(|| self.machine.deliver_output()) {
+            _ = released.await;
+        }
         // Another thread must not take the signal that has interrupted the call.
         if has_waited && !self.caller(&*space).has_signal() {
             self.wake_up(call.number).await;

@@ -1,4 +1,4 @@
-//! `cargo xtask bench servers`: the processor time of a seed in campaigns of real clusters.
+//! `cargo xtask bench servers`: the CPU time of a seed in campaigns of real clusters.
 //!
 //! The stories are the examples of the manual. Their faults are fixed here, so that other builds and Linux get the same.
 
@@ -77,7 +77,7 @@ impl Cluster {
     }
 }
 
-/// Returns the seconds of processor time for a seed. All must hold, since a failure ends its run early.
+/// Returns the seconds of CPU time for a seed. All must hold, since a failure ends its run early.
 fn campaign(stormglass: &Path, story: &Path, seeds: u32) -> Result<f64, String> {
     let ended = Command::new(stormglass)
         .arg("fuzz")
@@ -93,7 +93,7 @@ fn campaign(stormglass: &Path, story: &Path, seeds: u32) -> Result<f64, String> 
     }
 }
 
-/// Returns the seconds of processor time of one run on Linux.
+/// Returns the seconds of CPU time of one run on Linux.
 fn native(story: &Path) -> Result<f64, String> {
     let story = story.display().to_string();
     let namespaces = ["--map-root-user", "--net", "--mount-proc", "--pid", "--kill-child"];

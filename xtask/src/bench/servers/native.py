@@ -1,4 +1,4 @@
-"""Runs a story of the benchmark on Linux, and prints the processor time of its programs.
+"""Runs a story of the benchmark on Linux, and prints the CPU time of its programs.
 
 It must be the first process of new namespaces, which end with it. It knows only the keys that these stories use.
 """

@@ -18,7 +18,7 @@ const TABLE: Table = Table {
     key_cells: 1,
 };
 
-/// The processor seconds for a case, and the least for its control.
+/// The CPU seconds for a case, and the least for its control.
 const BUDGET: f64 = 120.0;
 const CONTROL_BUDGET: f64 = 20.0;
 

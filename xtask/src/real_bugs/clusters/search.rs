@@ -76,7 +76,7 @@ impl Search {
 }
 
 impl Story<'_> {
-    /// Runs seeds until the expected failure, which must repeat, or until they have used `budget` processor seconds.
+    /// Runs seeds until the expected failure, which must repeat, or until they have used `budget` CPU seconds.
     pub(super) fn search(&self, seeds: impl Iterator<Item = u64>, budget: f64) -> Result<Search, String> {
         let used = || processor_time(Path::new("/proc/self"));
         let before = used();

@@ -37,7 +37,7 @@ use self::nodes::Node;
 use super::faults::STORM;
 use super::member::{Command, Member};
 use super::operations::Log;
-use super::schema::Phase;
+use super::schema::{Condition, Phase};
 use super::setup::Setup;
 use crate::assertions::Listener;
 use crate::output::{self, Recent};
@@ -204,7 +204,11 @@ impl Run {
                 [] => {
                     let weather =
                         storm.weather().may_outlast_clients(!has_endless_work && !clients.is_empty());
-                    self.stage.storm(weather, &servers, &hosts).await
+                    let leader_line = self.setup.nodes.iter().find_map(|node| match &node.leader {
+                        Some(Condition::Text(text)) => Some(text.as_str()),
+                        _ => None,
+                    });
+                    self.stage.storm(weather.leader_line(leader_line), &servers, &hosts).await
                 }
                 sequence => {
                     self.stage

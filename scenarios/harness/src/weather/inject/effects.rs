@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use stormglass_sim::activity::{Action, DiskOperation, Event, next_event};
+use stormglass_sim::activity::{Action, DiskOperation, next_event};
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Latency, LinkConfig};
@@ -272,12 +272,16 @@ impl Injector<'_> {
         senders.iter().for_each(|sender| self.world.release(*sender, node));
     }
 
-    /// Holds the thread whose disk change has caused the strike, or else the next one that makes a change.
+    /// Holds the thread whose event has caused the strike, or else the next one that changes the disk.
     async fn hold(&self, due: &Due, node: NodeId) {
-        let is_held = matches!(
-            due.cause,
-            Some(Cause::Event { event: Event { action: Action::Changes { .. }, .. }, .. })
-        );
+        let action = match &due.cause {
+            Some(Cause::Event { event, .. }) if due.strike.drawn.is_some() => Some(&event.action),
+            Some(Cause::HeldAtLine(occurrence)) => Some(&occurrence.event.action),
+            _ => None,
+        };
+        let has_printed = matches!(action, Some(Action::Printed(_)));
+        let is_held = has_printed || matches!(action, Some(Action::Changes { .. }));
+        let place = if has_printed { "while it prints a line" } else { "before it changes the disk" };
         let mut whom = self.world.name(node).to_string();
         let _occurrence = if is_held {
             None
@@ -295,11 +299,7 @@ impl Injector<'_> {
         };
         self.report(due, &whom);
         self.list_fault(due, node, None);
-        self.record(
-            due,
-            node,
-            &format!("a thread waits for {} before it changes the disk", span(self.left(&due.strike))),
-        );
+        self.record(due, node, &format!("a thread waits for {} {place}", span(self.left(&due.strike))));
         self.mark_stalled(due, node);
         self.until(due.strike.end()).await;
     }

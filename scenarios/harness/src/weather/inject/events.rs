@@ -73,17 +73,21 @@ impl Injector<'_> {
     }
 
     /// Waits for the log line of a sequence, and postpones the rest of the sequence by the wait.
-    pub(super) async fn wait_for_trigger(&self, trigger: &Trigger) -> Option<Cause> {
+    pub(super) async fn wait_for_trigger(&self, strike: &Strike, trigger: &Trigger) -> Option<Cause> {
         let began = self.now();
         let text = trigger.text.clone();
         let has_text = move |it: &Event| matches!(&it.action, Action::Printed(line) if line.contains(&text));
-        let event =
-            self.before(began + TRIGGER_TIMEOUT, next_event(Box::new(has_text))).await.map(|it| it.event);
-        let at = self.now();
-        self.printer.set(event.as_ref().map(|event| event.node));
-        self.until(at + trigger.delay).await;
+        let occurrence = self.before(began + TRIGGER_TIMEOUT, next_event(Box::new(has_text))).await;
+        self.printer.set(occurrence.as_ref().map(|it| it.event.node));
+        let holds_printer =
+            strike.kind == Kind::Holds && strike.targets == [Target::Printer] && trigger.delay.is_zero();
+        let cause = occurrence.map(|it| match holds_printer {
+            true => Cause::HeldAtLine(it),
+            false => Cause::Event { event: it.event, at: self.now() },
+        });
+        self.until(self.now() + trigger.delay).await;
         self.postponed.update(|earlier| earlier + self.now() - began);
-        Some(Cause::Event { event: event?, at })
+        cause
     }
 
     /// Responds to the events that a rule selects, until `end`.
@@ -144,6 +148,7 @@ impl Injector<'_> {
     async fn respond(&self, rule: &Rule, occurrence: Occurrence, nth: u64, end: Duration, is_enabled: bool) {
         let (event, at) = (occurrence.event.clone(), self.now());
         let Some(response) = rule.respond(&event, nth, &self.targets.servers) else { return };
+        let occurrence = response.delay.is_zero().then_some(occurrence);
         let inject = async |strike: &Strike| {
             let (drawn, fault) = (strike.drawn?, strike.kind.name());
             let ranking = self.ranking(drawn.roles).await;
@@ -183,7 +188,11 @@ impl Injector<'_> {
 
     /// Returns the phrase that relates a strike to its event.
     pub(super) fn describe(&self, cause: &Cause) -> String {
-        let Cause::Event { event, at } = cause else { return ", as it began a sync".to_owned() };
+        let (event, at) = match cause {
+            Cause::Sync => return ", as it began a sync".to_owned(),
+            Cause::Event { event, at } => (event, *at),
+            Cause::HeldAtLine(occurrence) => (&occurrence.event, self.now()),
+        };
         let action = match &event.action {
             Action::Printed(line) => format!("printed \"{line:.160}\""),
             Action::Connects(to) => format!("connected to {}", self.world.name(*to)),
@@ -200,7 +209,7 @@ impl Injector<'_> {
                 return printable(&format!(", before {} could {verb} {path}", self.world.name(event.node)));
             }
         };
-        let delay = self.now() - *at;
+        let delay = self.now() - at;
         let when = if delay.is_zero() { "right".to_owned() } else { span(delay) };
         printable(&format!(", {when} after {} {action}", self.world.name(event.node)))
     }

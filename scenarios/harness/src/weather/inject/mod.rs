@@ -15,7 +15,7 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use futures::future::{self, LocalBoxFuture, join_all, select};
 use futures::stream::{self, StreamExt};
-use stormglass_sim::activity::Event;
+use stormglass_sim::activity::{Event, Occurrence};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
@@ -98,6 +98,8 @@ enum Cause {
         event: Event,
         at: Duration,
     },
+    /// A thread has printed a line, and is held until this value is dropped.
+    HeldAtLine(Occurrence),
 }
 
 struct Injector<'a> {
@@ -213,7 +215,7 @@ impl<'a> Injector<'a> {
         self.until(planned.at + self.postponed.get()).await;
         let mut cause = None;
         if let Some(trigger) = &planned.trigger {
-            cause = self.wait_for_trigger(trigger).await;
+            cause = self.wait_for_trigger(planned, trigger).await;
             if cause.is_none() {
                 self.shared.borrow_mut().missed.push(Missed::Line(trigger.text.clone()));
                 return None;
