@@ -31,6 +31,7 @@ mod report;
 mod run;
 mod shrink;
 mod story;
+mod story_macros;
 mod support;
 mod testing;
 mod verdict;

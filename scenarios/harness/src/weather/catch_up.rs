@@ -16,8 +16,16 @@ pub(super) fn draw(
     servers: usize,
 ) -> Vec<Strike> {
     use Kind::*;
-    let away =
-        dice.pick(&weather.allowed(&[Partitions, Partitions, Partitions, Crashes, PowerLosses, Pauses]));
+    let away = dice.pick(&weather.allowed(&[
+        Partitions,
+        Partitions,
+        Partitions,
+        Crashes,
+        PowerLosses,
+        Pauses,
+        SlowNodes,
+        SlowNodes,
+    ]));
     let Some(away) = away.filter(|_| servers > 1) else { return Vec::new() };
     let drawn = Drawn::plain(Roles {
         random: dice.below(u64::MAX),
@@ -28,7 +36,7 @@ pub(super) fn draw(
     let has_room = !away.is_outage() || weather.max_down > 1;
     let restart = dice
         .pick(&weather.allowed(&[Crashes, PowerLosses, Restarts]))
-        .filter(|_| has_room && dice.percent(80));
+        .filter(|_| has_room && away != SlowNodes && dice.percent(80));
     let lasts = scale / 100 * (dice.below(20) as u32 + if restart.is_some() { 40 } else { 28 });
     let mut strikes = vec![Strike::new(away, at, lasts, [Target::Leader]).drawn(drawn)];
     let turn = lasts / 8 / servers as u32;

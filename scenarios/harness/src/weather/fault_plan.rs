@@ -46,7 +46,7 @@ pub struct FaultPlan {
     pub(crate) rules: Vec<Rule>,
     /// The strategy that has made the plan, if the servers are executables.
     pub(crate) strategy: Option<Strategy>,
-    /// Whether the faults leave outdated leaders behind, whose mistakes only reads can show.
+    /// Whether the faults let an outdated server answer clients, which only reads can show.
     pub(crate) wants_reads: bool,
     /// A crash that follows all other faults.
     pub(crate) final_outage: Option<Strike>,

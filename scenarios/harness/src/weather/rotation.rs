@@ -24,6 +24,8 @@ struct Rotation {
     companions: usize,
     /// Whether a paused leader is also cut off, until shortly after it has resumed.
     cuts_off: bool,
+    /// Whether the leader's disk stalls before it is cut off, which may keep it from stepping down.
+    stalls: bool,
     /// The fault that restarts the pivot.
     restart: Option<Kind>,
     /// The fault of the pivot's disk that precedes its restart.
@@ -44,8 +46,11 @@ pub(super) fn draw(
     let away = pick(&[
         Partitions, Partitions, Partitions, Partitions, Partitions, Pauses, Pauses, Pauses, Pauses, Crashes,
     ]);
-    let Some(away) = away.filter(|_| servers >= 3) else { return Vec::new() };
-    let rotation = Rotation {
+    // A minority that is always down would leave no room for crashes at events.
+    let has_room = |away: &Kind| *away != Crashes || weather.max_down > (servers - 1) / 2;
+    let Some(away) = away.filter(|away| servers >= 3 && has_room(away)) else { return Vec::new() };
+    let mut rotation = Rotation {
+        stalls: false,
         away,
         companions: (servers - 3) / 2,
         prelude: pick(&[Holds, Holds, Holds, WriteErrors, SyncErrors]),
@@ -54,7 +59,13 @@ pub(super) fn draw(
         cuts_off: away == Pauses && weather.has(Partitions) && dice.percent(80),
         scale,
     };
-    let pace = dice.duration(scale * 2 / 5, 2).min(if away == Pauses { scale / 5 } else { scale });
+    rotation.stalls =
+        away == Partitions && rotation.restart.is_none() && weather.has(Stalls) && dice.percent(50);
+    let pace = match away {
+        Pauses => dice.duration(scale * 2 / 5, 2).min(scale / 5),
+        _ if rotation.stalls => dice.duration(scale * 7 / 10, 1),
+        _ => dice.duration(scale * 2 / 5, 2),
+    };
     let mut strikes = Vec::new();
     let mut at = time.start;
     for turn in 0..MAX_TURNS {
@@ -96,6 +107,10 @@ impl Rotation {
             ..plain
         };
         let minority = [Target::Leader].into_iter().chain((1..=self.companions).map(Target::Follower));
+        if self.stalls {
+            let lead = dice.duration(self.scale / 10, 1).min(at);
+            strikes.push(Strike::new(Kind::Stalls, at - lead, lead + lasts, [Target::Leader]).drawn(plain));
+        }
         if self.cuts_off {
             // It then handles the messages of its own term and new requests before it learns of its successor.
             let delay = dice.duration(lasts / 2, 2);

@@ -102,13 +102,18 @@ impl FaultPlan {
             Strategy::CatchUp => {
                 let strikes = catch_up::draw(weather, dice, onset / 2, scale, servers);
                 if let Some(away) = strikes.first() {
+                    self.wants_reads = away.kind == Kind::SlowNodes;
                     self.rules = Vec::from_iter(Rule::for_return(weather, dice, away, scale));
                 }
                 self.replace_episodes(wanted, strikes);
             }
             Strategy::Elections => {
-                self.rules = vec![Rule::for_new_leaders(weather, dice, onset, scale)];
-                self.replace_episodes(wanted, elections::draw(weather, dice, onset..healed, scale));
+                let rule = Rule::for_new_leaders(weather, dice, onset, scale);
+                let strikes = elections::draw(weather, dice, onset..healed, scale);
+                if !strikes.is_empty() {
+                    self.rules = vec![rule];
+                }
+                self.replace_episodes(wanted, strikes);
             }
             Strategy::Episodes | Strategy::Events => {}
         }
@@ -116,7 +121,9 @@ impl FaultPlan {
             strike.lasts = strike.lasts.min(healed - strike.at);
         }
         // A cluster that makes little progress has few events.
-        self.crash_points.clear();
+        let is_plain =
+            self.strategy == Some(Strategy::Events) && weather.has(Kind::CrashPoints) && servers > 1;
+        self.crash_points.retain(|it| is_plain && it.prefers_rare_from.is_some());
         if dice.percent(70) {
             self.link = None;
             self.disks.clear();

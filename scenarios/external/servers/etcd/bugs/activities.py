@@ -28,7 +28,7 @@ def entry() -> Json:
 
 def parse(text: bytes) -> Json:
     answer = json.loads(text) if text.rstrip().endswith(b"}") else {"error": text}
-    if "error" in answer or "Error" in answer:
+    if "error" in answer or "Error" in answer or "code" in answer:
         raise OSError(answer)
     return answer.get("result", answer)
 

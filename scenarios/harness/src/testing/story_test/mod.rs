@@ -2,7 +2,6 @@
 //!
 //! The test is a small campaign. Its workers are further starts of the test program: see [`crate::support::test_program`].
 
-mod expansion;
 mod failure;
 mod registry;
 mod seeds;

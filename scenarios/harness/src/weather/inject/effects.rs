@@ -298,7 +298,10 @@ impl Injector<'_> {
             Some(occurrence)
         };
         self.report(due, &whom);
-        self.list_fault(due, node, None);
+        match action {
+            Some(Action::Printed(line)) => self.list_hold_at(due, line),
+            _ => self.list_fault(due, node, None),
+        }
         self.record(due, node, &format!("a thread waits for {} {place}", span(self.left(&due.strike))));
         self.mark_stalled(due, node);
         self.until(due.strike.end()).await;

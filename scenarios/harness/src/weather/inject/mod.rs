@@ -272,7 +272,7 @@ impl<'a> Injector<'a> {
 
     fn announce_change(&self) {
         if self.shared.borrow().wants_reads {
-            // All clients would otherwise wait for the paused leader, and none would write to its successor.
+            // All clients would otherwise wait for the outdated server, and none would write to the others.
             return;
         }
         let listeners = std::mem::take(&mut self.shared.borrow_mut().listeners);

@@ -8,6 +8,9 @@ use stormglass_sim::NodeId;
 use super::{Due, Injector};
 use crate::weather::partition::Cut;
 
+/// How long before a line was printed the sequence begins to wait for it.
+const LINE_LEAD: Duration = Duration::from_millis(1);
+
 impl Injector<'_> {
     /// Adds a fault of one node.
     pub(super) fn list_fault(&self, due: &Due, node: NodeId, command: Option<&str>) {
@@ -16,6 +19,13 @@ impl Injector<'_> {
             let command = command.map(|command| format!(", command = {}", json!(command)));
             format!("nodes = [{}]{}", json!(*name), command.unwrap_or_default())
         });
+    }
+
+    /// Adds a hold of the thread that has printed `line`. It waits for the longest part of the line
+    /// without digits, because timestamps and counters differ from run to run.
+    pub(super) fn list_hold_at(&self, due: &Due, line: &str) {
+        let text = line.split(char::is_numeric).max_by_key(|part| part.len()).unwrap_or_default();
+        self.list_before(LINE_LEAD, due, || format!("on = {}, nodes = [\"printer\"]", json!(text)));
     }
 
     /// Adds a delay of the messages from `senders` to `node`.
@@ -48,13 +58,17 @@ impl Injector<'_> {
     }
 
     fn list(&self, due: &Due, targets: impl FnOnce() -> String) {
+        self.list_before(Duration::ZERO, due, targets);
+    }
+
+    fn list_before(&self, lead: Duration, due: &Due, targets: impl FnOnce() -> String) {
         let Some(entries) = &mut self.shared.borrow_mut().sequence else { return };
         let time = |time: Duration| format!("\"{}ms\"", time.as_micros() as f64 / 1e3);
         let lasts = match due.strike.kind {
             kind if kind.is_instant() => String::new(),
             _ => format!(", for = {}", time(self.left(&due.strike))),
         };
-        let at = time(self.world.now() - self.began);
+        let at = time(self.now().saturating_sub(lead));
         entries.push(format!("{{ at = {at}, kind = {}, {}{lasts} }}", json!(due.strike.kind), targets()));
     }
 }
