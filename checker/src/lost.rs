@@ -15,8 +15,8 @@ pub fn lost_writes<M: Model>(model: &M, history: &[Operation<M::Input, M::Output
     lost_elements(model, history, culprit).len()
 }
 
-/// Lists the lost elements in one line. Returns `None` if there are none, or if there is only one and the
-/// wrong read is short enough to show that it is missing.
+/// Lists the lost elements in one line. Returns `None` if nothing was lost, or if a single element
+/// was lost and the incorrect read is short enough to be printed in full.
 pub fn describe_lost_writes<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],

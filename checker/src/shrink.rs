@@ -36,10 +36,10 @@ const COST_PER_OPERATION: u64 = 8;
 /// The initial budget of states for one search. Undecided checks are retried with more once fewer replies are
 /// left.
 const FIRST_ALLOWANCE: u64 = 1_000;
-/// The share of [`MIN_STATES`] that may be spent on searches that stay undecided. Each forgotten write can
-/// double the cost of a search, even without concurrency, so further searches rarely help.
+/// Inconclusive searches may use this much of the [`MIN_STATES`] budget. Each write whose reply is
+/// dropped can double a search's cost, even without concurrency, so further searches rarely help.
 const MIN_WASTE: u64 = 400_000;
-/// The number of states after which the cost of a search is looked at again.
+/// A search's cost is checked each time it has explored this many more states.
 const SLICE: u64 = 16;
 
 /// Delta debugging (Zeller & Hildebrandt 2002) over the replies: large chunks first, single ones last, until
@@ -133,7 +133,7 @@ struct Minimizer<'a> {
     culprit: usize,
     /// The states left for all checks.
     left: u64,
-    /// The states left for searches that stay undecided.
+    /// The remaining budget for inconclusive searches, in states.
     waste_left: u64,
     /// The current and the maximum budget of states for one search.
     each: u64,

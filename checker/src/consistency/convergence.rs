@@ -115,7 +115,7 @@ impl<V: Display> Display for Convergence<V> {
 }
 
 impl<V: Display> Convergence<V> {
-    /// Describes the result, and calls the clients by their names.
+    /// Describes the result, using client names instead of numbers.
     pub fn describe(&self, names: &ClientNames) -> String {
         match self {
             Convergence::Converged => {

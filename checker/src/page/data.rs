@@ -18,12 +18,12 @@ const MOST: usize = 3000;
 const MOST_OF_WRONG: usize = 2000;
 /// The most keys that can be selected.
 const MOST_KEYS: usize = 300;
-/// The bytes for keys and operations, with `<` counted in its escaped form. The rest of the report fits in what
-/// remains.
+/// The byte budget for keys and operations, counting `<` in its escaped form. The rest of the size
+/// limit is reserved for the other parts of the report.
 const CAPACITY: usize = LARGEST - (128 << 10);
 /// The most characters of one text.
 const LONGEST: usize = 160;
-/// The most operations whose states are computed for the report.
+/// The report computes model states for at most this many operations.
 const STEPS: usize = 20_000;
 /// The most possible states at one place, for models that are not deterministic.
 const STATES: usize = 8;
@@ -224,7 +224,8 @@ impl<'a, M: Model> Gatherer<'a, M> {
     }
 }
 
-/// Returns the state after each operation of an order that explains a history, for reports of other crates.
+/// Returns the model state after each operation in a linearization. Other crates use this in their
+/// reports.
 #[doc(hidden)]
 pub fn states_after<M: Model>(
     model: &M,

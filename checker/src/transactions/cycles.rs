@@ -36,10 +36,10 @@ enum Walk {
 /// the shortest one so far.
 const EFFORT: u64 = 20_000_000;
 
-/// The number of edges that the search may still follow after it has found a cycle: a constant, plus an
-/// amount for each edge of the graph. Without this limit, one long cycle would be walked again from each of
-/// its transactions.
+/// After finding a cycle, the search may follow this many more edges to find a shorter one. Without
+/// a limit, a long cycle would be traversed again from each of its transactions.
 const EFFORT_TO_SHORTEN: u64 = 200_000;
+/// Each edge in the graph raises `EFFORT_TO_SHORTEN` by this amount.
 const EFFORT_TO_SHORTEN_PER_EDGE: u64 = 8;
 
 /// In a component larger than this, the search may run out of effort before it has started from every
@@ -218,7 +218,8 @@ fn shortest(graph: &Graph, walk: Walk, beyond: Beyond) -> Option<Vec<EdgeIndex>>
 /// Estimates how far back in the history a dependency of this transaction points. Every cycle has a backward
 /// edge, and a long one, such as that of a stale read, is the most likely cause.
 fn step_back(graph: &Graph, transaction: NodeIndex) -> usize {
-    // Follow only the first successor of a joint, so that the cost stays linear.
+    // At a joint (an auxiliary graph node), follow only the first successor to keep the cost
+    // linear.
     let past_joint =
         |node| if graph.is_joint(node) { graph.edges.neighbors(node).next() } else { Some(node) };
     let earliest = graph.edges.neighbors(transaction).filter_map(past_joint).min();

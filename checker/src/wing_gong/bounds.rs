@@ -101,7 +101,7 @@ impl<const N: usize> DepthFirst<'_, N> {
                 let may = view.ret.is_none_or(|ret| ret >= operation.call);
                 changes[usize::from(may)].push(*view);
             }
-            // The model may search the subsets of the optional changes, up to a limit of its own.
+            // Count the estimated cost of the model's search through subsets of optional writes.
             let choices = changes[1].len().min(40) as u64;
             self.lookahead.set(self.lookahead.get() + choices.pow(3) / 8);
             changes

@@ -78,8 +78,8 @@ pub(crate) trait Search {
     fn forget(&mut self) -> bool;
     /// Returns the number of configurations entered so far, by their weight.
     fn explored(&self) -> u64;
-    /// Returns an estimate of what the model has spent on [`is_reachable`](crate::Model::is_reachable), in
-    /// configurations. It is not part of [`explored`](Search::explored).
+    /// Estimates the work done in [`is_reachable`](crate::Model::is_reachable), as an equivalent
+    /// number of configurations. [`explored`](Search::explored) excludes this work.
     fn lookahead(&self) -> u64;
     /// Returns the memory of the memo, the states and the lists of operations in flight, in entries.
     fn remembered(&self) -> usize;

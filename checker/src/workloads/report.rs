@@ -23,7 +23,8 @@ pub struct Report {
     pub verdict: Verdict,
     /// One anomaly for each kind that occurred: first the violations, then those that are allowed.
     pub anomalies: Vec<Anomaly>,
-    /// For transactions, the kinds of anomalies that their level forbids, the most serious first.
+    /// The kinds of transaction anomalies found that violate the isolation level, most serious
+    /// first.
     pub phenomena: Vec<Phenomenon>,
     /// How much was checked, such as `acknowledged` and `reads`.
     pub counts: BTreeMap<&'static str, usize>,

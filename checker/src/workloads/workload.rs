@@ -36,7 +36,7 @@ pub enum Workload {
     SetFull,
     /// Every read of a counter lies between the acknowledged and the attempted adds.
     Counter,
-    /// Every acknowledged element leaves the queue, and nothing that was not enqueued.
+    /// Every acknowledged element is dequeued, and every dequeued element was enqueued.
     TotalQueue,
     /// No two reads see two writes in opposite orders.
     LongFork,

@@ -56,7 +56,7 @@ impl Model for Metered {
     }
 }
 
-/// Returns the transfers and reads of one client, whose last read has the first balances again.
+/// Returns one client's transfers and reads. The last read wrongly returns the initial balances.
 fn forgotten_transfers(count: usize) -> Vec<Operation<Input, Output>> {
     let name = |account: usize| account.to_string().as_str().into();
     let read = |balances: [i64; 5]| (Input::Read, Output::Balances((0..5).map(name).zip(balances).collect()));
@@ -97,7 +97,7 @@ fn a_sequential_bank_has_no_forked_views() {
     assert!(matches!(found, Forks::Violated { minimal: false, .. }));
 }
 
-/// The stale read closes a cycle through every transaction, and the shortest one has only two.
+/// The stale read creates a cycle through all transactions, but also a cycle through just two.
 #[test]
 fn a_stale_read_after_many_transactions_has_a_short_cycle() {
     const COUNT: u64 = 10_000;

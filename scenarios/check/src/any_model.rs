@@ -15,8 +15,8 @@ use stormglass_checker::{Model, Next, Phrase, Role, Seen};
 
 use super::program::Program;
 
-/// A model that is a variant of [`AnyModel`]. The methods unwrap its states and operations. Passing those of
-/// another variant is a bug.
+/// A model that is a variant of [`AnyModel`]. The methods unwrap states and operations into the
+/// model's own types. Passing a value that belongs to another variant is a bug.
 trait Member: Lines + Sized {
     fn state<'a>(&self, state: &'a State) -> &'a Self::State;
     fn input<'a>(&self, input: &'a Input) -> &'a Self::Input;

@@ -27,8 +27,8 @@ impl AnomalyClass {
         (0..classes.len()).filter(is_separate).filter_map(|at| classes[at].identity()).collect()
     }
 
-    /// Returns the identity of the failure. A violated level has none, because the claim of the check already
-    /// names it.
+    /// Returns the identity of the failure. Returns `None` for a violated consistency level,
+    /// because the check's claim already names the level.
     fn identity(self) -> Option<Identity> {
         let class = match self {
             AnomalyClass::Level(_) => return None,
@@ -49,7 +49,8 @@ impl AnomalyClass {
     }
 }
 
-/// Returns whether a bug with one anomaly is expected to show a less serious one, too.
+/// Returns whether a bug that produces the anomaly `cause` is also expected to produce the less
+/// serious anomaly `effect`.
 fn explains_phenomenon(cause: Phenomenon, effect: Phenomenon) -> bool {
     use Phenomenon::*;
     match cause {
@@ -66,7 +67,7 @@ fn explains_phenomenon(cause: Phenomenon, effect: Phenomenon) -> bool {
     }
 }
 
-/// Returns the less serious anomalies of a workload that usually come with this one.
+/// Returns the less serious workload anomalies that usually accompany `cause`.
 fn consequences(cause: Kind) -> &'static [Kind] {
     use Kind::*;
     match cause {

@@ -117,8 +117,8 @@ impl Check {
         Ok(results.iter().map(|result| result.outcome).max().map_or(0, Outcome::exit_code))
     }
 
-    /// Checks one history. If the arguments do not suit it, it is reported as unreadable, and the other
-    /// histories are still checked.
+    /// Checks one history. A history that does not fit the arguments is reported as unreadable, so
+    /// that the other histories are still checked.
     fn history(&self, History { file, error, test }: &History) -> FileResult {
         let unreadable = |error| FileResult::unreadable(file, self.spec.level(), error);
         let spec = match (error, self.spec_for(test)) {
@@ -142,7 +142,8 @@ impl Check {
         result
     }
 
-    /// Returns the specification for one history, completed by what is known of its run.
+    /// Returns the check options for one history. Missing options are filled in from `test`, the
+    /// stored run that produced the history.
     fn spec_for(&self, test: &Test) -> Result<CheckSpec, SpecError> {
         let spec = CheckSpec { follow: self.follow, wants_page: self.html.is_some(), ..self.spec.clone() };
         spec.completed(test)

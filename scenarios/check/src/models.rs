@@ -52,7 +52,8 @@ impl Against {
         })
     }
 
-    /// Returns the kind of the keys, for models of transactions.
+    /// Returns whether the keys hold lists or registers, or `None` if the model has no
+    /// transactions.
     pub(super) fn keys(self) -> Option<Keys> {
         match self {
             Against::ListAppend => Some(Keys::Lists),

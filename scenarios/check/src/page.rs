@@ -66,7 +66,8 @@ pub(super) fn add_states<M: Lines>(operations: &mut [Operation], model: &M, file
     }
 }
 
-/// Returns the faults of a nemesis. `start-NAME` lasts until the next `stop-NAME`.
+/// Converts the events of Jepsen's fault injector (the nemesis) to faults for the report. A fault
+/// lasts from `start-NAME` until the next `stop-NAME`.
 fn faults(events: &[NemesisEvent]) -> Vec<Operation> {
     let mut faults: Vec<Operation> = Vec::new();
     let mut started: BTreeMap<&str, Vec<usize>> = BTreeMap::new();

@@ -61,7 +61,7 @@ impl Report {
 }
 
 impl CheckSpec {
-    /// Returns the name of the check in the evidence of a run.
+    /// Returns the name under which a run records that this check has run.
     pub fn title(&self) -> String {
         let subject = self.built_in().map_or_else(|| "model program".to_owned(), BuiltIn::name);
         match self.own_workload() {
@@ -119,7 +119,8 @@ impl CheckSpec {
         }
     }
 
-    /// Describes the operation of a JSON line in the words of the built-in model, if the check has one.
+    /// Describes the operation in a JSON line, as the built-in model formats it. Returns `None` if
+    /// the check has no built-in object model.
     pub fn describe_line(&self, line: impl FnOnce() -> String) -> Result<Option<String>, CheckError> {
         let Some(model) = self.object_model() else { return Ok(None) };
         let line = line();

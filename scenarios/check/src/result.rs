@@ -65,18 +65,21 @@ pub(super) struct FileResult {
     pub(super) summary: Option<super::workloads::Summary>,
     /// An order that explains the history, or the longest prefix that can be explained.
     pub(super) order: Vec<usize>,
-    /// The operations that the HTML report shows first, where none contradict each other.
+    /// The operations that the HTML report shows first if there is no set of conflicting
+    /// operations.
     #[serde(skip)]
     pub(super) focus: Vec<usize>,
-    /// The kinds of violations, the most serious first, if the check tells several apart.
+    /// The classes of the violations found, most serious first. Only some checks classify
+    /// violations.
     #[serde(skip)]
     pub(super) classes: Vec<AnomalyClass>,
     /// The anomalies that the workload allows.
     #[serde(skip)]
     pub(super) allowed: Vec<workloads::Anomaly>,
-    /// The evidence against linearizability, and a line that lists the writes that it shows as lost.
+    /// The evidence that the history is not linearizable.
     #[serde(skip)]
     pub(super) counterexample: Option<Box<Counterexample>>,
+    /// A line of text that lists the lost writes in the counterexample.
     #[serde(skip)]
     pub(super) lost_writes: Option<String>,
     /// The HTML report, if one is wanted.

@@ -6,7 +6,7 @@ use std::num::NonZero;
 
 use super::CheckError;
 
-/// The line number of an operation that is in no file.
+/// The placeholder line number for an operation that was not read from a file.
 pub(super) const NO_LINE: u64 = 0;
 
 #[derive(Clone, Copy)]

@@ -25,7 +25,7 @@ impl BuiltIn {
         name.parse().ok().map(BuiltIn::Workload).or(model)
     }
 
-    /// Returns the name of the option that selects it.
+    /// Returns the name of the option that selects this checker.
     pub fn option(self) -> &'static str {
         match self {
             BuiltIn::Model(_) => "model",
@@ -40,7 +40,7 @@ impl BuiltIn {
         }
     }
 
-    /// Returns the levels at which it can check.
+    /// Returns the consistency levels that this checker supports.
     pub fn levels(self) -> Vec<Level> {
         match self {
             BuiltIn::Model(model) => Level::all_of(model),

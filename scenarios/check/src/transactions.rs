@@ -33,7 +33,8 @@ impl CheckSpec {
             return Err(CheckError::Empty(format!("expected transactions that committed; {what}")));
         }
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
-        // The HTML report shows what the file says; the initial state is then taken out of the reads.
+        // Collect the transactions for the HTML report before the initial state is removed from the
+        // reads, so that the report matches the file.
         let drawn = self.wants_page.then(|| page::transactions(&imported));
         let apply = |initial| initial_reads::apply(initial, keys, &mut imported.history);
         let mut result = match self.initial.as_ref().map(apply).transpose().map(Option::unwrap_or_default) {

@@ -1,4 +1,4 @@
-//! Finds histories that pass because they could hardly have failed.
+//! Warns about passing histories that are too weak to reveal most violations.
 
 use std::collections::BTreeSet;
 

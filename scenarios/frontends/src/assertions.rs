@@ -185,7 +185,8 @@ fn escaped_unit(text: &str) -> Option<u16> {
     u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok()
 }
 
-/// Repairs what SDKs write and serde refuses: `NaN`, `Infinity` and unpaired surrogates.
+/// Replaces the invalid JSON that SDKs write and serde rejects: `NaN`, `Infinity` and unpaired
+/// surrogates.
 fn to_strict_json(mut rest: &str) -> String {
     let (mut text, mut is_quoted, mut is_escaped) = (String::new(), false, false);
     while let Some(next) = rest.chars().next() {

@@ -1,4 +1,5 @@
-//! What an image or a service of a Compose file gives to a node. The keys of its table override it.
+//! The settings that a node inherits from its image or Compose service. The node's table in the
+//! story file overrides these settings.
 #![cfg_attr(not(feature = "containers"), allow(dead_code, reason = "only `containers` creates these"))]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,10 +14,11 @@ use stormglass_sim::process::container::{Account, Container, Content, Mount, Sou
 
 #[derive(Clone)]
 pub(crate) struct Base {
-    /// The image as the file names it, and its digests.
+    /// The image name, as written in the story or Compose file.
     pub(crate) image: String,
+    /// The digests of the image.
     pub(crate) digests: String,
-    /// The Compose file, its files of environment variables, and what the service mounts of the host.
+    /// The host files that the service uses: the Compose file, env files and mounted paths.
     pub(crate) sources: Vec<Named>,
     pub(crate) root: Arc<Tree>,
     pub(crate) container: Container,
@@ -26,13 +28,13 @@ pub(crate) struct Base {
     pub(crate) memory: Option<u64>,
     pub(crate) keeps_stdin_open: bool,
     pub(crate) health: Option<Vec<String>>,
-    /// Whether the healthcheck is that of the image, and not one that the service has declared.
+    /// Whether the healthcheck comes from the image rather than from the Compose service.
     pub(crate) inherits_health: bool,
     pub(crate) health_timeout: Duration,
     pub(crate) started: Option<Vec<String>>,
     pub(crate) started_as: Account,
     pub(crate) restart: Option<Policy>,
-    /// The services for which its first start waits.
+    /// The services that this service waits for before its first start.
     pub(crate) needs: BTreeMap<String, Milestone>,
     pub(crate) address: Option<Ipv4Addr>,
     pub(crate) subnet: Option<Ipv4Addr>,
@@ -41,7 +43,7 @@ pub(crate) struct Base {
 /// A file or folder of the host.
 #[derive(Clone)]
 pub(crate) struct Named {
-    /// What a finding calls it, which is the same in each copy of the project.
+    /// The name under which findings record the file. It is the same in every copy of the project.
     pub(crate) name: String,
     pub(crate) path: PathBuf,
 }
@@ -78,7 +80,7 @@ pub(crate) struct Outline {
     pub(crate) ports: Vec<u16>,
 }
 
-/// A setting that is left out, and how the service then differs.
+/// An ignored Compose setting, with the effect that ignoring it has on the service.
 pub(crate) struct Ignored {
     pub(crate) path: String,
     pub(crate) effect: &'static str,
@@ -111,17 +113,17 @@ pub(crate) enum Milestone {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Policy {
     Always,
-    /// With the most restarts.
+    /// Restarts the service after a failure. The value is the maximum number of restarts.
     OnFailure(Option<u32>),
 }
 
 impl Base {
-    /// Returns the path without links that a path means for its programs.
+    /// Resolves `path` against the container's working directory, following symbolic links.
     fn resolve(&self, path: &Path) -> Option<String> {
         self.root.resolve(Path::new(&self.folder).join(path).to_str()?)
     }
 
-    /// Adds a file of the host to its root.
+    /// Adds the host file `source` to the container's root file system at `target`.
     pub(crate) fn add_file(&mut self, target: &Path, source: &Path) -> Result<(), String> {
         let wrong = || format!("cannot copy {} to {}", source.display(), target.display());
         let source = Source::Machine(source.to_str().ok_or_else(wrong)?.to_owned());
@@ -131,20 +133,21 @@ impl Base {
         Ok(())
     }
 
-    /// Returns the paths that a word of a command may mean.
+    /// Returns the container paths that a command-line word may refer to, including paths in
+    /// `PATH`.
     fn candidates(&self, word: &str) -> impl Iterator<Item = String> {
         let searched =
             self.environment.get("PATH").filter(|_| !word.contains('/')).map_or("", String::as_str);
         searched.split(':').chain([""]).filter_map(move |folder| self.resolve(&Path::new(folder).join(word)))
     }
 
-    /// Returns whether the image has a program, or a mount may have it.
+    /// Returns whether `program` is in the image or could be provided by a mount.
     pub(crate) fn may_have(&self, program: &str) -> bool {
         let is_mounted = |path: &str| self.container.mount_of(path).is_some_and(|mount| mount.target != "/");
         self.candidates(program).any(|path| self.root.get(&path).is_some() || is_mounted(&path))
     }
 
-    /// Returns the files of the host that may have the content of what a word names.
+    /// Returns the host files that back the container paths to which `word` may refer.
     pub(crate) fn stored(&self, word: &str) -> impl Iterator<Item = PathBuf> {
         self.candidates(word).filter_map(|path| match self.backing(&path)? {
             Backing::Host(path) => Some(path),
@@ -165,7 +168,8 @@ impl Base {
         }
     }
 
-    /// Returns the names in a directory when the container first starts, or none if it is no directory.
+    /// Lists a directory as it is when the container first starts. The result is empty if the path
+    /// is not a directory.
     pub(crate) fn list(&self, directory: &str) -> BTreeSet<String> {
         let Some(path) = self.root.resolve(directory) else { return BTreeSet::new() };
         let mut names = match self.backing(&path) {

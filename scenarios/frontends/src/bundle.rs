@@ -25,7 +25,7 @@ const FINDING: &str = "finding.json";
 /// The mode of a bundle and of its members, which may hold secrets.
 const PRIVATE: u32 = 0o600;
 
-/// The limits of a bundle when it is unpacked.
+/// The size limits that are enforced while a bundle is unpacked.
 const MAX_BYTES: u64 = 16 << 30;
 const MAX_FINDING: u64 = 256 << 20;
 const MAX_FILES: usize = 1_000_000;

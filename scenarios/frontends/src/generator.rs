@@ -43,7 +43,7 @@ pub(crate) enum Op {
     },
     Poll,
     Assign(Vec<String>),
-    /// The client forgets its positions.
+    /// Simulates a crash of a Kafka client, which forgets its offsets.
     Crash,
 }
 
@@ -73,7 +73,7 @@ impl Mix {
         self.has_registers() || matches!(self, Mix::ListAppend | Mix::RwRegister | Mix::Kafka)
     }
 
-    /// Returns whether it writes data that the final reads must return.
+    /// Returns whether the workload writes data that the final reads must return.
     pub(crate) fn has_state(self) -> bool {
         !matches!(self, Mix::Echo | Mix::UniqueIds)
     }
@@ -93,20 +93,21 @@ pub(crate) struct Shape {
     pub(crate) max_writes_per_key: u64,
 }
 
-/// The registers of `lin-kv` hold values below this.
+/// The exclusive upper bound on register values in `lin-kv`.
 const VALUES: u64 = 5;
 
 /// The total weight of operations after which clients move on to a new register. This bounds the checker's
 /// search.
 const REGISTER_WEIGHT: u64 = 400;
 
-/// The weight that an unknown outcome adds to each register of its group. An operation weighs 1.
+/// The weight that an operation with an unknown outcome adds to each register that its client group
+/// uses. An ordinary operation has weight 1.
 const UNKNOWN_WEIGHT: u64 = 20;
 
 /// The number of registers that a group of clients uses at a time.
 const LIVE_REGISTERS: usize = 3;
 
-/// The accounts of a bank are numbered below this.
+/// The number of bank accounts, which are numbered from 0.
 const ACCOUNTS: u64 = 5;
 
 /// The number of reads with which a bank begins. They show the balances before any transfer.
@@ -123,7 +124,7 @@ pub(crate) enum Keys {
     Many,
 }
 
-/// A deviation from the even mix of a workload.
+/// Adjusts a workload's default share of reads and its choice of keys.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Bias {
     /// The share of operations that only read.
@@ -157,8 +158,9 @@ pub(crate) struct Generator {
     operations: u64,
     /// The keys that the final reads cover.
     written: BTreeSet<u64>,
-    /// The number of writes to registers so far, and the next one that gets a key of its own.
+    /// The number of writes to registers so far.
     register_writes: u64,
+    /// The value of `register_writes` at which the next write gets a key of its own.
     next_single_write: u64,
 }
 
@@ -241,8 +243,9 @@ impl Generator {
         }
     }
 
-    /// Counts a write to a register, and returns a fresh key if this write should get a key of its own. At
-    /// first every third write does, and later fewer, so that a long run still needs few final reads.
+    /// Counts a register write, and returns a fresh key if the write should get a key of its own.
+    /// Every third write gets a fresh key at first. The share then falls, so that a long run still
+    /// needs few final reads.
     fn single_write_key(&mut self) -> Option<u64> {
         self.register_writes += 1;
         if self.register_writes < self.next_single_write {
@@ -259,7 +262,7 @@ impl Generator {
         self.next_element - 1
     }
 
-    /// Uses the key of a slot, after replacing it if it has been used `limit` times.
+    /// Counts a use of a slot's key. A key that has been used `limit` times is replaced first.
     fn take(&mut self, slot: usize, limit: u64) -> Slot {
         let limit = if self.bias.keys == Keys::Many { limit.isqrt() } else { limit };
         if self.slots[slot].used >= limit {
@@ -270,8 +273,8 @@ impl Generator {
         self.slots[slot]
     }
 
-    /// Draws an operation on a register. A group has two clients of each node. One of them only reads,
-    /// so that reads continue while writes hang.
+    /// Draws an operation on a register. Each client group has two clients per node. One of the two
+    /// only reads, so that reads continue while writes hang.
     fn register(&mut self, worker: usize, dice: &mut Dice) -> Op {
         let nodes = self.settings.nodes;
         let group = worker / (2 * nodes);

@@ -1,4 +1,4 @@
-//! The generated workloads and the front ends that run them, for the sabotage matrix.
+//! Lists the generated workloads and the front ends that run them, for tests that cover them all.
 
 use crate::generator::Mix;
 use crate::workloads::{Generated, WORKLOADS};
@@ -7,19 +7,19 @@ use crate::workloads::{Generated, WORKLOADS};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct GeneratedWorkload {
-    /// The key of `[check]` that selects it: `model` or `workload`.
+    /// The key in `[check]` that selects this workload: `model` or `workload`.
     pub key: &'static str,
-    /// The value of that key, and of Maelstrom's `--workload`.
+    /// The workload's name, as given in `[check]` or to Maelstrom's `--workload`.
     pub name: String,
-    /// The values of `level` at which it can be checked. It is empty if the check has no levels.
+    /// The values of `level` that the workload supports. Empty if its check has no levels.
     pub levels: Vec<String>,
-    /// Whether its operations use several keys.
+    /// Whether the workload uses several keys.
     pub has_keys: bool,
-    /// Whether it writes data that the final reads must return.
+    /// Whether the workload writes data that the final reads must return.
     pub has_state: bool,
-    /// Whether adapters can run it.
+    /// Whether the adapters of story files can run the workload.
     pub in_story_files: bool,
-    /// Whether `stormglass maelstrom` can run it.
+    /// Whether `stormglass maelstrom` can run the workload.
     pub in_maelstrom: bool,
 }
 

@@ -24,13 +24,13 @@ use crate::{Story, recording, run};
 #[derive(PartialEq)]
 enum Injection {
     Full,
-    /// The text says what is missing.
+    /// The fault can be injected only in part. The text describes the difference.
     Partial(&'static str),
     None,
 }
 
 impl Injection {
-    /// Looks a fault up by the noun under which outcomes count it.
+    /// Returns how completely a fault can be injected, given its name in an outcome's fault counts.
     fn of(noun: &str) -> Injection {
         use Kind::*;
         match Kind::all().find(|kind| kind.name().noun == noun) {
@@ -57,9 +57,9 @@ const GRACEFUL_STOP: &str = "graceful stop";
 /// A kind of fault that the finding has and that real runs lack, fully or in part.
 #[derive(Serialize, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MissingFault {
-    /// Its name, such as "power loss".
+    /// The name of the fault, such as "power loss".
     pub fault: String,
-    /// What happens in its place, if anything does.
+    /// What a real run does instead of this fault, if anything.
     pub instead: Option<&'static str>,
 }
 
@@ -76,8 +76,8 @@ pub struct RealRun {
 }
 
 impl RealRun {
-    /// Runs the story in this process, and calls `prepare` before it begins. `tables` has the table
-    /// of each node, by its name.
+    /// Calls `prepare` and then runs the story in this process. `tables` maps each node's name to
+    /// the story file table that defines the node.
     pub fn perform(
         &self,
         mut story: Story,
@@ -95,7 +95,7 @@ impl RealRun {
     }
 }
 
-/// What a replay of a finding has shown about how to repeat it on the real kernel.
+/// The information needed to repeat a finding on the real kernel, collected by replaying it.
 pub struct Confirmation {
     /// The run to repeat.
     pub run: RealRun,
@@ -107,8 +107,8 @@ pub struct Confirmation {
 }
 
 impl Confirmation {
-    /// Replays the finding at `path`, with its recorded inputs if it has any. `current` is its run
-    /// with the story that the host has now.
+    /// Replays the finding at `path`, with its recorded inputs if it has any. `current` describes
+    /// the same run, using the version of the story that is now on the host.
     pub fn prepare(path: &Path, current: Unit, limits: Limits) -> Result<Confirmation, CommandError> {
         let finding = Finding::load(path).map_err(CommandError::Usage)?;
         let manifest = manifest_of(path).ok().flatten().filter(|it| it.verify().is_ok());
@@ -120,7 +120,7 @@ impl Confirmation {
             None => replay(current.clone())?,
         };
         let has_replayed = finding.has_failure_of(&outcome);
-        // Linux does the scheduling, and the failure may come later there.
+        // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
         let mut unit = Unit { schedule: Schedule::default(), until_ns: None, ..current };
         pin_faults(&mut unit.overrides, &decisions);
         let entries = outcome.weather.iter().map(|line| serde_json::from_str(line));
@@ -172,8 +172,8 @@ fn is_library(path: &Path) -> bool {
     path.is_absolute() && (name.ends_with(".so") || name.contains(".so.")) && path.is_file()
 }
 
-/// Allows only those faults that these decisions have caused and that can be injected. A real run
-/// may last longer than the finding, and would otherwise meet further ones.
+/// Restricts a run to the injectable faults that `decisions` caused. A real run may last longer
+/// than the finding, and would otherwise get additional faults.
 fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
     use RandomStream::{Happens, Timing, Weather};
     overrides.redraws.clear();

@@ -34,7 +34,7 @@ pub use crate::support::units::{bytes, date, duration, span};
 pub use crate::support::wall::Stopwatch;
 pub use crate::testing::story_test::{Settings, StoryTest};
 
-/// What front ends record about a run, and the rule for many runs.
+/// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {
     pub use crate::story::processes::ProcessLog;
     pub use crate::verdict::{

@@ -7,7 +7,7 @@ macro_rules! story_test {
     ($($test:tt)*) => { $crate::story_test_with! { [$crate::internal::test_command] $($test)* } };
 }
 
-/// The same, with the function that runs the command lines of the test program.
+/// Like `story_test`, but also takes the function that handles the test program's command line.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! story_test_with {

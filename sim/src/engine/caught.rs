@@ -8,8 +8,9 @@ use super::{CONTEXT, ThreadContext, WorldState};
 use crate::NodeId;
 use crate::outcome::FindingKind;
 
-/// The most panics that a run keeps, and the most bytes that it keeps of a panic hook's output.
+/// A run records at most this many panics.
 const MAX_PANICS: usize = 64;
+/// At most this many bytes of a panic hook's output are kept.
 const MAX_OUTPUT: usize = 4096;
 
 /// A panic in a world.
@@ -17,7 +18,7 @@ const MAX_OUTPUT: usize = 4096;
 pub struct CaughtPanic {
     /// The node whose code panicked.
     pub node: NodeId,
-    /// The message, followed by the place in parentheses.
+    /// The panic message, followed by the source location in parentheses.
     pub message: String,
     /// The file, line and column; `None` if only the program's own panic hook has seen them.
     pub place: Option<String>,
@@ -25,7 +26,7 @@ pub struct CaughtPanic {
     backtrace: Option<String>,
 }
 
-/// The panics of a run, and how it treats them.
+/// The panics recorded in a run, and the settings that decide which panics are findings.
 pub(crate) struct Caught {
     /// Whether a panic is a finding even if something catches it.
     pub(crate) are_findings: bool,
@@ -57,7 +58,7 @@ pub(crate) fn record(note: &Note) {
         let at = Duration::from_nanos(world.now);
         let caught = &mut world.caught;
         let message = format!("{} ({})", note.message, note.location);
-        // The destructors of a crashed node would not run on a real machine.
+        // Ignore panics in a crashed node's destructors, which would not run on a real machine.
         if context.fenced.get() || caught.is_supervised(&message) || caught.panics.len() >= MAX_PANICS {
             return;
         }
@@ -111,7 +112,7 @@ pub(crate) fn settle(context: &ThreadContext) {
         if !caught.are_findings || caught.panics.is_empty() {
             return;
         }
-        // Lift the event limit, because no step is running that it could abort.
+        // Lift the event limit: it exists to abort a running step, and no step is running now.
         *event_limit = u64::MAX;
         std::mem::take(&mut caught.panics).swap_remove(0)
     };

@@ -29,7 +29,8 @@ pub(crate) struct MountPoint {
 }
 
 impl MountPoint {
-    /// Returns the node that holds the volume. Its index is the upper half of each inode number.
+    /// Returns the node that holds the volume. The inode number's upper 32 bits are that node's
+    /// index.
     pub(crate) fn volume(&self) -> NodeId {
         NodeId::at((self.number >> 32) as usize)
     }

@@ -13,24 +13,25 @@ use crate::NodeId;
 use crate::model::disk::{Change, Request};
 use crate::model::random::{mix, name_hash};
 
-/// The number of words of a log line that decide its shape. Later ones tend to be data.
+/// Only this many leading words of a log line are hashed into `Event::shape`. Later words tend to
+/// be variable data.
 const WORDS_OF_LINE: usize = 12;
 
 /// What a program does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// It has printed this line.
+    /// The program has printed this line.
     Printed(String),
-    /// It is about to change its disk.
+    /// The program is about to change its disk.
     Changes {
         /// The kind of change.
         operation: DiskOperation,
         /// The file or directory.
         path: Rc<str>,
     },
-    /// It has begun a TCP connection to this node.
+    /// The program has started to open a TCP connection to this node.
     Connects(NodeId),
-    /// It has written to a TCP connection, or sent a datagram.
+    /// The program has written to a TCP connection or sent a datagram.
     Sent {
         /// The receiver.
         to: NodeId,
@@ -56,11 +57,11 @@ pub enum DiskOperation {
 pub struct Event {
     /// The node that acts.
     pub node: NodeId,
-    /// What it does.
+    /// The action that the node performs.
     pub action: Action,
-    /// A hash that similar events share, on any node, under any seed and after a rebuild. It ignores
-    /// words with digits. For a disk it includes the node's previous change, which tells a routine
-    /// write to a log from one that follows a snapshot or a restart.
+    /// A hash that identifies similar events across nodes, seeds and rebuilds. Words with digits
+    /// are ignored. A disk event's hash includes the node's previous disk change, so a routine log
+    /// write differs from a write after a snapshot or restart.
     pub shape: u64,
 }
 
@@ -78,12 +79,13 @@ struct Waiter {
     waker: Cell<Option<Waker>>,
 }
 
-/// The waiters of a world.
+/// The callers that are waiting for events in a world.
 pub(crate) struct Waiters {
     waiting: Vec<Weak<Waiter>>,
     /// Whether any caller has ever waited for an event. Until then, no events are built.
     is_used: bool,
-    /// The holds for recently printed lines, until the thread that has printed them takes them.
+    /// Futures that complete when waiters release recently printed lines. The printing thread takes
+    /// these futures and blocks on them.
     line_holds: Vec<oneshot::Receiver<()>>,
 }
 
@@ -154,7 +156,7 @@ impl WorldState {
     }
 }
 
-/// Returns whether events are of interest in the running world.
+/// Returns whether the running world needs to announce events to waiters.
 pub(crate) fn are_awaited() -> bool {
     CONTEXT.with(|context| !context.fenced.get() && context.world.borrow().event_waiters.is_used)
 }
@@ -176,7 +178,8 @@ pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
     }
 }
 
-/// Delivers the output of a thread. Returns a future for each hold that one of its lines has caused.
+/// Calls `deliver` to emit a thread's output. Returns one future per waiter that matched a printed
+/// line; the future completes when that waiter lets the thread continue.
 pub(crate) fn holds_of_output(deliver: impl FnOnce()) -> Vec<oneshot::Receiver<()>> {
     let take = || match are_awaited() {
         true => with_world(|world| std::mem::take(&mut world.event_waiters.line_holds)),

@@ -1,4 +1,5 @@
-//! What a world notes about its executables: the features that they have missed, and what they have cost the host.
+//! Records which unsupported features a world's executables requested, and which host resources
+//! they used.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +19,7 @@ pub struct Report {
     pub exceeded: Option<Resource>,
     /// Each feature once, with the first program that has asked for it.
     pub absent: Vec<AbsentFeature>,
-    /// The programs, by falling CPU time. Unlike the run itself, these figures vary.
+    /// Each program's resource usage, highest CPU time first. These figures are not deterministic.
     pub usage: Vec<Usage>,
     /// The loop that has ended the run, if [`Sim::pause_in`](crate::Sim::pause_in) may get another run past it.
     pub endless_loop: Option<EndlessLoop>,
@@ -42,7 +43,8 @@ pub struct Timing {
     pub go_workarounds: bool,
     /// Whether the JIT compiler threads of a JVM have priority.
     pub jvm_workarounds: bool,
-    /// Whether Python's bytecode caches are kept valid, and stalls outlast its switch interval.
+    /// Whether Python's bytecode caches are kept valid, and thread stalls last longer than Python's
+    /// thread switch interval.
     pub python_workarounds: bool,
 }
 
@@ -98,7 +100,7 @@ pub struct Usage {
     pub node: String,
     /// The path of the program, or of the link or script by which it was started.
     pub program: String,
-    /// Real CPU time, with that of the simulator for its calls.
+    /// The program's real CPU time, including the time spent simulating its system calls.
     pub processor_time: Duration,
     /// The most bytes that one of its processes was seen to use.
     pub memory: u64,
@@ -106,7 +108,8 @@ pub struct Usage {
 
 /// A loop without system calls that changes something in each round, and did not end by itself.
 ///
-/// The CPU time of the run that has found it counts towards the limit of a run that pauses in it.
+/// When a rerun pauses in this loop, the CPU time spent detecting the loop counts towards the
+/// rerun's limit.
 #[derive(Clone, Copy, Debug, Eq, Serialize, Deserialize)]
 pub struct EndlessLoop {
     /// The index of the node.
@@ -116,7 +119,8 @@ pub struct EndlessLoop {
     pub(crate) since: u64,
     /// An instruction that it keeps reaching.
     pub(crate) address: u64,
-    /// The CPU time of the run that has found it. It varies, so comparisons ignore it.
+    /// The CPU time used by the run that detected the loop. Comparisons ignore this
+    /// nondeterministic field.
     pub(crate) cost: Duration,
 }
 
@@ -130,7 +134,7 @@ pub(crate) struct Accounts {
     pub(crate) containers: Containers,
     pub(crate) report: Report,
     pub(crate) time_limit: Option<Duration>,
-    /// The CPU time of the world's thread that is accounted for.
+    /// How much of the simulator thread's CPU time has already been counted.
     pub(crate) own_time: Option<Duration>,
     /// The loops in which threads pause.
     pub(crate) loops: Vec<EndlessLoop>,
@@ -142,7 +146,7 @@ pub(crate) struct Accounts {
     /// Whether the short sleeps of Go's monitor thread end late in this phase of the run.
     pub(crate) prolongs_naps: bool,
     pub(crate) reached_breakpoints: u64,
-    /// The waits and timers that are woken when a wall clock is set, by the index of its node.
+    /// The waits and timers to wake when a node's wall clock is set, keyed by node index.
     pub(crate) clock_watchers: BTreeMap<usize, Vec<Weak<RefCell<Waker>>>>,
     /// The schedule that takes over after the running step.
     pub(crate) next_schedule: Option<crate::Schedule>,

@@ -29,7 +29,8 @@ impl WorldState {
         std::mem::take(&mut self.file_systems.nodes).into_iter().for_each(|node| self.add_file_system(node));
     }
 
-    /// Gives a node the world's model, now and whenever that changes.
+    /// Applies the world's file system model to a node, and registers the node for later model
+    /// changes.
     pub(crate) fn add_file_system(&mut self, node: NodeId) {
         self.file_systems.nodes.push(node);
         let chosen = if self.chance.is_calm(Overrides::FORCE_EXT4) {

@@ -39,7 +39,7 @@ pub(crate) struct Node {
     pub(crate) key: u64,
     pub(crate) ip: IpAddr,
     pub(crate) life: NodeStatus,
-    /// The virtual time at which it last stopped or lost power.
+    /// The virtual time at which the node last stopped or lost power.
     pub(crate) stopped_at: u64,
     pub(crate) paused: bool,
     pub(crate) factory: Option<Factory>,

@@ -1,5 +1,5 @@
-//! Facts about each node from which a harness can tell whether its program worked: how its starts
-//! ended, and whether it reached other nodes. Recording them has no effect on a run.
+//! Records how each node's program exited and whether it reached other nodes, so that a harness can
+//! tell whether the program worked. Recording has no effect on a run.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -12,19 +12,19 @@ use crate::model::exit::Exit;
 /// An exit of a node's program, or the return of its main function. Crashes are not included.
 #[derive(Clone, Debug)]
 pub struct Ending {
-    /// The virtual time.
+    /// The virtual time at which the program exited.
     pub at: Duration,
-    /// The virtual time of the start that ended.
+    /// The virtual time at which the program was started.
     pub started_at: Duration,
-    /// The number of the start that ended, from 1.
+    /// How many times the node had been started when the program exited.
     pub start: u64,
     /// The exit status. An error from the main function is code 1.
     pub exit: Exit,
     /// The message of the error, unless the program succeeded.
     pub error: Option<String>,
-    /// Whether this start had received SIGTERM.
+    /// Whether the program received SIGTERM before it exited.
     pub was_terminated: bool,
-    /// Whether a disk operation of this start had met an injected fault or a full disk.
+    /// Whether the program hit an injected disk fault or a full disk since it last started.
     pub had_disk_fault: bool,
     /// Whether the disk of the node had ever been wiped or damaged.
     pub was_damaged: bool,
@@ -33,16 +33,16 @@ pub struct Ending {
 /// What a node has exchanged with other nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct Traffic {
-    /// The number of its messages that arrived at an open port.
+    /// The number of messages from this node that arrived at an open port.
     pub accepted: u64,
-    /// The number of messages with data that it received.
+    /// The number of data messages that this node received.
     pub received: u64,
 }
 
-/// An attempt of a node to reach something that was not there.
+/// A node's attempt to reach a closed port, an unknown address or an unknown host name.
 #[derive(Clone, Debug)]
 pub struct FailedAttempt {
-    /// The node that refused it, if the address exists.
+    /// The node that refused the attempt, if the address exists.
     pub server: Option<NodeId>,
     /// The description of the attempt, as a sentence without a full stop.
     pub text: String,
@@ -54,21 +54,22 @@ pub(crate) struct Observed {
     pub(crate) is_linked: bool,
     pub(crate) endings: Vec<Ending>,
     pub(crate) was_damaged: bool,
-    /// Whether any start has opened a TCP listener, even one on the loopback address.
+    /// Whether the node has ever opened a TCP listener, even on the loopback address.
     pub(crate) has_ever_listened: bool,
-    /// The number of writes to other nodes, by the number of the start.
+    /// Maps each of the node's starts to the number of writes that the program then made to other
+    /// nodes.
     pub(crate) sends: std::collections::BTreeMap<u64, u64>,
-    /// The kind of the latest change to its disk, for the shapes of events.
+    /// A hash of the node's latest disk change, which goes into the next disk event's `shape`.
     pub(crate) last_change: u64,
-    /// The next four fields are reset at each start.
+    /// The virtual time of the latest start. Each start also resets the next three flags.
     pub(crate) started_at: u64,
     pub(crate) has_listened: bool,
     pub(crate) was_terminated: bool,
     pub(crate) had_disk_fault: bool,
     /// The number of received messages without data: acknowledgements, resets and refusals.
-    /// Links count all messages anyway, so the frequent ones need no second counter.
+    /// Subtracting this from the links' message totals gives the number of data messages.
     pub(crate) control_messages: u64,
-    /// The number of its messages that arrived at a closed port.
+    /// The number of messages from this node that arrived at a closed port.
     pub(crate) refusals: u64,
     last_refusal: Option<ClosedPort>,
     pub(crate) unknown_address: Cell<Option<IpAddr>>,
@@ -91,7 +92,8 @@ impl WorldState {
             [Call, Datagram, Stream].iter().any(|kind| self.net.bindings.is_bound(kind.port(server, port)));
         let observed = &mut self.nodes[client.index()].observed;
         observed.refusals += u64::from(client != server);
-        // A later refusal by the same server while it is down would hide the cause.
+        // Keep a refusal caused by binding the wrong address, because later refusals would hide
+        // that cause.
         if observed.last_refusal.is_none_or(|last| !last.is_bound_elsewhere) {
             observed.last_refusal = Some(ClosedPort { server, port, is_bound_elsewhere: is_bound });
         }

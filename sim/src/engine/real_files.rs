@@ -1,8 +1,8 @@
 //! Which files of the host the code in a world may change.
 //!
-//! Nodes have disks of their own, so they may change none. The files of the test are those of the host, but the test
-//! also drops values that nodes have handed to it, and the destructor of such a value means a file of its node. So once there is
-//! a node, the test keeps full rights only to what it has created in this world.
+//! Nodes have simulated disks, so they may not change any host file. The test does use host files,
+//! but it may also drop a value from a node, whose destructor tries to change that node's files. So
+//! once a node exists, the test has full access only to files that it created in this world.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -60,7 +60,8 @@ pub(crate) fn permission(change: Change, file: &dyn Fn() -> RealFile) -> Option<
     in_world.flatten()
 }
 
-/// Returns whether a change by the test may come from a value of a node. `found` is what the host has at the path.
+/// Returns whether a file change by the test might come from dropping a node's value. `found`
+/// describes the host file at the path.
 fn may_be_meant_for_a_node(
     world: &WorldState,
     change: Change,

@@ -91,7 +91,7 @@ pub(crate) struct WorldState {
     pub(crate) event_waiters: super::events::Waiters,
     pub(crate) activity: Activity,
     pub(crate) caught: Caught,
-    /// Creates the builder of the runtime for the async main function of a process.
+    /// Creates the tokio runtime builder for a process's async main function.
     pub(crate) main_runtime: Option<fn() -> tokio::runtime::Builder>,
     pub(crate) buggify: bool,
     /// Whether calls travel over byte streams.

@@ -6,8 +6,9 @@ use std::time::Duration;
 use super::WorldState;
 use crate::linux::fork::processor_time;
 
-/// Reading the CPU time is a system call, so it is only done every N events. N doubles from the first value to the second.
+/// Reading the CPU time is a system call, so the first check waits for this many events.
 const FIRST_INTERVAL: u64 = 64;
+/// The interval between checks doubles until it reaches this many events.
 const LONGEST_INTERVAL: u64 = 8192;
 
 pub(crate) struct Timeout {

@@ -1,4 +1,4 @@
-//! Changes of the host's files, about which a world decides.
+//! Attempted changes to host files, which a world allows or refuses.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;

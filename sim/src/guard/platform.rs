@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::sync::Once;
 
-/// Says once on the standard error what this platform cannot intercept, if there is anything.
+/// Prints a one-time warning to standard error if this platform cannot intercept all calls.
 pub fn warn_of_platform() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {

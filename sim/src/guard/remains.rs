@@ -56,7 +56,8 @@ pub(crate) fn is_guarded() -> bool {
     REFUSES_FILES.get()
 }
 
-/// Makes this thread, which a world has started for a process, part of a world that must not change the host.
+/// Forbids the current thread to change the host. Called on threads that a world starts for a
+/// process.
 pub(crate) fn join_guarded_world() {
     REFUSES_FILES.set(true);
 }
@@ -68,7 +69,8 @@ pub(crate) fn end_world() {
     }
 }
 
-/// Calls `drop` as code of the owner of what it drops, whichever node is running. The value of a node cannot change files of the host.
+/// Calls `drop` on behalf of `owner`, regardless of which node is running. If the owner is a node,
+/// the destructors cannot change host files.
 pub(crate) fn as_owner(owner: Owner, drop: impl FnOnce()) {
     struct Restored(Option<Owner>);
     impl Drop for Restored {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Answer, Query};
 
-/// The mode that marks a journal as incomplete. Setting it needs no space on the disk.
+/// The file mode that marks a journal as incomplete. Changing the mode works even on a full disk.
 const INCOMPLETE: u32 = 0o700;
 
 pub(super) struct Journal {

@@ -36,7 +36,7 @@ struct State {
     journal: Journal,
     story: String,
     kept: BTreeMap<Query, Vec<u8>>,
-    /// False during [`without_journal`].
+    /// Whether inputs are written to the journal. False during [`without_journal`].
     is_noting: bool,
 }
 

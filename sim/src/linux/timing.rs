@@ -37,76 +37,81 @@ pub(super) const TIMER_SLACK: Duration = Duration::from_micros(50);
 
 // Reading the clock through the vDSO.
 
-/// The duration of a thread's first read after a system call.
+/// The duration of a thread's first clock read after a system call.
 pub(super) const CLOCK_READ_TIME: Duration = Duration::from_nanos(25);
-/// Each further read takes an eighth longer, up to about this. That ends calibration loops, which
-/// double their work until it takes a microsecond.
+/// Each further clock read takes an eighth longer, up to about this limit. The growth ends
+/// calibration loops, which double their work until it takes a microsecond.
 pub(super) const REPEATED_CLOCK_READ_TIME: Duration = Duration::from_nanos(1500);
-/// The number of reads after which a thread stops, and its next reads take twice as long.
+/// After this many clock reads, a thread traps into the simulator and the read duration doubles.
 pub(super) const CLOCK_READS_PER_STOP: u64 = 1000;
-/// The duration of a read for a thread that does nothing else.
+/// The maximum duration of a clock read, reached by a thread that only reads the clock.
 pub(super) const MAX_CLOCK_READ_TIME: Duration = Duration::from_nanos(6400);
-/// How far reads may move a node's clock ahead of the world before the time slice ends.
+/// A time slice ends once clock reads have put the node's clock this far ahead of the world's
+/// clock.
 pub(super) const MAX_CLOCK_LEAD: Duration = Duration::from_micros(20);
 
 // Useful work.
 
-/// The number of useful calls that a node can make without rest before they count as load.
+/// A node may make this many useful system calls without idling before it is throttled.
 pub(super) const WORK_ALLOWANCE_CALLS: u64 = 250_000;
-/// The idle time that restores one call of the allowance.
+/// A node regains one call of its work allowance each time it has been idle for this long.
 pub(super) const REST_PER_WORK_CALL: Duration = Duration::from_micros(100);
-/// The number of calls that a handoff costs from the allowance, since threads often compute between handoffs.
+/// A handoff (one thread waking another) uses up this many calls of the work allowance, because
+/// threads often compute between handoffs.
 pub(super) const HANDOFF_COST_CALLS: u64 = 6;
-/// The part of each idle period that does not count as rest, because schedulers sleep this briefly even while
-/// they have work.
+/// This much of each idle period is ignored, because even busy schedulers sleep briefly.
 pub(super) const MIN_REST: Duration = Duration::from_micros(100);
 
 // The rate limit of a node.
 
 /// The sustained rate limit: on average, a node may make one call per interval.
 pub(super) const SUSTAINED_CALL_INTERVAL: Duration = Duration::from_micros(40);
-/// How far a node may be ahead of that rate.
+/// A node may exceed the sustained rate by a burst of this many calls.
 pub(super) const BURST_CALLS: u64 = 25_000;
-/// The number of calls that are refunded when a file is not found. A starting program looks for many files,
-/// but that phase ends by itself.
+/// A lookup of a missing file exempts this many calls from throttling. Programs look for many files
+/// at startup, but that phase ends by itself.
 pub(super) const MISSING_FILE_REFUND_CALLS: u64 = 8;
-/// The refund for a write to a file: one call for itself, and one for background threads.
+/// A file write exempts this many calls from throttling: the write, and one call by a background
+/// thread.
 pub(super) const FILE_WRITE_REFUND_CALLS: u64 = 2;
 
 // Polling and handoffs.
 
-/// The number of a thread's calls without a wait or I/O after which they take twice as long.
+/// A thread's system calls double in duration after this many calls without a wait or I/O.
 pub(super) const POLLING_CALLS_PER_DOUBLING: u64 = 10_000;
-/// The number of handoffs without rest or I/O after which they take twice as long. A handoff is a
-/// wait that another thread of the node ends.
+/// A handoff's duration doubles after this many handoffs without idle time or I/O. In a handoff,
+/// one thread wakes another on the same node.
 pub(super) const HANDOFFS_PER_DOUBLING: u64 = 128;
-/// The limit of both rules, which makes a call take about 2 ms.
+/// Call and handoff durations double at most this many times, so a call takes up to about 2 ms.
 pub(super) const MAX_DOUBLINGS: u64 = 11;
-/// Up to this many doublings, a handoff is about as fast as on Linux. Further ones also slow the
-/// node's other calls, or else the running thread would take over the work of those that wake up.
+/// Up to this many doublings, a handoff is about as fast as on Linux. Further doublings also slow
+/// the node's other calls; otherwise the running thread would take over the woken threads' work.
 pub(super) const FREE_HANDOFF_DOUBLINGS: u64 = 2;
-/// The idle time that cancels one counted handoff.
+/// A node's handoff count drops by one each time the node has been idle for this long.
 pub(super) const REST_PER_HANDOFF: Duration = Duration::from_micros(20);
-/// The size from which a transfer counts as I/O, and not as a notification.
+/// A transfer of at least this many bytes counts as I/O. Smaller transfers count as notifications.
 pub(super) const MIN_IO_BYTES: i64 = 512;
-/// The number of consecutive calls that find nothing after which they take twice as long.
+/// A poll's duration doubles after this many consecutive empty polls.
 pub(super) const EMPTY_CALLS_PER_DOUBLING: u64 = 4;
 pub(super) const MAX_EMPTY_CALL_DOUBLINGS: u64 = 6;
-/// The number of consecutive non-blocking calls of `poll` or `select` that take [`POLL_TIME`].
-/// After that, every second one doubles the time.
+/// This many consecutive non-blocking `poll` or `select` calls each take [`POLL_TIME`]. After that,
+/// the duration doubles every two calls.
 pub(super) const FREE_POLLS: u32 = 200;
 pub(super) const MAX_POLL_DOUBLINGS: u32 = 7;
-/// The longest time between two polls that are consecutive.
+/// Two polls count as consecutive if they are at most this far apart.
 pub(super) const MAX_POLL_GAP: Duration = Duration::from_micros(100);
 
 // Loops without system calls.
 
-/// Each pause of a spinning thread is as long as its earlier pauses together, within these limits.
+/// A spinning thread first pauses for this long. Each later pause equals the sum of its earlier
+/// pauses.
 pub(super) const MIN_SPIN_PAUSE: Duration = Duration::from_micros(16);
+/// The maximum duration of a spinning thread's pause.
 pub(super) const MAX_SPIN_PAUSE: Duration = Duration::from_millis(4);
-/// The number of pauses after which a parked thread runs again, even if no other thread has run.
+/// A thread suspended in a spin loop resumes after this many pauses, even if no other thread has
+/// run.
 pub(super) const MAX_PARKED_PAUSES: u32 = 64;
-/// The number of rounds between the pauses of a loop that counts.
+/// A spin loop that updates a counter runs this many iterations between pauses.
 pub(super) const ROUNDS_PER_PAUSE: u32 = 64;
 
 // Reporting.

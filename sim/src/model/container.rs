@@ -120,7 +120,7 @@ pub enum Content {
     File {
         /// In bytes.
         size: u64,
-        /// The file of the host that has them.
+        /// The path of the host file that stores the contents.
         stored: String,
     },
 }

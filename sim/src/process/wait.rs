@@ -22,7 +22,7 @@ impl World {
             if let Some(end) = &end {
                 return end.poll(cx);
             }
-            // A node wakes these tasks when it stops.
+            // Register this task to be woken when the node stops.
             with_shared_world(|world| world.nodes[node.index()].signal.add(cx.waker()));
             exit_of_start(node, start).map_or(Poll::Pending, Poll::Ready)
         })

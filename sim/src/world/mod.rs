@@ -73,8 +73,8 @@ impl World {
         with_world(|world| world.executables.timing = timing);
     }
 
-    /// Says that the executables have started. In seven of eight seeds, the workaround for Go then
-    /// begins; the other seeds keep exact timers.
+    /// Marks the end of the executables' startup. From now on, seven in eight seeds prolong the
+    /// short sleeps of Go's monitor thread; the other seeds keep exact timers.
     #[doc(hidden)]
     pub fn end_startup(self) {
         let prolongs_naps = self.stream("naps").below(8) > 0;

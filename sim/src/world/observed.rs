@@ -12,27 +12,28 @@ impl World {
         (1..with_world(|world| world.nodes.len())).map(NodeId::at)
     }
 
-    /// Returns whether [`process`](World::process) has created a node.
+    /// Returns whether this node was created by [`process`](World::process).
     pub fn is_linked(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.is_linked)
     }
 
-    /// Returns whether the latest start of a node has opened a TCP listener for other nodes.
+    /// Returns whether a node has opened a TCP listener for other nodes since it last started.
     pub fn has_listened(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.has_listened)
     }
 
-    /// Returns whether any start of a node has opened a TCP listener.
+    /// Returns whether a node has ever opened a TCP listener.
     pub fn has_ever_listened(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.has_ever_listened)
     }
 
-    /// Returns whether the latest start of a node has met an injected disk fault or a full disk.
+    /// Returns whether a node has hit an injected disk fault or a full disk since it last started.
     pub fn had_disk_fault(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.had_disk_fault)
     }
 
-    /// Returns how often one start of a program has written to another node.
+    /// Returns how many writes a node made to other nodes between start number `start` and its next
+    /// start.
     pub fn sends(self, node: NodeId, start: u64) -> u64 {
         with_world(|world| world.nodes[node.index()].observed.sends.get(&start).copied().unwrap_or(0))
     }

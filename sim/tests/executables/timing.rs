@@ -1,4 +1,4 @@
-//! The timing model, and deadlines on a wall clock that is set.
+//! Tests the timing model, and how deadlines react when the wall clock is set.
 
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
@@ -39,7 +39,7 @@ fn legacy() -> Config {
     config
 }
 
-/// Checks that a program has full speed, and that old findings still replay it slowly.
+/// Checks that a program runs unthrottled, except when replaying a finding in an old format.
 #[track_caller]
 fn assert_useful(program: &Program) {
     let now = timed(program, Timing::default(), Config::default());

@@ -13,7 +13,7 @@ use stormglass_sim::{Config, Seed, Sim, World, guard, time};
 
 use crate::probe::{Probe, Transcript, skip};
 
-/// With this environment variable, the test of a probe only runs it and prints what it says.
+/// If this environment variable is set, a probe's test only runs the probe and prints its output.
 const SERVE: &str = "STORMGLASS_RUN_PROBE";
 /// Sets the number of random sequences of each subject.
 pub(crate) const SEQUENCES: &str = "STORMGLASS_SEQUENCES";
@@ -77,7 +77,7 @@ pub(crate) struct Run {
     pub(crate) lines: Vec<String>,
 }
 
-/// Runs a probe through each entrance that the host has.
+/// Runs a probe as a linked process and, if the host allows tracing, as an executable.
 pub(crate) fn worlds(probe: Probe) -> Vec<Run> {
     [Run { entrance: "a linked process", lines: linked(probe, 1) }].into_iter().chain(traced(probe)).collect()
 }

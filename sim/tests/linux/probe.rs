@@ -4,7 +4,7 @@ use std::fmt::Debug;
 
 use crate::entrance::{self, Run};
 
-/// Defines a test whose code must say the same on the host and in a world.
+/// Defines a test whose code must produce the same output on the host and in a world.
 macro_rules! probe {
     ($name:ident, $(needs $condition:path,)? |$t:ident| $body:block) => {
         #[test]
@@ -89,7 +89,7 @@ fn differences(machine: &[String], world: &[String]) -> String {
         .collect()
 }
 
-/// Says that the host cannot run a probe, although the output of passing tests is captured.
+/// Prints that the host cannot run a probe, bypassing the test runner's output capture.
 pub(crate) fn skip(name: &str, why: &str) {
     use std::io::Write;
     _ = writeln!(std::io::stderr(), "SKIPPED: {name}: {why}");

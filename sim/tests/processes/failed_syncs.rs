@@ -39,7 +39,7 @@ fn overwrite() -> io::Result<File> {
 #[test]
 fn eviction_brings_back_the_old_data() {
     with_failed_sync(None, || {
-        // SAFETY: it takes only numbers.
+        // SAFETY: `posix_fadvise` takes no pointers.
         let error = unsafe { libc::posix_fadvise(overwrite()?.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
         assert_eq!(error, 0);
         assert_eq!(fs::read("f")?, b"old");

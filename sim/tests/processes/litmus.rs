@@ -37,7 +37,7 @@ fn perform(step: &str) -> io::Result<()> {
         "move" => fs::rename(path, words[2])?,
         "remove" => fs::remove_file(path)?,
         "chmod" => fs::set_permissions(path, fs::Permissions::from_mode(0o755))?,
-        // SAFETY: it takes only numbers.
+        // SAFETY: `fallocate` takes no pointers.
         "allocate" => assert_eq!(unsafe { libc::fallocate(open(0)?.as_raw_fd(), 0, 0, number(2) as _) }, 0),
         // SAFETY: the stores lie within the new mapping.
         "map" => unsafe {
@@ -92,7 +92,7 @@ impl Litmus {
             fs::create_dir("/d")?;
             std::env::set_current_dir("/d")?;
             self.synced.split_whitespace().try_for_each(perform)?;
-            // SAFETY: it takes only a number.
+            // SAFETY: `syncfs` takes no pointers.
             assert_eq!(unsafe { libc::syncfs(File::open(".")?.as_raw_fd()) }, 0);
             self.unsynced.split_whitespace().try_for_each(perform)?;
             std::thread::sleep(3600 * SECOND);
@@ -108,7 +108,7 @@ impl Litmus {
         states.lock().unwrap().clone()
     }
 
-    /// Checks the states after a second, and that only the first of them is left after 41 s.
+    /// Checks that a power loss leaves any `expected` state after 1 s, but only the first at 41 s.
     fn check(self, expected: &'static [&'static str]) {
         run(1, |world| async move {
             let all = BTreeSet::from_iter(expected.iter().map(|state| (*state).to_owned()));

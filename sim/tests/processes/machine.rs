@@ -1,4 +1,4 @@
-//! What nodes leave behind does not change the host, and the test keeps its own files.
+//! Tests that node destructors cannot change the host, while the test can change its own files.
 
 use std::cell::RefCell;
 use std::fs;

@@ -179,7 +179,7 @@ fn minimized(object: &dyn Object, mut kept: Vec<usize>, each: Budget, fault: For
     /// The budget of all searches together. It counts states multiplied by operations, because each state
     /// examines every operation.
     const WORK: u64 = 10_000_000;
-    /// The cost of creating a search.
+    /// Creating a search is charged as this many explored states.
     const SETUP_STATES: u64 = 16;
     let mut left = WORK / object.len().max(1) as u64;
     let mut minimal = true;

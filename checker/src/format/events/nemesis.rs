@@ -1,4 +1,5 @@
-//! The events of the process that injects faults. No check looks at them, but reports show them.
+//! Events from the nemesis, the process that injects faults. Reports show these events, but checks
+//! ignore them.
 
 use crate::format::edn::Value;
 
@@ -6,11 +7,11 @@ use crate::format::edn::Value;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NemesisEvent {
-    /// The line on which it begins, from 1.
+    /// The 1-based line number on which the event begins.
     pub line: u64,
-    /// Its name, such as `start-partition`.
+    /// The event's name, such as `start-partition`.
     pub f: String,
-    /// Its value as text, unless that is `nil`.
+    /// The event's value as text, or `None` if the value is `nil`.
     pub value: Option<String>,
     /// The time of the event, on the same clock as the operations. An event without a `:time` gets the time
     /// of the previous one.
@@ -21,7 +22,7 @@ pub struct NemesisEvent {
 #[derive(Default)]
 pub(super) struct Nemesis {
     pub(super) events: Vec<NemesisEvent>,
-    /// The time of the latest event of a client.
+    /// The time of the latest client event.
     now: u64,
 }
 

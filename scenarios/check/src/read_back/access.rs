@@ -1,4 +1,4 @@
-//! What an operation reads and writes, whatever it is called in its workload.
+//! Classifies operations by what they read and write, since each workload names them differently.
 
 use std::collections::BTreeMap;
 
@@ -103,7 +103,7 @@ impl Access<'_> {
     }
 }
 
-/// Counts that say how many writes were read back, so that their loss would have been noticed.
+/// Counts how many writes were later read back. Losing a write that is never read goes unnoticed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Coverage {
     pub acknowledged: u64,

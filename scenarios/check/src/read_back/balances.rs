@@ -13,7 +13,7 @@ use stormglass_checker::workloads::Operation;
 use super::access::{Access, Verb, canonical};
 use super::ledger::Change;
 
-/// The maximum number of balances that the search for a choice of transfers may compute.
+/// The maximum number of balances to compute while searching for a matching subset of transfers.
 const MAX_WORK: usize = 200_000;
 
 /// A transfer between two accounts, by their indices.

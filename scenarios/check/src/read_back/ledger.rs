@@ -1,4 +1,4 @@
-//! The writes of a history by key, and which of them a read has certainly missed.
+//! Indexes a history's writes by key, and finds the writes that a read has certainly missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,13 +34,14 @@ pub(crate) enum WriteOrder {
 
 /// A change that has taken effect, or may have.
 pub(super) struct Change {
-    /// The index of its operation in the history.
+    /// The index in the history of the operation that made this change.
     pub(super) index: usize,
     pub(super) verb: Verb,
     value: String,
-    /// The value of the key that its transaction had read before.
+    /// The value that the same transaction read from the key before making this change.
     observed: Option<String>,
-    /// Whether it was acknowledged before the final phase, so that every final read must reflect it.
+    /// Whether the change was acknowledged before the final phase. If so, every final read must
+    /// reflect the change.
     pub(super) is_due: bool,
 }
 

@@ -27,7 +27,7 @@ pub const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write
 /// The maximum number of missing writes that a message lists.
 const MAX_LISTED: usize = 8;
 
-/// What a run expects of the replicas at its final reads.
+/// Whether the replicas must agree by the time of the final reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Replicas {
     MayLag,
@@ -98,7 +98,7 @@ impl CheckSpec {
         let Some(anomaly) = self.ledger(history).and_then(|ledger| find(&ledger, history, clients)) else {
             return;
         };
-        // A server that may fork its clients' views never has to join them again.
+        // Fork-linearizability allows a server to show its clients different views forever.
         let may_differ = replicas == Replicas::MayLag || self.level() == Level::ForkLinearizable;
         let is_allowed = self.rules.allow.iter().any(|kind| [Kind::Lost, anomaly.kind].contains(kind))
             || anomaly.kind == Kind::Diverged && may_differ;

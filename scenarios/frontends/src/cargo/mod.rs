@@ -17,9 +17,11 @@ use clap::Args;
 use serde::Deserialize;
 use stormglass_harness::internal::{CommandError, CommandResult};
 
-/// The environment variables for the wrapper of rustc: this program, the folder of the build, and the user's own wrapper.
+/// The environment variable that gives the rustc wrapper the path of this program.
 const PROGRAM: &str = "STORMGLASS_POINTS_PROGRAM";
+/// The environment variable that gives the rustc wrapper the build folder.
 const FOLDER: &str = "STORMGLASS_POINTS_FOLDER";
+/// The environment variable that holds the user's own rustc wrapper.
 const WRAPPER: &str = "STORMGLASS_POINTS_WRAPPER";
 
 #[derive(Args)]
@@ -67,7 +69,8 @@ impl Cargo {
         self.arguments.first()?.to_str()?.strip_prefix('+')
     }
 
-    /// Returns the command of a tool of the toolchain, which an environment variable may name.
+    /// Returns a command that runs the Rust tool `name`. Unless a toolchain is selected, the
+    /// environment variable `variable` overrides the tool's path.
     fn tool(&self, variable: &str, name: &str) -> Command {
         let named = env::var_os(variable).filter(|_| self.toolchain().is_none());
         let mut command = Command::new(named.unwrap_or_else(|| name.into()));
@@ -129,7 +132,8 @@ fn link_doctests(cargo: &mut Command, runtime: &Path) {
     let flag = format!("-Clink-arg={}", runtime.display());
     let plain =
         || env::var("RUSTDOCFLAGS").map(|flags| flags.split_whitespace().collect::<Vec<_>>().join("\x1f"));
-    // Either environment variable hides the flags of cargo's configuration, so none is set without need.
+    // Set `CARGO_ENCODED_RUSTDOCFLAGS` only if necessary. Like `RUSTDOCFLAGS`, it overrides the
+    // flags in cargo's configuration.
     match env::var(ENCODED).or_else(|_| plain()) {
         Ok(flags) if flags.contains(&flag) => cargo,
         Ok(flags) if flags.is_empty() => cargo.env(ENCODED, flag),

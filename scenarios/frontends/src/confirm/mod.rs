@@ -54,7 +54,7 @@ pub(crate) struct Confirm {
 #[derive(Serialize, Deserialize)]
 struct Request {
     run: RealRun,
-    /// The table of each node, by its name.
+    /// Maps each node's name to the name of its `[[node]]` table in the story file.
     tables: BTreeMap<String, String>,
     /// The size of the disk of a node whose table gives no `memory`, in bytes.
     memory: u64,

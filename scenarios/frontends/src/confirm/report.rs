@@ -75,7 +75,8 @@ impl<'a> Report<'a> {
         text
     }
 
-    /// Adds a run and returns its description. The first run with each result shows its witness.
+    /// Adds a run and returns its description. The description includes the witness only for the
+    /// first run with a given result.
     pub(super) fn add(&mut self, outcome: &Outcome) -> String {
         let result = match outcome.verdict {
             Verdict::Safety | Verdict::Liveness if self.confirmation.recurs_in(outcome) => {

@@ -1,4 +1,4 @@
-//! The back end of the platforms on which programs cannot be confined.
+//! The stub of `confirm` for platforms on which it cannot sandbox programs.
 
 use stormglass_harness::Outcome;
 use stormglass_harness::internal::{CommandError, CommandResult};

@@ -46,7 +46,7 @@ const TAKE_A_VALUE: [&str; 4] = ["--color", "--config", "-C", "-Z"];
 /// The prefixes of the environment variables that cargo sets for every test.
 const OF_CARGO: [&str; 5] =
     ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_BIN_EXE_", "OUT_DIR=", "LD_LIBRARY_PATH="];
-/// How cargo's options begin that select targets.
+/// The prefixes of the cargo options that select targets.
 const TARGETS: [&str; 6] = ["--lib", "--bin", "--test", "--example", "--bench", "--all-targets"];
 
 /// How a test program was built.
@@ -55,12 +55,12 @@ const TARGETS: [&str; 6] = ["--lib", "--bin", "--test", "--example", "--bench", 
 pub(super) enum Builder {
     Cargo,
     Go,
-    /// `go test -exec` has built it and started this command.
+    /// The test program was built by `go test -exec`, which then started Stormglass.
     GoHook,
 }
 
 impl Builder {
-    /// Says that a replay does not see changed sources, and what to do about that.
+    /// Returns a note that a replay ignores source changes, with instructions for rebuilding.
     pub(super) fn advice(self) -> String {
         let how = match self {
             Builder::Cargo => "`cargo test --no-run`",
@@ -184,10 +184,11 @@ fn record(
     fs::write(&hook, RECORDER)?;
     fs::create_dir(&calls)?;
     let mut tool = process::Command::new(&typed.program);
-    // The tools split the hook's command at spaces, which the path of the folder may have.
+    // Refer to the hook through `/proc`, because go and cargo split the hook's command at spaces
+    // and the folder's path may contain spaces.
     let opened = fs::File::open(folder.path())?;
     prepare(&mut tool, Path::new(&format!("/proc/{}/fd/{}/hook", process::id(), opened.as_raw_fd())));
-    // Its output says that the tests have passed.
+    // The build tool's output claims that the tests have passed, although none has run yet.
     let built = tool.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?;
     if !built.status.success() {
         io::stderr().write_all(&built.stdout)?;

@@ -13,8 +13,8 @@ const MOST: u64 = 16 << 20;
 /// Some CI systems leave a pipe open to which nothing is ever written.
 const TIMEOUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
-/// Reads the file of `--stdin`, or else what is redirected into this command. Returns `None` if
-/// that has not ended in time.
+/// Reads the `--stdin` file, or else this process's redirected standard input. Returns `None` if
+/// standard input does not reach end of file in time.
 pub(crate) fn read(path: Option<&Path>) -> io::Result<Option<Vec<u8>>> {
     let stdin = || io::stdin().as_fd().try_clone_to_owned().map(File::from);
     match path {

@@ -37,7 +37,7 @@ fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
     if format != FORMAT {
         return Err(format!("format {format}, this version reads format {FORMAT}").into());
     }
-    // A file from elsewhere must not write to the host.
+    // Clear `keep`, because a saved command may be untrusted and must not write to the host.
     let command = Command { keep: None, ..command.try_into()? };
     stormglass_sim::process::Program::new(&command.program).find()?;
     let names = command.environment.iter().map(|variable| variable.name.as_str());

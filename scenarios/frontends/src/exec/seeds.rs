@@ -47,7 +47,7 @@ impl Report {
 pub(super) struct Kind {
     program: PathBuf,
     name: String,
-    /// The key of its identity.
+    /// The key of the failure's identity. Runs with the same key count as one kind of failure.
     #[serde(skip)]
     key: String,
     is_test: bool,

@@ -24,7 +24,7 @@ use crate::stack;
 
 /// The name of the process in messages and identities.
 const NAME: &str = "the program";
-/// A stall that a machine has only under load.
+/// The threshold for a long thread stall, which occurs only on a machine under load.
 const LONG: Duration = Duration::from_millis(16);
 /// In nanoseconds.
 const SECOND: u64 = 1_000_000_000;
@@ -42,7 +42,7 @@ pub(crate) struct Command {
     pub(super) hidden: PathBuf,
     /// The standard input, with one character for each byte.
     pub(super) input: Option<String>,
-    /// Whether the input of the command had not ended in time, so that the program gets none.
+    /// Whether standard input did not reach end of file in time. The program then gets no input.
     #[serde(default)]
     pub(super) lacks_input: bool,
     pub(super) builder: Option<Builder>,
@@ -164,8 +164,8 @@ impl Command {
         }
     }
 
-    /// Appends the failed tests to the program's last lines. If this command is about one of them, only that
-    /// test identifies the failure.
+    /// Appends the failed tests to the program's last output lines. If this command targets one of
+    /// the failed tests, only that test identifies the failure.
     fn describe(&self, mut end: End, shows_output: bool, hints: &str) -> End {
         if shows_output {
             end.output.clear();

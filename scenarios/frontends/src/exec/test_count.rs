@@ -35,13 +35,15 @@ const SUMMARIES: [Summary; 12] = [
     Summary("", " runs, 0 assertions"),
 ];
 
-/// What the summaries in a program's output have said so far. A script may start several runners.
+/// Counts the tests that ran, using the summaries in a program's output. There may be several
+/// summaries, because a script may start several test runners.
 #[derive(Default)]
 pub(super) struct TestCount {
     has_empty_suite: bool,
-    /// The number of tests that have run, at least.
+    /// A lower bound on the number of tests that have run.
     tests: u64,
-    /// Go prints `PASS` even after its warning.
+    /// Whether Go has just warned that there are no tests to run. Go still prints `PASS`
+    /// afterwards.
     follows_go_warning: bool,
 }
 
@@ -80,7 +82,7 @@ impl Summary {
     }
 }
 
-/// Returns how many tests a line reports, at least.
+/// Returns a lower bound on the number of tests that a line reports.
 fn count_in(line: &str) -> Option<u64> {
     if line == "1..0" || line.starts_with("1..0 #") || NONE_FOUND.iter().any(|start| line.starts_with(start))
     {
@@ -89,7 +91,7 @@ fn count_in(line: &str) -> Option<u64> {
     if let Some(count) = SUMMARIES.iter().find_map(|summary| summary.count(line)) {
         return Some(count);
     }
-    // A package of `go test`, or a test in TAP.
+    // `go test` prints `ok` for a passing package, and TAP prints it for a passing test.
     if line.starts_with("ok ") {
         return Some(u64::from(
             !line.ends_with("[no tests to run]") && !line.to_lowercase().contains("# skip"),

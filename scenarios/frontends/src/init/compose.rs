@@ -9,7 +9,7 @@ use crate::containers;
 /// The usual ports of databases, brokers, mail servers and debuggers.
 const NOT_HTTP: [u16; 13] = [1025, 1433, 2181, 2345, 3306, 4222, 5005, 5432, 5672, 6379, 9092, 9229, 27017];
 
-/// Words in the name or the image of a service that stands in for an external one.
+/// Words that identify a service as a mock if they occur in its name or image name.
 const MOCK_WORDS: [&str; 9] =
     ["mock", "mocks", "stub", "fake", "wiremock", "mockserver", "localstack", "mailhog", "mailpit"];
 

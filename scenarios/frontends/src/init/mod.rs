@@ -19,7 +19,7 @@ const STORY: &str = "story.toml";
 /// The names of a Compose file, in the order in which Compose prefers them.
 const COMPOSE_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
-/// The port in the starter if the application's port is unknown.
+/// The port that the starter script uses if the application's port is unknown.
 const DEFAULT_PORT: u16 = 8000;
 
 #[derive(clap::Args)]
@@ -44,7 +44,7 @@ enum Language {
     Javascript,
 }
 
-/// The script that has the workload and the audit.
+/// The generated starter script, which contains the workload and the final check (the audit).
 struct Starter {
     file: &'static str,
     interpreter: &'static str,
@@ -74,7 +74,7 @@ struct Application {
     host: String,
     port: Option<u16>,
     mocks: Vec<String>,
-    /// The shell command that builds it.
+    /// The shell command that builds the application.
     build: Option<String>,
 }
 

@@ -149,7 +149,7 @@ fn is_source(path: &Path) -> bool {
         || path.extension().is_some_and(|own| SOURCES.iter().any(|known| own == *known))
 }
 
-/// Returns the names of the scripts in a folder, and of its subfolders that contain any.
+/// Returns the names of the scripts in `folder` and of the subfolders that contain scripts.
 fn sources(folder: &Path, depth: u32) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut names = Vec::from_iter(entries.filter_map(|entry| entry.file_name().into_string().ok()));

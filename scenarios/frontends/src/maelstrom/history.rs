@@ -15,7 +15,8 @@ pub(super) struct History {
     /// The number of final reads at which a client has given up.
     pub(super) abandoned_reads: usize,
     events: Vec<Event>,
-    /// The latest time, in nanoseconds. Each event has its own, because the checker takes equal times as concurrent.
+    /// The latest timestamp, in nanoseconds. Each event gets a distinct timestamp, because the
+    /// checker treats equal timestamps as concurrent.
     latest: u64,
 }
 

@@ -1,7 +1,7 @@
-//! The faults of `--nemesis`. Each kind begins and ends in turns, independently of the others.
+//! The faults of `--nemesis`. Each kind is switched on and off independently of the other kinds.
 //!
-//! Partitions, pauses and crashes are strikes for the harness's injector. The other kinds change the
-//! rates of links and clocks, which a strike cannot express.
+//! Partitions, pauses and crashes are passed to the harness's fault injector as `Strike` values.
+//! The other kinds change link or clock rates, which a `Strike` cannot express.
 
 use std::time::Duration;
 
@@ -153,7 +153,7 @@ impl<'a> Fault<'a> {
         record(self.test, "stop", self.kind, String::new());
     }
 
-    /// Records a changed rate, and waits until it is to end.
+    /// Records a fault that has changed a link or clock rate, and waits until the fault should end.
     async fn keep(&self, lasts: Duration, what: String) {
         let stage = &self.test.stage;
         stage.add_weather(format!("at {}: {}: {what}", span(stage.world().now()), self.kind.name()));

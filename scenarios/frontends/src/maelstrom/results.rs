@@ -31,7 +31,8 @@ const STRICT: &str = " (--strict fails on this)";
 
 type Found = Option<Objection>;
 
-/// The end of a run. Dropping it writes the files, so that a run has them even if it ends without the checks.
+/// Runs the final checks. The result files are written on drop, so that they exist even if the run
+/// ends before the checks.
 pub(super) struct Ending {
     stage: Stage,
     store: Store,
@@ -123,7 +124,7 @@ impl Drop for Ending {
     }
 }
 
-/// Records what the operations of a complete run can show.
+/// Adds a summary of a complete run's operations to `evidence`.
 fn record_operations(journal: &Journal, settings: &Settings, evidence: &mut Evidence) {
     // A client's own crash says nothing about the nodes.
     let called = journal.history.operations.iter().filter(|operation| operation.f != "crash");
@@ -145,7 +146,7 @@ fn record_operations(journal: &Journal, settings: &Settings, evidence: &mut Evid
     }
 }
 
-/// A test in which one kind of operation never succeeds says little.
+/// Checks that each kind of operation succeeded at least once. Otherwise the test proves little.
 fn successes(journal: &Journal, figures: &Figures) -> Found {
     let (f, Outcomes { failed, unknown, .. }) =
         figures.operations.iter().find(|(_, outcomes)| outcomes.ok == 0)?;
@@ -168,8 +169,8 @@ fn availability(figures: &Figures, settings: &Settings) -> Found {
     Some(Objection::new(Verdict::Liveness, Violation::new("claim", "enough operations succeed", witness)))
 }
 
-/// Checks that the final reads were answered. Maelstrom checks only those that succeeded, so there a node can
-/// pass by not answering.
+/// Checks that the final reads were answered. Maelstrom itself checks only successful reads, which
+/// lets a node pass by not answering.
 fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
     let unanswered = journal.history.abandoned_reads;
     let answered =
@@ -236,7 +237,8 @@ fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &m
     levels.into_iter().filter_map(at_level).max_by_key(|found| found.verdict)
 }
 
-/// Returns whether `--strict` forbids an anomaly. Any eventually consistent system has stale reads.
+/// Returns whether `--strict` forbids an anomaly. Stale reads stay allowed, because every
+/// eventually consistent system has them.
 fn is_wrong(kind: Kind) -> bool {
     kind != Kind::Stale
 }

@@ -34,7 +34,7 @@ const RECOVERY: Duration = Duration::from_secs(10);
 /// The time after the faults within which a write should succeed again.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// With fewer failed writes in a row than this, the clients may just have been unlucky.
+/// The minimum number of consecutive failed writes to report. Fewer may fail by chance.
 const MIN_FAILED_WRITES: usize = 10;
 
 /// Returns the story of the test in this store, named `maelstrom/WORKLOAD`.
@@ -148,7 +148,7 @@ impl Test {
         }
     }
 
-    /// Sends a request that must succeed. If it does not, the failure has this identity.
+    /// Sends a setup request that must succeed. A failure is reported with `identity`.
     async fn set_up(&self, node: &Node, body: Value, identity: Option<Identity>) {
         let (operator, name) = (self.operator.clone(), node.name.clone());
         let kind = body["type"].as_str().unwrap_or_default().to_owned();

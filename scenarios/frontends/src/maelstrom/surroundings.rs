@@ -1,12 +1,12 @@
-//! What a node gets from the host. Under Maelstrom it gets everything, so wrappers rely on `PATH` and on files outside of
-//! their own folder.
+//! The environment variables and host folders that a node can access. Maelstrom does not isolate
+//! nodes, so wrapper scripts rely on `PATH` and on files outside their own folder.
 
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Component, Path, PathBuf};
 
-/// The environment variables that a node inherits: those that find and configure interpreters. Others may hold secrets, and the
-/// settings of a test are saved.
+/// The environment variables that a node inherits, which locate and configure interpreters. Other
+/// variables are left out because they may hold secrets, and a test's settings are saved to disk.
 const INHERITED: &str = "PATH HOME LD_LIBRARY_PATH RUST_LOG RUST_BACKTRACE GODEBUG GOGC PYTHONPATH PYTHONHOME PYTHONUNBUFFERED \
                          VIRTUAL_ENV PYENV_ROOT PYENV_VERSION RUBYLIB RUBYOPT GEM_HOME GEM_PATH RBENV_ROOT RBENV_VERSION \
                          NODE_PATH NODE_OPTIONS JAVA_HOME CLASSPATH DOTNET_ROOT";
@@ -19,7 +19,7 @@ pub(super) fn inherited() -> impl Iterator<Item = String> {
     INHERITED.split(' ').filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?)))
 }
 
-/// Returns the top folders of these paths, and of those in the values of these environment variables.
+/// Returns the top folder of each path in `paths` and of each path in the values of `variables`.
 pub(super) fn top_folders<'a>(
     paths: impl IntoIterator<Item = &'a Path>,
     variables: &'a [String],

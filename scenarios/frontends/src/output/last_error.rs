@@ -12,7 +12,7 @@ const ERROR_WORDS: [&str; 6] = ["error", "fail", "fatal", "panic", "assert", "ex
 /// Functions of the Go runtime and of loggers, which are on the stack of many different panics.
 const GO_LIBRARIES: [&str; 7] = ["panic", "runtime.", "testing.", "sync.", "log.", "zap", "logrus."];
 
-/// The part of a report that the next line may belong to.
+/// The part of an error report that the next output line may belong to.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Expected {
     #[default]
@@ -23,19 +23,19 @@ enum Expected {
     Consequence,
     /// Python's frames, the outermost first, and then the exception.
     Traceback,
-    /// The frames of Java or JavaScript, the innermost first, or the beginning of Go's.
+    /// Java or JavaScript stack frames, innermost first, or the start of a Go stack dump.
     Frames,
     /// Go's stacks.
     Goroutines,
 }
 
-/// A reader of the lines of one start of a program.
+/// Tracks the most recent error in the output of one program execution.
 #[derive(Default)]
 pub(super) struct LastError {
     /// The latest report of a fatal error.
     report: Origin,
     expected: Expected,
-    /// The number of unrelated lines since that report.
+    /// The number of unrelated lines printed since `report`.
     age: usize,
     last_line: String,
     last_stream: Option<Stream>,
@@ -75,7 +75,8 @@ impl LastError {
             LastError { report: Origin { message, frames: Vec::new() }, expected, ..LastError::default() };
     }
 
-    /// Adds a line to the current report. Returns false if it is not part of it.
+    /// Adds a line to the current error report. Returns false if the line does not belong to the
+    /// report.
     fn continue_report(&mut self, line: &str, text: &str) -> bool {
         let is_indented = line.starts_with([' ', '\t']);
         let frames = &mut self.report.frames;
@@ -116,8 +117,8 @@ impl LastError {
         (self.report.message.is_some() && self.age <= SURVIVED_AFTER).then(|| self.report.clone())
     }
 
-    /// Returns the last line if it looks like an error. Ordinary output would split one failure
-    /// into many.
+    /// Returns the last line if it looks like an error. Ordinary output varies between runs, so
+    /// using it would make one failure look like many different failures.
     pub(super) fn last_line(&self) -> Option<String> {
         let LogLine { level, message } = LogLine::parse(&self.last_line);
         let lowercase = message.to_ascii_lowercase();

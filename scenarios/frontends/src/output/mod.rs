@@ -58,7 +58,7 @@ impl Tail {
     }
 }
 
-/// Calls `observer` with each end of a program, with its last lines and its symptoms.
+/// Calls `observer` whenever the program ends, passing the last output lines and failure symptoms.
 pub(crate) fn on_end(program: Program, observer: impl Fn(End) + 'static) -> Program {
     let tail = Rc::new(RefCell::new(Tail::default()));
     let filled = tail.clone();

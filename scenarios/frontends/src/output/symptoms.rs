@@ -17,7 +17,7 @@ const SIGABRT: i32 = 6;
 /// SIGBUS, SIGFPE and SIGSEGV.
 const CRASHES: [i32; 6] = [4, 5, SIGABRT, 7, 8, 11];
 
-/// The number of bytes of a line that are read.
+/// The maximum number of bytes that are examined in each line.
 const MAX_LINE: usize = 2000;
 
 /// Collects the symptoms of a failure from one start of a program.

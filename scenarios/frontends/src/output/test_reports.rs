@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::failed_tests::name_in;
 
-/// The maximum numbers of sections, and of lines of each, that are kept.
+/// The maximum number of output sections that are kept.
 const MAX_SECTIONS: usize = 300;
+/// The maximum number of lines that are kept per section.
 const MAX_LINES: usize = 200;
 
 /// The maximum number of lines of an assertion.
@@ -34,7 +35,7 @@ const ENDS: [&str; 13] = [
     "Full diff",
 ];
 
-/// The beginnings of lines of an assertion that only give advice or explain its notation.
+/// The prefixes of lines in an assertion message that only give advice or explain notation.
 const ADVICE: [&str; 7] =
     ["Use -v", "? ", "+  where ", "+  and ", "+ actual - expected", "Omitting ", "...Full output"];
 
@@ -87,7 +88,7 @@ impl TestReports {
             self.titled(ONE_LINE_EACH).flat_map(|it| &it.lines).filter_map(|line| after_place(line, ".py:")),
         );
         let assertion = |(index, name): (usize, &String)| {
-            // pytest's headings lack the file, so several tests may have the same one.
+            // pytest's headings omit the file name, so several tests may share a heading.
             let heading = |name: &str| name.split_once(".py::").map(|(_, test)| test.replace("::", "."));
             let found = heading(name).map_or_else(
                 || self.titled(name).find_map(Section::assertion),
@@ -141,7 +142,7 @@ impl Section {
     }
 }
 
-/// Returns the part of a message that is on this line, if the line begins or announces one.
+/// If `line` begins or introduces a failure message, returns the message text on that line.
 fn message_start(line: &str) -> Option<&str> {
     if line.contains(" panicked at ") || line.ends_with(": Failure") || line.starts_with("error: |") {
         return Some("");
@@ -163,7 +164,8 @@ fn starts_with(line: &str, beginnings: &[&str]) -> bool {
     beginnings.iter().any(|beginning| line.starts_with(beginning))
 }
 
-/// Returns the message of `FILE:LINE: MESSAGE`, given the end of the file's name and its colon.
+/// Returns the message of `FILE:LINE: MESSAGE`. `file` is the suffix of the file name, including
+/// the colon.
 fn after_place<'a>(line: &'a str, file: &str) -> Option<&'a str> {
     let (number, message) = line.split_once(file)?.1.split_once(':')?;
     number.parse::<u32>().ok().map(|_| message.trim())

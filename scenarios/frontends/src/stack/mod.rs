@@ -21,7 +21,7 @@ const GO_PACKAGES: &str = "runtime internal sync syscall time os testing context
 
 /// The number of frames that identify a crash.
 const TOP_FRAMES: usize = 3;
-/// The functions of libc that raise a signal or start a thread, besides its internal ones.
+/// The public libc functions that raise a signal or start a thread.
 const PLUMBING: [&str; 8] =
     ["abort", "raise", "gsignal", "kill", "pthread_kill", "start_thread", "clone", "clone3"];
 
@@ -72,9 +72,9 @@ fn module(file: &Rc<File>) -> Option<Rc<Module>> {
 
 /// A return address on a stack, or the address at which its thread has stopped.
 struct Call {
-    /// The address within its file.
+    /// The address within the executable or library that contains the code.
     address: u64,
-    /// The functions there, including inlined ones. A stripped file has none.
+    /// The functions at this address, including inlined functions. Empty if the file is stripped.
     frames: Vec<Frame>,
 }
 

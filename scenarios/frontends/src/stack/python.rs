@@ -11,8 +11,9 @@ pub(crate) const FAULT_HANDLER: &str = "PYTHONFAULTHANDLER";
 const SIGINT: i32 = 2;
 const SIGABRT: i32 = 6;
 
-/// The maximum numbers of stacks, and of frames of each, that are shown.
+/// The maximum number of stacks that are shown.
 const MAX_STACKS: usize = 4;
+/// The maximum number of frames that are shown per stack.
 const MAX_FRAMES: usize = 8;
 
 /// Whether a program may get SIGINT, which runs its exception handlers.
@@ -82,7 +83,7 @@ fn stacks(output: &[String]) -> Vec<Vec<Frame>> {
     stacks
 }
 
-/// Describes the stacks that a program has printed. Each line follows a line break.
+/// Describes the stacks that a program has printed. Each line of the result starts with `\n`.
 pub(crate) fn describe(name: &str, output: &[String]) -> String {
     let mut text = String::new();
     for frames in stacks(output).iter().take(MAX_STACKS) {

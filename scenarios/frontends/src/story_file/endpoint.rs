@@ -61,7 +61,7 @@ impl<'a> Endpoint<'a> {
         let start = String::from_utf8_lossy(&start);
         match start.strip_prefix("HTTP/").and_then(|rest| rest.split_once(' ')?.1.parse::<u16>().ok()) {
             Some(200..400) => Ok(()),
-            // Many APIs have no page at their root.
+            // Accept a 4xx status for the root path, because many APIs have no page there.
             Some(400..500) if matches!(path, "" | "/") => Ok(()),
             Some(status) => Err(io::Error::other(format!("status {status}"))),
             None => Err(io::Error::other("the response is not HTTP")),

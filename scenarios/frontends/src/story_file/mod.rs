@@ -87,7 +87,7 @@ pub(crate) fn first_with_image(name: &str) -> Option<&'static str> {
     setup.nodes.iter().chain(&setup.clients).find(|it| it.base.is_some()).map(|it| it.host.name.as_str())
 }
 
-/// Returns the table of each node of a story, by the name of the node.
+/// Returns a map from each node's name to the name of its `[[node]]` table.
 pub(crate) fn tables(name: &str) -> BTreeMap<String, String> {
     let nodes = load(name).into_iter().flat_map(|it| &it.setup.nodes);
     nodes.map(|node| (node.host.name.clone(), node.host.group.clone())).collect()

@@ -1,6 +1,7 @@
 //! The placeholders in arguments, environment variables and paths.
 //!
-//! All but `{name}` and `{index}` have a space, so that no variable in a script is taken for one.
+//! Every placeholder except `{name}` and `{index}` contains a space, so that variables in scripts
+//! are not mistaken for placeholders.
 
 use std::net::Ipv4Addr;
 

@@ -44,7 +44,8 @@ pub(super) fn parse(name: &str, text: &[u8], folder: &Path) -> Result<File, Stri
     }
 }
 
-/// Returns how a Compose file is read, either alone or through the story file that names it.
+/// Returns the parsed Compose file as JSON. `path` is a Compose file, or a story file that names
+/// one.
 pub(crate) fn describe_compose(path: &Path) -> Result<serde_json::Value, String> {
     if !path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) {
         return containers::describe(path, &Selection::default());

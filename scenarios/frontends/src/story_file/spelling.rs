@@ -1,4 +1,4 @@
-//! Rewrites the other spellings that a story file may use into those of the schema. Every value
+//! Rewrites alternative spellings in a story file to the form that the schema expects. Every value
 //! keeps its position, so errors still name the right line.
 
 use serde::Deserialize;
@@ -87,7 +87,8 @@ fn hyphenate_keys(table: &mut DeTable<'_>) -> Result<(), Mistake> {
     Ok(())
 }
 
-/// Accepts `power_losses`. An unknown kind stays as it was typed, for the error message.
+/// Normalizes a fault kind such as `power_losses` to `power-losses`. An unknown kind is left
+/// unchanged, so that the error message quotes what the user typed.
 fn hyphenate_kind(value: &mut Value<'_>) {
     if let DeValue::String(name) = value.get_mut() {
         let hyphenated = name.replace(['_', ' '], "-");
@@ -110,7 +111,8 @@ fn normalize_size(value: &mut Value<'_>) -> Result<(), Mistake> {
     Ok(())
 }
 
-/// Describes a character in a line of invalid TOML that only looks like a space or a quote.
+/// Describes a Unicode character that resembles a space or a quote, if the invalid TOML line at
+/// `offset` contains one.
 pub(super) fn lookalike(text: &str, offset: usize) -> Option<String> {
     let start = text.get(..offset)?.rfind('\n').map_or(0, |at| at + 1);
     let is_lookalike = |c: &char| c.is_whitespace() && !c.is_ascii() || "“”‘’\u{200b}".contains(*c);
@@ -118,7 +120,7 @@ pub(super) fn lookalike(text: &str, offset: usize) -> Option<String> {
     Some(format!("; the line has the character U+{:04X}, so retype its spaces and quotes", u32::from(found)))
 }
 
-/// Returns whether a text is almost certainly a command line, which no server would print.
+/// Returns whether `line` is almost certainly a health check command rather than a log message.
 fn looks_like_probe(line: &str) -> bool {
     let mut words = line.split_whitespace();
     let is_argument = |word: &str| word.starts_with('-') || word.contains("://") || word == "ping";

@@ -42,7 +42,7 @@ impl Prefix {
 }
 
 pub(super) struct TestCommand {
-    /// The names of its template and its file, as in `main/first_schema`.
+    /// The template name and the file name, as in `main/first_schema`.
     pub(super) name: String,
     pub(super) prefix: Prefix,
     pub(super) command: Command,
@@ -58,7 +58,7 @@ pub(super) struct Template {
 
 #[derive(Default)]
 pub(super) struct Templates {
-    /// Each run uses one of these.
+    /// The templates to run. Each run uses one of them.
     pub(super) selected: Vec<Template>,
     /// Whether there are templates that do not run, although the story has not turned them off.
     pub(super) are_skipped: bool,

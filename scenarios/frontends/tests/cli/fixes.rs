@@ -147,7 +147,7 @@ fn a_rust_finding_has_its_rate() {
     call(folder.path(), REPLAY).code(1).stdout("still fails").stdout("NOT LINEARIZABLE");
 }
 
-/// The recorded story may come from anyone, and the user has asked to run their own.
+/// A finding is untrusted, so verifying a fix must not run its recorded host commands.
 fn measuring_runs_no_recorded_host_command() {
     let toml = format!("{CLIENT}[check]\nmodel-program = 'touch ran'");
     let operation = r#"echo '{"op":"get","key":"x"}'; echo '{"output":1}'"#;

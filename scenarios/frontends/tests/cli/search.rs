@@ -113,11 +113,18 @@ fn a_thread_is_held_at_a_log_line() {
     // The server never uses its disk. It fails if printing a line takes a second.
     let script =
         "sleep 8; for word in {a..z}; do SECONDS=0; echo $word; ((SECONDS)) && exit 1; done; sleep 999";
-    for (kind, code, expected) in [("holds", 1, "held thread: db, right after db printed"), ("stalls", 0, "")]
-    {
-        let Some(folder) = story(&format!("{SCRIPTED}[faults]\nkinds = ['{kind}']"), script) else { return };
-        call(folder.path(), "fuzz s.toml --from 0 --seeds 20 -j1 --fail-fast").code(code).stdout(expected);
-    }
+    let Some(folder) = story("", script) else { return };
+    let with = |faults: &str, command: &str| {
+        std::fs::write(folder.path().join("s.toml"), format!("{SCRIPTED}[faults]\n{faults}")).unwrap();
+        call(folder.path(), command)
+    };
+    let fuzz = "fuzz s.toml --from 0 --seeds 20 -j1 --fail-fast";
+    with("kinds = ['stalls']", fuzz).code(0);
+    let found = with("kinds = ['holds']", fuzz).code(1);
+    let finding = found.out.split("best finding ").nth(1).unwrap().lines().next().unwrap();
+    let shrunk =
+        call(folder.path(), &format!("shrink {finding} --sequence")).stdout("right after db printed");
+    with(&shrunk.out[shrunk.out.find("\n#").unwrap()..], "run s.toml --seed 0").code(1);
 }
 
 fn reads_dominate_while_leaders_are_paused() {

@@ -33,7 +33,7 @@ impl Pool {
 /// Reads the decisions that a worker has written to a file.
 pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError> {
     let text = std::fs::read(file).unwrap_or_default();
-    // An incomplete last line means that the process died while writing it, before it made that decision.
+    // An incomplete last line is ignored: the worker died before making that decision.
     let lines = text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
     Ok(lines.map(serde_json::from_slice).collect::<Result<_, _>>()?)
 }

@@ -11,7 +11,7 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
-/// The real time for the search around one finding.
+/// The maximum real time for trying runs that are similar to one finding.
 pub(crate) const SEARCH_TIME: Duration = Duration::from_secs(60);
 
 /// The findings of a folder that a campaign runs again.
@@ -83,8 +83,8 @@ impl Corpus {
         let mut next = || if failed.borrow().is_none() { units.next() } else { None };
         pool.drive(&mut next, &mut |unit, outcome| {
             let finding = &findings[unit.tag].1;
-            // Once its bug is fixed, a shrunk run may test too little to pass. The search among similar runs
-            // then decides.
+            // After a bug is fixed, its shrunk run may test too little to count as a pass. In that
+            // case, similar runs decide whether the bug is gone.
             let fails =
                 if may_be_stale(finding) { outcome.verdict.is_failure() } else { outcome.fall.is_some() };
             if !fails || may_be_stale(finding) && !finding.has_failure_of(&outcome) {

@@ -26,8 +26,8 @@ pub(super) fn is_from_outside(status: ExitStatus) -> bool {
 
 /// Returns the outcome of a run whose worker has died. `output` is the end of its stderr.
 ///
-/// Executables run in processes of their own. If they are all the code under test, the worker has
-/// reached a limit or a bug of the simulator, and they are not to blame.
+/// Executables run in separate processes. If the story tests only executables, the worker's death
+/// is attributed to a limit or a bug of the simulator.
 pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, output: &str) -> Outcome {
     if Profile::of_stored_name(&unit.story).has_code_in_worker() {
         return unit.lost(verdict, violation);
@@ -50,7 +50,7 @@ pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, outpu
 /// The limit that a hanging run exceeded.
 #[derive(Clone, Copy)]
 pub(super) enum Hang {
-    /// This much CPU time.
+    /// The run exceeded this limit on CPU time.
     Cpu(Duration),
     /// This much real time, mostly blocked.
     RealTime(Duration),

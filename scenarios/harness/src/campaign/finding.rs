@@ -156,7 +156,7 @@ impl Finding {
     pub(crate) fn recurs_in(&self, outcome: &Outcome) -> bool {
         let identities = self.expected.iter().flat_map(Outcome::identities);
         identities.into_iter().any(|identity| match identity {
-            // This includes the findings of versions that attached no identities.
+            // Findings from older versions, which stored no identities, also take this branch.
             Identity::Check { verdict, violation } => {
                 verdict == outcome.verdict
                     && outcome.fall.as_ref().is_some_and(|now| is_same_failure(&violation, now))

@@ -1,4 +1,4 @@
-//! How CI servers and job schedulers say which shard of a campaign a job runs.
+//! Reads this job's shard from the environment variables of CI servers and job schedulers.
 
 use super::Shard;
 use super::shard::shard;
@@ -29,8 +29,8 @@ const JOBS: [(&str, u64, &str); 6] = [
 /// The environment variables of a process.
 type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Returns the shard that the environment names, with the variable that says so. `None` if the job is not one of
-/// several.
+/// Returns this job's shard and the name of the environment variable that specifies it, or `None`
+/// if the job is not sharded.
 ///
 /// # Errors
 /// If two environment variables name different shards, or the number of shards is unknown.

@@ -8,7 +8,7 @@ use crate::outcome::{ID_LENGTH, Identity, Outcome, Verdict};
 use crate::support::error::CommandError;
 use crate::support::terminal::printable;
 
-/// The entries of such a file.
+/// The entries in a file of known failures.
 #[derive(Default)]
 pub(crate) struct Known {
     entries: Vec<Entry>,

@@ -1,4 +1,4 @@
-//! The lock on a state's file, which keeps a second process from running the same shard of a campaign.
+//! Locks a campaign's state file, so that two processes cannot run the same shard.
 
 use std::fs::{self, File, TryLockError};
 use std::io;

@@ -34,7 +34,8 @@ impl Part {
         self.result.plan.shard.unwrap_or(Shard::WHOLE)
     }
 
-    /// Returns an error unless both are shards of the same campaign, of the same build except if `mixed_builds`.
+    /// Returns an error unless both shards belong to the same campaign. They must also come from
+    /// the same build, unless `mixed_builds` is set.
     fn ensure_same_campaign(&self, first: &Part, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
         let whole = |plan: &Plan| Plan {

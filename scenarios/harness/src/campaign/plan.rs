@@ -28,7 +28,7 @@ pub(crate) struct Plan {
     /// Real time after which the campaign ends, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
-    /// CPU time of the runs after which each shard ends, in milliseconds.
+    /// Each shard stops once its runs have used this much CPU time, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cpu_budget_ms: Option<u64>,
     /// The shard of the campaign that runs here.

@@ -42,7 +42,7 @@ pub struct Pool {
     keeps_streams: bool,
     /// The number of workers that were started.
     started: u64,
-    /// CPU time of the answered runs, in seconds.
+    /// The total CPU time of the completed runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
     /// Units to reassign, because their worker ended before starting them.
     returned: VecDeque<Unit>,

@@ -20,11 +20,11 @@ pub(crate) struct CampaignResult {
     #[serde(flatten)]
     pub(crate) plan: Plan,
     pub(crate) verdict: Verdict,
-    /// CPU time of all runs in milliseconds; for a run that ended its process, its real time. It
-    /// differs from campaign to campaign, unlike everything else here.
+    /// The total CPU time of all runs, in milliseconds. If a run's process died, its real time is
+    /// counted instead. Unlike the other fields, this value is not reproducible.
     #[serde(default)]
     pub(crate) cpu_ms: u64,
-    /// The shards of which `merge` was given no result.
+    /// The shards whose results were not passed to `merge`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<Shard>,
     /// The shards that are running or were interrupted, with the number of their runs so far.
@@ -44,7 +44,7 @@ impl CampaignResult {
     /// Determines the warnings and the verdict.
     pub(crate) fn new(plan: Plan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
         stories.iter_mut().for_each(|tally| tally.add_warnings(plan.bug.is_some()));
-        // Another shard may reach what one has missed.
+        // Warn only for a whole campaign, since another shard may reach the missed assertions.
         if plan.is_whole() {
             stories.iter_mut().for_each(StoryTally::warn_of_missed_assertions);
         }
@@ -79,7 +79,7 @@ impl CampaignResult {
         result
     }
 
-    /// Adds the shards that are missing or not finished. With any, the campaign is at least undecided.
+    /// Records the missing and unfinished shards. If there are any, the campaign cannot pass.
     pub(super) fn without(mut self, missing: Vec<Shard>, unfinished: BTreeMap<Shard, u64>) -> CampaignResult {
         (self.missing, self.unfinished) = (missing, unfinished);
         if !self.is_complete() {

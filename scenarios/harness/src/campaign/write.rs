@@ -25,7 +25,7 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     replace(path, bytes, 0o600)
 }
 
-/// Writes a file below a folder, and creates the folders between them.
+/// Writes the file `folder/relative`, creating any missing parent folders.
 pub fn write_below(folder: &Path, relative: &Path, bytes: &[u8]) -> io::Result<()> {
     for between in relative.ancestors().skip(1).filter(|between| !between.as_os_str().is_empty()) {
         refuse_link(&folder.join(between))?;

@@ -13,10 +13,10 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
-/// The most failures that get an HTML report.
+/// The maximum number of failures that get an HTML report.
 const MAX_PAGES: usize = 20;
 
-/// The most runs with which a failure is reduced for its HTML report.
+/// The maximum number of runs spent on shrinking a failure for its HTML report.
 const RUNS_PER_PAGE: u64 = 500;
 
 /// Writes `index.html` and the HTML reports of the failures into `folder`, and prints where they are.

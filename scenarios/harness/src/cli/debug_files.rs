@@ -1,4 +1,4 @@
-//! The recorded programs and libraries that gdb needs for core files, where the host has others.
+//! Gives gdb the recorded programs and libraries for a core file when the host's versions differ.
 
 use std::fs::{self, File};
 use std::io::{self, Read};

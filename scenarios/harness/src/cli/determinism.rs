@@ -268,7 +268,7 @@ fn is_comparable(outcome: &Outcome) -> bool {
 
 fn same(one: &Outcome, two: &Outcome) -> bool {
     if one.is_cut_short() && two.is_cut_short() {
-        // A limit of the host, and not the seed, has ended these runs, so they are reported as not compared.
+        // A resource limit on the host ended these runs, so they are reported as not compared.
         return true;
     }
     (one.digest, one.at_ns, one.verdict, one.signature())

@@ -18,7 +18,7 @@ use crate::support::units::duration;
 use crate::support::wall::Stopwatch;
 use crate::{recording, report};
 
-/// A stored rate that rests on fewer failures is measured again, if that is possible.
+/// A stored reproduction rate based on fewer failures than this is measured again, if possible.
 const FEW_FAILURES: u64 = 3;
 
 /// The options of the search around a finding.
@@ -51,7 +51,7 @@ impl FixSearch {
         self.tries != Some(0)
     }
 
-    /// Searches around the finding at `path`, and saves the try that fails.
+    /// Tries runs similar to the finding at `path`, and saves a failing run as a new finding.
     pub(super) fn run(
         &self,
         stories: &Catalog,

@@ -119,7 +119,7 @@ impl Comparison {
         Ok(Comparison { decisions: is_wanted.then(NamedTempFile::new).transpose()? })
     }
 
-    /// Returns the unit to run in place of this one.
+    /// Returns a copy of `unit` that records its decisions if the comparison needs them.
     pub(super) fn recording(&self, unit: &Unit) -> Unit {
         Unit { decisions: self.decisions.as_ref().map(|file| file.path().to_owned()), ..unit.clone() }
     }

@@ -49,7 +49,8 @@ pub fn input_name(name: &str) -> io::Result<String> {
     claim(Path::new(name), Role::Input).map(|()| name.to_owned())
 }
 
-/// Returns the path that the user has given, or else the default after the same checks.
+/// Returns the user's output path if there is one. Otherwise checks that `default` may be written,
+/// and returns it.
 pub fn output_or(given: Option<PathBuf>, default: PathBuf, kind: FileKind) -> Result<PathBuf, CommandError> {
     given.map_or_else(|| claim_derived(&default, kind).map(|()| default).map_err(CommandError::Usage), Ok)
 }

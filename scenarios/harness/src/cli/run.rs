@@ -64,7 +64,8 @@ impl Run {
         let unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
         let comparison = Comparison::new(self.html.is_some())?;
         let (outcome, trace) = match (&self.trace, &self.html) {
-            // Executables print their lines as they run, and a trace costs several times the run.
+            // Skip the trace: executables can print their logs directly, and tracing makes a run
+            // several times slower.
             (None, None) if self.logs && story.profile().is_loaded_from_file() => {
                 (run_one(Unit { shows_logs: true, ..unit.clone() }, self.limits)?, None)
             }

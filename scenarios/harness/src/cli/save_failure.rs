@@ -1,4 +1,5 @@
-//! A failure that a front end has found outside of a campaign: its finding, the reduced one, and an HTML report.
+//! Saves a failure that a front end found outside a campaign. Writes the original finding, the
+//! shrunk finding and an HTML report.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub struct Reduced {
     pub outcome: Outcome,
     /// Whether it needs each of its faults and preemptions.
     pub is_minimal: bool,
-    /// The lines that say what it consists of, and where its HTML report is.
+    /// The lines that summarize the shrunk failure and give the location of its HTML report.
     pub text: String,
 }
 

@@ -70,16 +70,16 @@ struct Report<'a> {
 pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
     let effort = Effort { workers, budget: 5000, time: Duration::MAX, costly: None };
     match profile {
-        // The shrinker for costly runs does not suit these: a command has only stalls, in many small streams,
-        // and a Rust story also has operations to remove.
+        // These profiles do not use the shrinker for costly runs. A command's only faults are
+        // stalls, spread over many small streams, and a Rust story also has operations to remove.
         Profile::Command | Profile::Executables => Effort { time: Duration::from_secs(60), ..effort },
         Profile::Cluster => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
         Profile::Linked | Profile::Maelstrom => effort,
     }
 }
 
-/// Returns the ids of the failures that a smaller run must have: the wanted one, or those of the
-/// finding. It is an error if the run does not have them, since another bug would be shrunk.
+/// Returns the ids of the failures that shrinking must preserve: `wanted` if set, or else the
+/// finding's ids. Fails if the run lacks these failures, to avoid shrinking a different bug.
 fn ids_to_keep(
     subject: &Subject,
     wanted: Option<String>,

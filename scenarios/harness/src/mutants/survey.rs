@@ -15,7 +15,7 @@ pub(crate) struct Run {
     pub(crate) seed: u64,
     pub(crate) schedule: Schedule,
     pub(crate) events: u64,
-    /// Its CPU time, in milliseconds.
+    /// The CPU time that the run used, in milliseconds.
     pub(crate) cpu_ms: u64,
     pub(crate) digest: Option<u64>,
     /// The numbers of the mutants that it reaches, ascending.

@@ -62,10 +62,10 @@ pub enum Identity {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Origin {
-    /// Its panic, exception, failed assertion or last error.
+    /// The program's panic message, exception, failed assertion or last error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// The functions at the top of its stack, the innermost first.
+    /// The functions at the top of the program's stack, innermost first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub frames: Vec<String>,
 }
@@ -81,11 +81,11 @@ impl Origin {
 /// The evidence in a program's output and stack about why it ended.
 #[derive(Clone, Debug, Default)]
 pub struct Symptoms {
-    /// The tests that it has reported as failed.
+    /// The tests that the program reported as failed.
     pub tests: Vec<String>,
-    /// The failed assertions of those tests, by their names.
+    /// The failed assertion of each test, indexed by test name.
     pub assertions: BTreeMap<String, String>,
-    /// Its last error and its stack.
+    /// The program's last error and stack.
     pub origin: Origin,
 }
 
@@ -186,7 +186,7 @@ impl Outcome {
     }
 }
 
-/// Stores identities among the events of an outcome, each of them once.
+/// Stores each distinct identity as a special key in an outcome's event counts.
 pub(crate) fn store(identities: &[Identity], seen: &mut EventCounts) {
     let mut keys = BTreeSet::new();
     let distinct = identities.iter().filter(|identity| keys.insert(identity.key()));
@@ -194,7 +194,7 @@ pub(crate) fn store(identities: &[Identity], seen: &mut EventCounts) {
     seen.extend(texts.map(|json| format!("{PREFIX}{json}")).zip(1..));
 }
 
-/// Takes the identities out of the events of an outcome.
+/// Removes the stored identities from an outcome's event counts and returns them.
 pub(crate) fn take(seen: &mut EventCounts) -> Vec<Identity> {
     let mut by_position = BTreeMap::new();
     seen.retain(|key, position| {

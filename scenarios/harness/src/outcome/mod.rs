@@ -266,7 +266,7 @@ impl Outcome {
         Tested::take(&mut self.seen.clone())
     }
 
-    /// Returns whether the host, and not the seed, has decided where the run ended.
+    /// Returns whether the run ended early because it ran out of CPU time or memory.
     pub(crate) fn is_cut_short(&self) -> bool {
         matches!(self.violation_kind(), Some(ViolationKind::OutOfTime | ViolationKind::OutOfMemory))
     }

@@ -88,14 +88,14 @@ impl Profile {
         matches!(self, Profile::Linked | Profile::Command)
     }
 
-    /// Marks the profile among the events of an outcome.
+    /// Stores the profile as a special key in an outcome's event counts.
     pub(crate) fn store(self, seen: &mut EventCounts) {
         seen.extend(
             KEYS.iter().filter(|(profile, _)| *profile == self).map(|(_, key)| ((*key).to_owned(), 1)),
         );
     }
 
-    /// Removes the mark from the events of an outcome.
+    /// Removes the stored profile from an outcome's event counts and returns it.
     pub(crate) fn take(seen: &mut EventCounts) -> Option<Profile> {
         KEYS.iter().find_map(|(profile, key)| seen.remove(*key).map(|_| *profile))
     }

@@ -86,7 +86,8 @@ impl Tested {
         self.nothing.values().sum()
     }
 
-    /// Returns the file system model that allows the disk states of these runs, if any mattered.
+    /// Returns the file system model under which these runs lost unsynced changes or had a failed
+    /// sync, if any did. POSIX takes precedence over ext4.
     pub(crate) fn file_system(&self) -> Option<FileSystem> {
         [FileSystem::Posix, FileSystem::Ext4].into_iter().find(|it| self.file_systems.contains_key(it.name()))
     }

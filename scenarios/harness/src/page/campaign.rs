@@ -18,7 +18,7 @@ pub(crate) struct CampaignPage<'a> {
     pub(crate) stories: &'a [Story],
     /// Real time of the whole campaign, if it is known.
     pub(crate) took: Option<Duration>,
-    /// Returns the name of the report of a failure, by the arguments that replay it.
+    /// Maps a failure's `replay` arguments to the file name of its HTML report.
     pub(crate) page_of: &'a dyn Fn(&str) -> Option<String>,
 }
 

@@ -19,13 +19,13 @@ pub(super) const MAX_EVENTS: usize = 60_000;
 /// The maximum number of events of the comparison run.
 pub(super) const MAX_COMPARED_EVENTS: usize = 10_000;
 
-/// The number of steps that a reduced report keeps for their importance, whenever they happened.
+/// A truncated report keeps this many of the most important steps, however early they happened.
 const MOST_IMPORTANT: usize = 500;
 
 /// The most characters of a payload.
 const LONGEST: usize = 400;
 
-/// Chooses what the report contains of a run, about `most` events, and renumbers them.
+/// Selects about `most` events of a run for the report, and renumbers them.
 pub(super) fn run_data(
     name: &str,
     trace: &Trace<'_>,
@@ -138,7 +138,7 @@ fn events(
 ) -> Events {
     let mut events = Events::default();
     let mut texts: FxHashMap<String, usize> = FxHashMap::default();
-    // The closest cause of each event of the run that is in the report.
+    // For each event, this holds the nearest cause that the report includes.
     let mut closest: Vec<i64> = Vec::with_capacity(trace.events.len());
     for event in &trace.events {
         let cause = event.cause.map_or(-1, |cause| match places.get(&cause) {

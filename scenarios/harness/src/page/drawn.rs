@@ -22,8 +22,9 @@ pub(super) struct RunData {
     pub(super) decided_by: usize,
     /// Pairs of a node and the last of its events that `decided_by` could know of.
     pub(super) known: Vec<(usize, usize)>,
-    /// The number of events of the whole run, and of steps that are not in the report.
+    /// The number of events in the whole run.
     pub(super) total: usize,
+    /// The number of steps that the report omits.
     pub(super) left_out: usize,
     pub(super) ends_at: u64,
     /// The edges of a dependency cycle: two events on the operations' bars, and a sentence.

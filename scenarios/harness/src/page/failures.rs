@@ -1,4 +1,4 @@
-//! The headlines of a run of executables, in the words of the program that failed.
+//! Builds failure headlines from the error messages that executables printed.
 
 use serde::Serialize;
 

@@ -34,7 +34,7 @@ pub struct HistoryPage<'a> {
     pub remarks: &'a [String],
     /// Whether times are nanoseconds. If not, they count events.
     pub is_timed: bool,
-    /// The operations of the clients, and from `first_fault` on the faults of the nemesis.
+    /// The clients' operations, followed by the injected faults starting at index `first_fault`.
     pub operations: &'a [Operation],
     pub first_fault: usize,
     /// A linearization, or its longest valid prefix.
@@ -105,8 +105,8 @@ impl HistoryPage<'_> {
         faults.filter(|index| Some(self.operations[*index].call) < end).take(FAULTS_SHOWN).collect()
     }
 
-    /// Returns the operations of the report with their ranks: the wrong ones first, then those nearest to them.
-    /// Without wrong ones, a history that holds is shown from its start, any other from its end.
+    /// Selects and ranks the operations to show: first the wrong operations, then their neighbours.
+    /// If none is wrong, a passing history is shown from its start and any other from its end.
     fn ranks(&self) -> BTreeMap<usize, usize> {
         let mut first = self.wrong();
         first.extend(self.focus);

@@ -60,7 +60,7 @@ pub(super) struct Step {
     /// Whether it is an operation that contradicts others.
     pub(super) is_wrong: bool,
     pub(super) outage: Option<Outage>,
-    /// The files that it uses or loses.
+    /// The files that this step accesses or loses.
     pub(super) files: Vec<FileUse>,
 }
 

@@ -43,7 +43,7 @@ pub(crate) fn listed(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Optio
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// Names the files of the host that the runs of a story have read, and that meet a condition.
+/// Lists the host files that a story's runs have read and that satisfy `is_meant`.
 pub(crate) fn read_here(story: &str, is_meant: impl Fn(&Noted) -> bool) -> Option<String> {
     let all = inputs::noted(super::key(story)).into_iter();
     let read =
@@ -51,8 +51,8 @@ pub(crate) fn read_here(story: &str, is_meant: impl Fn(&Noted) -> bool) -> Optio
     listed(read.map(|(query, _)| query.path()))
 }
 
-/// Returns whether a query is for an environment variable that configures a story. Those that
-/// locate files differ from host to host, and the files themselves are compared.
+/// Returns whether a query reads an environment variable that configures a story. `PATH`, `HOME`
+/// and `PWD` are excluded: they vary by host, and the files they locate are compared directly.
 fn is_setting(query: &Query) -> bool {
     query.kind == Kind::Variable && !["PATH", "HOME", "PWD"].contains(&&*query.name)
 }

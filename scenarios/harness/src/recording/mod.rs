@@ -26,8 +26,9 @@ pub(crate) use self::trust::Trust;
 use crate::support::claims::{Role, claim};
 use crate::support::terminal::{print_note, printable};
 
-/// The environment variables with a worker's journal, and with the manifest of its recording.
+/// The environment variable that tells a worker where its journal is.
 const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
+/// The environment variable that tells a worker where its recording's manifest is.
 const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
 
 /// The environment variable with the only story whose host commands a worker may run.
@@ -124,8 +125,8 @@ pub(crate) fn replay_with(manifest: Manifest, unpacked: Option<TempDir>) -> io::
     state.start(Some(manifest))
 }
 
-/// Makes the workers that `work` starts use a recording. What they read does not reach the
-/// command's own journal.
+/// Calls `work`, making any workers that it starts read their inputs from a recording. These reads
+/// are not added to the command's own journal.
 pub(crate) fn with_recorded<T>(manifest: Manifest, work: impl FnOnce() -> T) -> io::Result<T> {
     let trust = state().trust.clone();
     let recorded = State {

@@ -120,7 +120,7 @@ impl Store {
         self.add(file)
     }
 
-    /// Adds a file of the host as a run has read it.
+    /// Stores the version of a host file that a run read.
     pub(super) fn add_version(&self, query: &Query, version: Metadata) -> io::Result<Answer> {
         if version.size > MAX_FILE {
             return Err(io::Error::other(format!("it has more than {} GiB", MAX_FILE >> 30)));

@@ -43,7 +43,7 @@ fn ended(role: &str, exit: Exit, origin: &Origin) -> String {
     text
 }
 
-/// A claim says what should have held, so it is never shown without its negation.
+/// A claim states the expected behaviour, so the headline must say that the claim did not hold.
 fn of_check(verdict: Verdict, violation: &Violation) -> String {
     use ViolationKind::*;
     let Violation { oracle, claim, witness, place, .. } = violation;

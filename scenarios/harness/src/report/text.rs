@@ -13,7 +13,7 @@ use crate::support::units::span;
 /// The column at which the headline of a failure begins, if the text before it is short enough.
 const HEADLINE: usize = 64;
 
-/// The maximum number of failed tests that precede a witness.
+/// The maximum number of failed tests that are listed before the witness.
 const MAX_TESTS: usize = 5;
 
 /// Returns the text of a failure.

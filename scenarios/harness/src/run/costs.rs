@@ -1,4 +1,5 @@
-//! Which programs have taken the CPU time of runs. The figures vary, so they are no part of an outcome.
+//! Tracks the CPU time that each program uses. The figures are not reproducible, so outcomes do not
+//! include them.
 
 use std::collections::BTreeMap;
 

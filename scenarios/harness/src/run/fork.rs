@@ -119,12 +119,12 @@ pub(crate) fn silence() {
     }
 }
 
-/// Sends what this fork prints to a file. If that fails, it goes to the streams of the parent.
+/// Redirects this fork's stdout and stderr to a file. On error, the inherited streams stay in use.
 pub(crate) fn redirect_output(file: &File) {
     _ = rustix::stdio::dup2_stdout(file).and(rustix::stdio::dup2_stderr(file));
 }
 
-/// The CPU time of a run without a limit of its own, in seconds.
+/// The default limit on CPU time for a run, in seconds.
 const CPU_LIMIT: u64 = 60;
 
 /// Makes a run in a fork that is killed after `seconds` of CPU time, so that no statics or threads leak

@@ -109,9 +109,10 @@ pub struct Unit {
     /// Whether the `weather` of the outcome is the run's script for `confirm`, as JSON objects.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_script: bool,
-    /// The CPU time of the run, and the memory of a node. The worker sets them.
+    /// The run's maximum CPU time, set by the worker.
     #[serde(skip)]
     pub timeout: Option<Duration>,
+    /// The memory limit for each node, set by the worker.
     #[serde(skip)]
     pub memory: Option<u64>,
     /// The endless loops that earlier attempts at this run have found.

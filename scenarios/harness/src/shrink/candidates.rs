@@ -63,7 +63,7 @@ pub(super) trait Candidates {
 #[derive(Clone)]
 pub(crate) struct Failure {
     verdict: Verdict,
-    /// The keys of the identities that are kept.
+    /// The identity keys of the failures that shrinking must preserve.
     keys: Vec<String>,
 }
 
@@ -122,7 +122,7 @@ pub(super) struct WorkerCandidates {
     time: Duration,
     began: Stopwatch,
     locate: Option<Locate>,
-    /// The latest recorded run. It is reused if runs are costly or the time is over.
+    /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
     latest: Record,
 }
 

@@ -80,8 +80,8 @@ impl Search<'_> {
         self.decisions.iter().filter(|it| it.value != it.calm && is_wanted(it)).cloned().collect()
     }
 
-    /// Turns off the kinds of faults that the run has not reached. This run stays the same, but a candidate
-    /// that fails later would otherwise get those faults.
+    /// Disables the fault kinds that did not occur in this run. The run itself is unaffected, but a
+    /// longer candidate run can no longer gain new kinds of faults.
     fn forbid_new_faults(&mut self) {
         let reactions = REACTIONS.to_string();
         if self.decisions.iter().any(|decision| decision.stream == reactions) {

@@ -194,8 +194,8 @@ impl<M: Model> History<M> {
         })
     }
 
-    /// Returns for how long after `start` the clients kept trying, if none of the reads, or none of the
-    /// writes, that they called since then was answered.
+    /// Returns how long the clients kept trying after `start`, if all their reads or all their
+    /// writes since then went unanswered.
     pub(crate) fn outage_since(&self, start: Duration) -> Option<Duration> {
         let start = nanos(start);
         self.with(|Shared { model, records, .. }| {

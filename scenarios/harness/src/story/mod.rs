@@ -46,13 +46,13 @@ pub struct Story {
     has_stalls: bool,
     epoch: Duration,
     threads: Threads,
-    /// The CPU time of a run, unless `--timeout` gives another.
+    /// The maximum CPU time for a run, unless `--timeout` overrides it.
     pub(crate) timeout: Option<Duration>,
     /// The seeds that share a start; `None` if the world cannot be branched.
     pub(crate) starts: Option<SharedStarts>,
     profile: Profile,
     pub(crate) rules: Rules,
-    /// The name of the type of its function.
+    /// The Rust path of the story's function.
     pub(crate) function_path: &'static str,
     pub(crate) run: Run,
 }

@@ -44,7 +44,8 @@ impl Stage {
         self.evidence(|evidence| verdict::is_recovering(evidence))
     }
 
-    /// Returns whether a node would fail the run if it ended now, so that later phases are pointless.
+    /// Returns whether ending the run now would report a failed node. If so, later phases can be
+    /// skipped.
     #[doc(hidden)]
     pub fn has_failed_node(&self) -> bool {
         self.evidence(|evidence| verdict::has_failed_node(evidence))
@@ -59,7 +60,8 @@ impl ProcessLog {
         self.observe();
     }
 
-    /// Records that the current start has passed its readiness test, which shows that it is a server.
+    /// Records that the process passed its readiness test since it last started, which marks it as
+    /// a server.
     pub fn became_ready(&self) {
         self.change(|process| {
             process.starts.last_mut().into_iter().for_each(|start| start.was_ready = true);
@@ -69,14 +71,14 @@ impl ProcessLog {
         });
     }
 
-    /// Records that the current start has accepted a connection or passed a command.
+    /// Records that the running process accepted a connection or passed a readiness command.
     pub fn passed_probe(&self) {
         self.change(|process| {
             process.starts.last_mut().into_iter().for_each(|start| start.was_probed = true)
         });
     }
 
-    /// Records the end of the current start. If that is a failure, it ends the run.
+    /// Records that the process has ended. If the exit is a failure, the run ends too.
     pub fn ended(&self, end: End) {
         self.observe();
         let now = self.stage.world().now();
@@ -92,7 +94,7 @@ impl ProcessLog {
         }
     }
 
-    /// Records that the process did not end although it had to. That ends the run.
+    /// Ends the run because the process should have exited and did not.
     pub fn hangs(&self, hang: Hang) {
         self.observe();
         let objection = hang.objection();
@@ -110,7 +112,7 @@ impl ProcessLog {
         })
     }
 
-    /// Updates the current start with what the world knows.
+    /// Updates the record of the running process from the current state of the simulation.
     fn observe(&self) {
         let (world, node) = (self.stage.world(), self.change(|process| process.node));
         let now = world.now();

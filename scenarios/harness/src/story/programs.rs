@@ -1,5 +1,5 @@
-//! The programs of a Rust story: what it expects of each node, the wait for them after its function
-//! has returned, and their record for the verdict.
+//! Tracks what a Rust story expects of each node, waits for the nodes after the story's function
+//! returns, and records their state for the verdict.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ const GRACE: Duration = Duration::from_secs(1);
 
 const SIGTERM: i32 = 15;
 
-/// What a story has said about its nodes.
+/// The roles, such as server or client, that a story has declared for its nodes.
 #[derive(Default)]
 pub(crate) struct Roles {
     pub(crate) rules: Rules,
@@ -135,7 +135,7 @@ impl Stage {
         if has_ended || self.roles(|roles| roles.finished.contains(&node)) {
             State::Ended
         } else if !world.is_up(node) || self.has_client_task(node) && world.starts(node) > 1 {
-            // A restart does not bring back the work of a client.
+            // Restarting the node does not restart its client task.
             State::Stopped
         } else {
             State::Running
@@ -284,7 +284,7 @@ impl Stage {
         let mut end = End::new(ending.exit, error.lines().flat_map(|line| ["\n", line]).collect());
         end.symptoms.origin.message = error.lines().next_back().map(str::to_owned);
         end.stop_signal = ending.was_terminated.then_some(SIGTERM);
-        // Giving up is a proper response to a failing disk.
+        // A program is allowed to exit after a disk fault.
         end.is_supervised = ending.had_disk_fault || self.roles(|roles| roles.supervised.contains(&node));
         Start {
             at: ending.started_at,

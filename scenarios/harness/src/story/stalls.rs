@@ -10,14 +10,14 @@ use crate::outcome::{Verdict, Violation};
 #[derive(Default)]
 pub(super) struct Stalls {
     inquiries: Vec<LocalBoxFuture<'static, String>>,
-    /// Whether the programs are being asked where they are stuck. That may end them, which must not change
-    /// the verdict.
+    /// Whether diagnostics are being collected from the stuck programs. Collecting them may kill a
+    /// program, and such an exit must not change the verdict.
     pub(super) is_inquiring: bool,
 }
 
 impl Stage {
-    /// Registers work that runs only if the run stalls. It returns lines for the witness, each of
-    /// them after a line break.
+    /// Registers a future that collects diagnostics if the run stalls. The future returns lines for
+    /// the witness, each preceded by a newline.
     #[doc(hidden)]
     pub fn on_stall(&self, inquiry: LocalBoxFuture<'static, String>) {
         self.record.borrow_mut().stalls.inquiries.push(inquiry);

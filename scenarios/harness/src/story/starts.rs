@@ -1,9 +1,9 @@
-//! Which seeds have the same start.
+//! Groups the seeds whose runs share the same startup phase.
 
 /// Assigns seeds to the starts that they share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SharedStarts {
-    /// The number of seeds with one start.
+    /// The number of seeds that share each start.
     pub seeds: u64,
     /// The number of starts among which consecutive seeds alternate, so that a short campaign has
     /// several. With 1, consecutive seeds share a start.
@@ -16,7 +16,7 @@ impl SharedStarts {
         self.seeds * self.interleaved
     }
 
-    /// Returns the seed whose start this one has.
+    /// Returns the seed that determines the shared startup phase of `seed`.
     pub(crate) fn start_of(self, seed: u64) -> u64 {
         seed - seed % self.block() + seed % self.interleaved
     }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// A SplitMix64 generator. The details of an operation or a fault come from one of these, so that
-/// `shrink` can remove it without changing the others.
+/// A SplitMix64 generator. Each operation or fault draws its details from a separate generator, so
+/// that `shrink` can remove one without changing the others.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Dice(pub u64);
 

@@ -63,7 +63,7 @@ pub enum Kind {
 /// What a strike does to its server.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
 enum Impact {
-    /// It has no duration.
+    /// The fault has no duration.
     Instant,
     /// The server keeps working.
     Mild,
@@ -75,23 +75,24 @@ enum Impact {
     DataLoss,
 }
 
-/// How a kind occurs in a seed without episodes.
+/// How a fault kind is scheduled in a run without episodes.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Occurs {
-    /// It only has a probability, so it is never a strike.
+    /// The fault occurs with some probability, and is never scheduled as a `Strike`.
     Rate,
-    /// It has a probability for each disk operation.
+    /// Each disk operation has some probability of getting the fault.
     DiskRate,
-    /// It recurs periodically, independently of other kinds.
+    /// The fault recurs periodically, independently of other kinds.
     Rhythm,
-    /// It does not occur, so a weather with this kind always has episodes.
+    /// The fault occurs only in episodes, so enabling it forces the plan to use episodes.
     Episode,
 }
 
 /// The names of a fault that `shrink` can remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FaultName {
-    /// The name of its random streams. Findings contain it, so it never changes.
+    /// The name of the fault's random streams. Saved findings contain this name, so it must not
+    /// change.
     pub(crate) stream: &'static str,
     /// The name in messages and reports.
     pub(crate) noun: &'static str,
@@ -175,17 +176,17 @@ impl Kind {
         self.row().impact == Impact::Instant
     }
 
-    /// Returns whether it takes a server out, and so counts towards `max_down`.
+    /// Returns whether this fault makes a server unavailable, and so counts towards `max_down`.
     pub(crate) fn is_outage(self) -> bool {
         self.row().impact >= Impact::Outage
     }
 
-    /// Returns whether it stops a server, which later starts with its synced data.
+    /// Returns whether this fault stops a server, which later restarts with its synced data.
     pub(crate) fn restarts(self) -> bool {
         self.row().impact == Impact::Restart
     }
 
-    /// Returns whether it destroys data that was synced.
+    /// Returns whether this fault destroys synced data.
     pub(crate) fn destroys_data(self) -> bool {
         self.row().impact == Impact::DataLoss
     }

@@ -41,7 +41,7 @@ const PREFIX: usize = 6;
 const MONTHS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec";
 
 impl Line {
-    /// Splits a line. One in an unknown format has no level.
+    /// Parses a log line into its level and message. A line in an unknown format has no level.
     pub fn parse(text: &str) -> Line {
         let plain = || Line { level: None, message: text.trim().to_owned() };
         json(text).or_else(|| logfmt(text)).or_else(|| prefixed(text)).unwrap_or_else(plain)

@@ -14,10 +14,12 @@ pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 /// Findings up to format 3 replay with this stream calm, which turns that off.
 pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("early faults");
 
-/// The stream that chooses the strategy of a seed of executables. If it is calm, the seed has only episodes.
+/// The stream that chooses the fault strategy when the servers are executables. If the stream is
+/// calm, the run has only episodes.
 pub(crate) const STRATEGY: RandomStream<'static> = RandomStream::Weather("strategy");
 
-/// If this stream is calm, the only faults at events are those that overrides name.
+/// The stream that enables event-triggered faults. If the stream is calm, such a fault occurs only
+/// where an override requests it.
 pub(crate) const REACTIONS: RandomStream<'static> = RandomStream::Weather("reactions");
 
 /// The stream that varies a generated workload. If it is calm, the workload is steady.
@@ -26,7 +28,8 @@ pub const WORKLOAD_PHASES: &str = "workload phases";
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
 
-/// The stream that moves all episodes in time. Only a run whose overrides name it draws from it.
+/// The stream that shifts all episodes in time. A run uses this stream only if an override names
+/// it.
 pub(crate) const SHIFT: RandomStream<'static> = RandomStream::Weather("shift");
 
 /// A random stream. Findings name streams by their text form, so that never changes.

@@ -1,5 +1,5 @@
-//! The result of a test from its runs, by the rules of a campaign, and its warnings, which
-//! `cargo test` shows even if the test passes.
+//! Computes a test's result from its runs, using the same rules as a campaign. Also prints
+//! warnings, which `cargo test` shows even if the test passes.
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
@@ -19,11 +19,12 @@ const MAX_WARNINGS: usize = 5;
 pub(super) const PREFIX: &str = "stormglass: warning: ";
 
 thread_local! {
-    /// The warnings that the test of this thread has shown. It may call `check` in a loop.
+    /// The warnings already shown on this thread, so that calling `check` in a loop does not repeat
+    /// them.
     static SHOWN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
 }
 
-/// Returns whether one run is enough to fail a test. Those that tested nothing are only counted.
+/// Returns whether this outcome alone fails the test. A run that tested nothing does not.
 pub(super) fn fails_test(outcome: &Outcome) -> bool {
     match outcome.verdict {
         Verdict::Undecided => outcome.tested().untested_runs() == 0,

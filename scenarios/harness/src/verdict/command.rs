@@ -13,18 +13,18 @@ pub const COMMAND_CLAIM: &str = "the program exits with 0";
 
 /// The state of a program that did not end.
 pub struct Hang {
-    /// Why the wait for it was given up.
+    /// Why the harness stopped waiting for the program.
     pub cause: HangCause,
-    /// The virtual time at which that happened.
+    /// The virtual time at which the harness stopped waiting.
     pub at: Duration,
-    /// Its last lines and its stacks, each line after a line break.
+    /// The program's last output lines and stack traces. Each line is preceded by a newline.
     pub output: String,
 }
 
-/// Why the wait for a program was given up.
+/// Why the harness stopped waiting for a program.
 #[derive(Clone, Copy)]
 pub enum HangCause {
-    /// Nothing can wake its threads.
+    /// Nothing can wake the program's threads.
     Deadlock,
     /// The program has reached its deadline in virtual time.
     Deadline,

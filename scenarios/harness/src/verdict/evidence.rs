@@ -40,7 +40,8 @@ pub struct Evidence {
     pub expects_faults: bool,
     /// When the clients had finished their work, after which servers may shut down.
     pub clients_finished_at: Option<Duration>,
-    /// The last lines of the programs, each after a line break. They explain an undecided run.
+    /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by
+    /// a newline.
     pub last_output: String,
 }
 

@@ -2,7 +2,7 @@
 
 use stormglass_sim::process::Exit;
 
-/// Something that a run lacks for a full pass.
+/// Missing evidence that keeps a run from counting as a full pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the comment of each variant covers its fields")]
 pub enum Gap {
@@ -90,7 +90,7 @@ pub(super) enum Weight {
 
 /// The description of a gap.
 pub(super) struct Text {
-    /// What a pass needs.
+    /// The condition that a run must meet to pass.
     pub(super) claim: &'static str,
     /// What happened instead.
     pub(super) what: String,

@@ -95,7 +95,7 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
         inconclusive: None,
         tested,
     };
-    // On a tie the first one counts, because later ones are often its consequences.
+    // Among equally severe objections, report the first, since it often causes the later ones.
     let worst = objections.into_iter().rev().max_by_key(|objection| objection.verdict);
     let gap = gaps.into_iter().rev().max_by_key(Gap::weight);
     if inconclusive.is_some() && worst.as_ref().is_none_or(|it| it.verdict <= Verdict::Liveness) {

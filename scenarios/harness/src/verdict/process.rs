@@ -10,25 +10,25 @@ use crate::outcome::Symptoms;
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expectation {
-    /// It is up after the recovery, and does not exit by itself.
+    /// The process must be running after recovery, and must not exit by itself.
     Server,
-    /// It never exits, not even with code 0 at the end of the run.
+    /// The process must never exit, not even with code 0 at the end of the run.
     Resident,
-    /// It has a readiness test that it has not passed yet. Passing makes it a server.
+    /// The process has not passed its readiness test yet. Once it passes, it counts as a server.
     Starting,
-    /// It is a service without a readiness test: probably a server, but perhaps a job.
+    /// The process is a service without a readiness test: probably a server, but perhaps a job.
     Service,
-    /// The story does not say whether it is a server or a job.
+    /// The story does not say whether the process is a server or a job.
     Unknown,
-    /// It is repeated until it exits with 0. If it keeps running instead, it is a server.
+    /// The process is rerun until it exits with 0. If it keeps running, it counts as a server.
     Companion,
-    /// It finishes with exit code 0.
+    /// The process must finish with exit code 0.
     Job,
-    /// It may run until its node goes down or the run ends.
+    /// The process may run until its node goes down or the run ends.
     Workload,
 }
 
-/// The function of a process in its story, which messages use to describe it.
+/// The purpose of a process in its story. Messages use this to describe the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// The main program of a node.
@@ -48,7 +48,7 @@ pub enum Subject {
 pub enum Touch {
     /// A fault has destroyed data that the node had synced.
     Damage,
-    /// A disk operation of this start failed because of an injected fault.
+    /// An injected fault made a disk operation fail since the process last started.
     DiskError,
     /// One of the story's commands ran, which may have removed the node from its cluster.
     Command,
@@ -59,11 +59,11 @@ pub enum Touch {
 pub struct End {
     /// The exit status.
     pub exit: Exit,
-    /// The signal with which a graceful restart had asked it to stop.
+    /// The signal that a graceful restart sent to stop the process.
     pub stop_signal: Option<i32>,
-    /// Whether the story has a supervisor that starts it again after this exit.
+    /// Whether a supervisor restarts the process after this exit.
     pub is_supervised: bool,
-    /// Its last lines, each after a line break.
+    /// The last output lines of the process, each preceded by a newline.
     pub output: String,
     /// The details that distinguish this end from others with the same exit status.
     pub symptoms: Symptoms,
@@ -84,17 +84,17 @@ impl End {
     }
 }
 
-/// One incarnation of a process.
+/// One execution of a process, from a start or restart until its exit.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Start {
     pub(crate) at: Duration,
-    /// Its uptime until it ended, or until it was last observed.
+    /// How long the process had run when it ended or was last observed.
     pub(crate) lasted: Duration,
-    /// Whether it has listened on a TCP port that other nodes can reach.
+    /// Whether the process has listened on a TCP port that other nodes can reach.
     pub(crate) has_listened: bool,
-    /// Whether all other replicas were listening when it ended.
+    /// Whether all other replicas were listening when the process ended.
     pub(crate) had_listening_peers: bool,
-    /// Whether it has passed its readiness test.
+    /// Whether the process has passed its readiness test.
     pub(crate) was_ready: bool,
     /// Whether the readiness test was a connection or a command, which is stronger evidence than a log line.
     pub(crate) was_probed: bool,
@@ -103,7 +103,7 @@ pub(crate) struct Start {
 }
 
 impl Start {
-    /// Returns its end, if it ended by itself.
+    /// Returns how the process ended, unless it is still running or an injected fault stopped it.
     pub(super) fn own_end(&self) -> Option<&End> {
         self.end.as_ref().filter(|end| !end.is_injected())
     }
@@ -113,7 +113,7 @@ impl Start {
 #[derive(Clone, Debug)]
 pub struct Process {
     pub(crate) name: String,
-    /// The name that it shares with its replicas: `db` for `db2`.
+    /// The name that the process shares with its replicas: `db` for `db2`.
     pub(crate) role: String,
     pub(crate) subject: Subject,
     pub(crate) expectation: Expectation,
@@ -131,7 +131,7 @@ impl Process {
         self.starts.last().is_some_and(|start| start.end.is_none())
     }
 
-    /// Returns the current start, which begins now unless the process is running.
+    /// Returns the record of the current execution, creating one if the process is not running.
     pub(crate) fn current_start(&mut self, now: Duration) -> &mut Start {
         if !self.is_running() {
             self.starts.push(Start { at: now, ..Start::default() });
@@ -139,7 +139,7 @@ impl Process {
         self.starts.last_mut().expect("a running process has a start")
     }
 
-    /// Returns the end of its latest start, unless that is still running.
+    /// Returns how the latest execution ended, or `None` if there is none or it is still running.
     pub(super) fn last_end(&self) -> Option<&End> {
         self.starts.last()?.end.as_ref()
     }
@@ -148,12 +148,12 @@ impl Process {
         self.starts.iter().filter_map(Start::own_end).any(|end| end.exit.is_success())
     }
 
-    /// Returns whether it is the main program of a node and is not known to be a job.
+    /// Returns whether this process is a node's main program and is not known to be a job.
     pub(crate) fn may_be_server(&self) -> bool {
         self.subject == Subject::Node && !matches!(self.expectation, Expectation::Job | Expectation::Workload)
     }
 
-    /// Describes it for a message, under its own name or under that of its role.
+    /// Describes the process for a message. `name` is either the process name or the role name.
     pub(super) fn title(&self, name: &str) -> String {
         match self.subject {
             Subject::Node | Subject::Client | Subject::Command => name.to_owned(),

@@ -16,7 +16,7 @@ const STAYED_UP: Duration = Duration::from_secs(5);
 /// A process that a fault stops this early may not have begun its work.
 const BARELY_STARTED: Duration = Duration::from_millis(100);
 
-/// The bounds of the uptime that shows that a process has left a crash loop.
+/// The lower and upper bounds on how long a process must run to count as out of a crash loop.
 const MIN_STABLE_UPTIME: Duration = Duration::from_secs(1);
 const MAX_STABLE_UPTIME: Duration = Duration::from_secs(30);
 
@@ -32,7 +32,7 @@ enum Trouble {
     Gap(Gap),
 }
 
-/// Adds what is wrong with the processes of a run that has reached its end.
+/// Checks each process at the end of a run, and adds its problems to `objections` or `gaps`.
 pub(super) fn check(evidence: &Evidence, objections: &mut Vec<Objection>, gaps: &mut Vec<Gap>) {
     for trouble in evidence.processes.iter().filter_map(|process| trouble(evidence, process)) {
         match trouble {
@@ -52,7 +52,7 @@ pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
     })
 }
 
-/// Returns whether a node would fail the run if it ended now.
+/// Returns whether ending the run now would report a failed node.
 pub(crate) fn has_failed_node(evidence: &Evidence) -> bool {
     let mut nodes = evidence.processes.iter().filter(|process| process.subject != Subject::Client);
     nodes.any(|process| matches!(trouble(evidence, process), Some(Trouble::Failure(_))))
@@ -85,11 +85,11 @@ fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
     })
 }
 
-/// Returns the latest start that ended by itself, unless a later start has run clearly longer.
+/// Returns the latest execution that exited by itself, unless a later one ran clearly longer.
 fn unsettled_start(process: &Process) -> Option<&Start> {
     let index = process.starts.iter().rposition(|start| start.own_end().is_some())?;
     let start = &process.starts[index];
-    // If a fault ended it, its uptime says nothing about when the next start would fail.
+    // If a fault caused the exit, the uptime does not predict when the process will fail again.
     let is_explained = start.touch == Some(Touch::DiskError) || start.own_end()?.stop_signal.is_some();
     let needed = if is_explained { MIN_STABLE_UPTIME } else { stable_uptime(start) };
     process.starts[index + 1..].iter().all(|later| later.lasted < needed).then_some(start)
@@ -143,7 +143,7 @@ fn failed_companion(process: &Process) -> Option<Trouble> {
     Some(Trouble::Failure(Objection { verdict: Verdict::Safety, violation: exits::violation(process, end) }))
 }
 
-/// Returns whether a start served its clients, and exited with 0 when they had finished.
+/// Returns whether the process served its clients and exited with 0 when they had finished.
 fn was_shut_down(evidence: &Evidence, start: &Start) -> bool {
     (start.was_ready || start.has_listened)
         && start.own_end().is_some_and(|end| end.exit.is_success())

@@ -13,8 +13,8 @@ use crate::outcome::{Identity, Tested, Verdict, Violation, ViolationKind};
 /// A program that fails within this time has failed to start.
 const STARTUP: Duration = Duration::from_secs(1);
 
-/// If clients keep failing for this long after the storm, it is an outage: they have not just given up too
-/// early.
+/// Client failures that last this long after the storm count as an outage. With shorter failures,
+/// the clients may just have given up too early.
 const LASTING_OUTAGE: Duration = Duration::from_secs(10);
 
 /// The maximum number of characters of a program's message in a warning or a gap.
@@ -29,7 +29,7 @@ pub(crate) struct RustStory {
     /// The panics that the programs caught and the story has not declared.
     pub(crate) panics: Vec<Panic>,
     pub(crate) histories: Vec<Answers>,
-    /// For how long after the storm clients tried reads, or writes, if none of them was answered.
+    /// How long clients kept trying after the storm, if all reads or all writes went unanswered.
     pub(crate) outage: Option<Duration>,
     /// Whether the story has evaluated a claim of its own.
     pub(crate) has_claim: bool,
@@ -48,9 +48,9 @@ pub(crate) struct Panic {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Running,
-    /// It has returned or exited.
+    /// The program has returned or exited.
     Ended,
-    /// Its node has crashed or lost power.
+    /// The program's node has crashed or lost power.
     Stopped,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct NodeRecord {
     pub(crate) process: Process,
     pub(crate) state: State,
     pub(crate) is_native: bool,
-    /// Whether a storm has named it as a server or a client.
+    /// Whether a storm lists this node among its servers or clients.
     pub(crate) is_in_storm: bool,
     pub(crate) is_damaged: bool,
     pub(crate) has_listened: bool,
@@ -77,7 +77,7 @@ struct FailedExit<'a> {
 }
 
 impl NodeRecord {
-    /// Returns its first exit that is a failure.
+    /// Returns the program's first exit that counts as a failure.
     fn failure(&self) -> Option<FailedExit<'_>> {
         self.process.starts.iter().find_map(|start| {
             let end = start.own_end().filter(|end| exits::is_failure(&self.process, start, end))?;
@@ -96,7 +96,7 @@ impl NodeRecord {
             .then(|| Gap::FailedToStart { name: self.process.name.clone(), error: describe(end) })
     }
 
-    /// Describes its unsuccessful exits that are not failures, with the reason.
+    /// Describes each unsuccessful exit that was tolerated, with the reason.
     fn excused_exits(&self) -> impl Iterator<Item = String> {
         self.process.starts.iter().filter_map(|start| {
             let is_excused =
@@ -116,7 +116,7 @@ impl NodeRecord {
         self.state == State::Running && self.has_listened && !has_reopened && !self.is_damaged
     }
 
-    /// Returns whether it has exited with 0 although nothing asked it to.
+    /// Returns whether the program exited with 0 without being asked to stop.
     fn has_quit(&self) -> bool {
         let mut ends =
             self.process.starts.iter().filter(|it| it.touch.is_none()).filter_map(|it| it.own_end());
@@ -139,7 +139,8 @@ impl RustStory {
         }
         let mut warnings = Vec::new();
         if self.is_strict {
-            // An exit does not end the run, so it came before any other failure, and may be its cause.
+            // List a failed exit first: the run continued after the exit, so the exit may have
+            // caused the other failures.
             objections.splice(0..0, self.failed_exit().or_else(|| self.quiet_exit()));
         } else {
             warnings.extend(self.tolerated_failures());
@@ -242,7 +243,7 @@ impl RustStory {
             let attempt = client.failed_attempt.as_ref()?;
             let server = self.nodes.iter().find(|node| node.process.node == attempt.server);
             let failure = server.and_then(NodeRecord::failure_to_start);
-            // Outside a storm, the refusal may be what the story tests.
+            // Outside a storm, the story may be testing a refused connection on purpose.
             let is_still_trying = client.state == State::Running
                 && (failure.is_some() || server.is_some_and(|server| server.is_listening));
             let is_unintended = client.is_in_storm && self.servers().next().is_some()

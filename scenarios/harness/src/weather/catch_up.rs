@@ -7,7 +7,8 @@ use super::strike::{Drawn, Roles};
 use super::{Kind, Strike, Target, Weather};
 use crate::support::dice::Dice;
 
-/// Returns the strikes, beginning with the absence; or none if the weather cannot take a server away.
+/// Plans the faults of a catch-up storm, starting with the fault that makes a server fall behind.
+/// Returns none if the story allows no such fault.
 pub(super) fn draw(
     weather: &Weather,
     dice: &mut Dice,

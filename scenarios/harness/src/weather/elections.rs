@@ -1,5 +1,6 @@
-//! Plans a storm of short-lived leaders. Its few strikes only start elections, and a rule then
-//! strikes each winner. This leaves several unfinished terms in the logs of the servers.
+//! Plans a storm in which leaders are replaced quickly. A few scheduled faults trigger elections,
+//! and a rule then injects a fault into each winner. This leaves several unfinished terms in the
+//! servers' logs.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use crate::support::dice::Dice;
 
 const ROUNDS: u32 = 3;
 
-/// Returns the strikes, or none if the weather cannot depose a leader.
+/// Plans faults that trigger elections. Returns none if no allowed fault can remove a leader.
 pub(super) fn draw(
     weather: &Weather,
     dice: &mut Dice,

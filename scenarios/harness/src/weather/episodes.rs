@@ -26,17 +26,19 @@ const SHAPES: [Shape; 8] = {
     [IsolateOne, IsolateOne, IsolateOne, Halves, Halves, Bridge, OneWay, Ring]
 };
 
-/// Faults begin as early as in a storm of this length, if the clients may not last any longer.
+/// If the clients may finish early, the first fault is timed as if the storm lasted at most this
+/// long.
 const SHORT_STORM: Duration = Duration::from_secs(10);
 
-/// The length of a storm beyond which it no longer says how slow the system is.
+/// If a storm is longer than this and may outlast its clients, the base duration of its faults is
+/// drawn at random instead of being the length of the storm.
 const LONG_STORM: Duration = Duration::from_secs(60);
 
-/// The durations of which the times of a seed are shares.
+/// The base durations of a fault plan. Fault timings are drawn as fractions of these durations.
 struct Scale {
-    /// For the time of the first fault.
+    /// The base duration for the time until the first fault.
     onset: Duration,
-    /// For the lengths of faults and of the pauses between them.
+    /// The base duration for the faults and the pauses between them.
     pace: Duration,
 }
 

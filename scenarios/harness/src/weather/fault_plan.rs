@@ -42,11 +42,11 @@ pub struct FaultPlan {
     pub(crate) crash_points: Vec<PointCrashes>,
     /// The faults with a time of their own, in that order.
     pub(crate) strikes: Vec<Strike>,
-    /// The rules for faults at events.
+    /// The rules that inject faults in response to events.
     pub(crate) rules: Vec<Rule>,
     /// The strategy that has made the plan, if the servers are executables.
     pub(crate) strategy: Option<Strategy>,
-    /// Whether the faults let an outdated server answer clients, which only reads can show.
+    /// Whether the workload should favour reads, to detect stale answers from an outdated server.
     pub(crate) wants_reads: bool,
     /// A crash that follows all other faults.
     pub(crate) final_outage: Option<Strike>,
@@ -83,7 +83,7 @@ impl FaultPlan {
         plan
     }
 
-    /// Draws a plan with either rhythms or episodes.
+    /// Draws a plan with either periodic faults or episodes.
     fn draw_style(weather: &Weather, world: World, servers: &[NodeId]) -> FaultPlan {
         let mut plan = FaultPlan::draw(weather, world);
         let Some(style) = stream(world, STYLE).rarely_below(Ratio::ONE, 4) else { return plan };

@@ -116,7 +116,7 @@ impl Weather {
         self.kinds & 1 << kind as u32 != 0
     }
 
-    /// Returns whether a strategy may strike with this kind: it was added, or another one includes it.
+    /// Returns whether this fault kind is enabled, either directly or as part of another kind.
     fn allows(&self, kind: Kind) -> bool {
         let is_included = match kind {
             Kind::Holds => self.has(Kind::CrashPoints) || self.has(Kind::Stalls),

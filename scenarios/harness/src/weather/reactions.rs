@@ -23,7 +23,7 @@ const MAX_HOLD: Duration = Duration::from_millis(400);
 /// A message is large if it has this many times the mean size.
 const LARGE: usize = 4;
 
-/// The percentage of the renames of a catch-up that are struck.
+/// The percentage of file renames that trigger a fault while a server catches up.
 const RENAME_SHARE: u64 = 70;
 
 /// A class of events.
@@ -54,8 +54,9 @@ pub(super) struct Past {
     pub(super) recovering: Vec<NodeId>,
     /// The servers whose latest action, apart from printing, was a change to a lock file.
     pub(super) at_lock_file: Vec<NodeId>,
-    /// The messages between servers that rules have seen, and their total size.
+    /// The number of messages between servers that rules have seen.
     messages: usize,
+    /// The total size of the counted messages.
     bytes: usize,
 }
 
@@ -82,13 +83,15 @@ impl Source {
             matches!(self, Source::Disk | Source::Recovery) && weather.has(Kind::CrashPoints);
         let weather = if is_crash_point { weather.crashes() } else { *weather };
         let mut kinds = weather.allowed(self.responses());
-        // A blocked log acts like a stalled disk that pauses a thread.
+        // Blocking a thread at a log line acts like both a disk stall and a pause, so it is also
+        // allowed if those two kinds are.
         let blocks_log = weather.has(Kind::Holds) || weather.has(Kind::Stalls) && weather.has(Kind::Pauses);
         kinds.retain(|kind| self == Source::Disk || *kind != Kind::Holds || blocks_log);
         kinds
     }
 
-    /// Returns the kinds of responses, each as often as it is likely.
+    /// Returns the fault kinds that these events can trigger. Repeating a kind makes it more
+    /// likely.
     fn responses(self) -> &'static [Kind] {
         use Kind::*;
         match self {
@@ -133,22 +136,23 @@ impl Source {
     }
 }
 
-/// The events at which faults strike in one seed.
+/// A rule that selects which events trigger faults in one run.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Rule {
     source: Source,
     salt: u64,
-    /// The percentage of shapes that it selects.
+    /// The percentage of event shapes that the rule selects.
     share: u64,
-    /// The time of the storm at which it begins.
+    /// When the rule becomes active, measured from the start of the storm.
     pub(super) from: Duration,
-    /// Whether it ignores the shapes that occurred before it began.
+    /// Whether the rule ignores event shapes that occurred before it became active.
     pub(super) only_new: bool,
-    /// The roles whose first server is the only one that it strikes, with one response at a time.
+    /// If set, the rule targets only the server that these roles rank first, with one response at a
+    /// time.
     pub(super) subject: Option<Roles>,
-    /// The most responses to one shape.
+    /// The maximum number of times that the rule responds to one event shape.
     pub(super) repeats: u64,
-    /// The duration of which the lengths of faults are shares.
+    /// The base duration. Fault durations are drawn as fractions of this value.
     scale: Duration,
     weather: Weather,
 }
@@ -167,7 +171,8 @@ pub(super) struct Response {
 }
 
 impl Rule {
-    /// Draws up to three rules, or none if the weather has no kind with which to respond.
+    /// Draws up to three rules. Returns none if the story allows no fault that an event can
+    /// trigger.
     pub(super) fn draw_some(
         weather: &Weather,
         dice: &mut Dice,
@@ -283,7 +288,7 @@ impl Rule {
             Kind::Holds if self.source == Source::Disk => times.duration(MAX_HOLD, 4),
             _ if self.source == Source::Recovery => times.duration(self.scale / 400, 3),
             _ if is_brief => times.duration(self.scale / 50, 6),
-            // The others should move on so far that the interrupted transfer is outdated.
+            // Give the other servers enough time to make the interrupted transfer outdated.
             _ if self.source == Source::CatchUp => times.duration(self.scale * 3 / 5, 1),
             _ if self.source == Source::Leader => times.duration(self.scale / 4, 1),
             _ => times.duration(self.scale * 2 / 5, 2),

@@ -1,8 +1,9 @@
-//! Plans a storm in which a minority of the servers is always away, and changes several times.
+//! Plans a storm in which a changing minority of the servers is always unavailable.
 //!
-//! A full cluster repairs one member's mistake before a client notices it. Here every write has a
-//! bare quorum. At each turn the leader leaves and those that missed its writes return, so the
-//! writes survive only on the *pivot*, which belongs to both quorums. Faults aim at that server.
+//! A full cluster repairs one member's mistake before a client notices it. Here every write reaches
+//! only a minimal quorum. At each turn the leader becomes unavailable and the servers that missed
+//! its writes return. The writes then survive only on the *pivot*, the server in both quorums, so
+//! further faults target that server.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -16,11 +17,11 @@ const PIVOT: Target = Target::Follower(0);
 const MAX_TURNS: usize = 30;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// The choices that all turns of a seed share.
+/// The settings that stay the same for every turn of a rotation.
 struct Rotation {
-    /// The fault that takes the minority away.
+    /// The fault that makes the minority unavailable.
     away: Kind,
-    /// The servers that leave besides the leader.
+    /// The number of servers that become unavailable together with the leader.
     companions: usize,
     /// Whether a paused leader is also cut off, until shortly after it has resumed.
     cuts_off: bool,
@@ -33,7 +34,8 @@ struct Rotation {
     scale: Duration,
 }
 
-/// Returns the strikes, or none if the weather cannot take a minority away.
+/// Plans the faults of a rotation. Returns none if the story cannot isolate, pause or crash a
+/// minority.
 pub(super) fn draw(
     weather: &Weather,
     dice: &mut Dice,
@@ -46,7 +48,7 @@ pub(super) fn draw(
     let away = pick(&[
         Partitions, Partitions, Partitions, Partitions, Partitions, Pauses, Pauses, Pauses, Pauses, Crashes,
     ]);
-    // A minority that is always down would leave no room for crashes at events.
+    // Crash the minority only if `max_down` still allows an additional, event-triggered crash.
     let has_room = |away: &Kind| *away != Crashes || weather.max_down > (servers - 1) / 2;
     let Some(away) = away.filter(|away| servers >= 3 && has_room(away)) else { return Vec::new() };
     let mut rotation = Rotation {
@@ -94,7 +96,8 @@ impl Rotation {
         if let Some(restart) = self.restart.filter(|_| dice.percent(75)) {
             if let Some(kind) = self.prelude.filter(|_| dice.percent(75)) {
                 let lead = dice.duration(self.scale / 20, 2).min(at);
-                // An outage must end before the next begins. A held change must never happen.
+                // An outage must end before the restart begins. Any other fault lasts until just
+                // after that point, so that a suspended disk change never completes.
                 let lasts = if kind.is_outage() { lead * 9 / 10 } else { lead + MILLISECOND };
                 strikes.push(Strike::new(kind, at - lead, lasts, [PIVOT]).drawn(plain));
             }
@@ -112,12 +115,14 @@ impl Rotation {
             strikes.push(Strike::new(Kind::Stalls, at - lead, lead + lasts, [Target::Leader]).drawn(plain));
         }
         if self.cuts_off {
-            // It then handles the messages of its own term and new requests before it learns of its successor.
+            // Isolate the paused leader, so that on resuming it handles old messages and new
+            // requests before it learns of its successor.
             let delay = dice.duration(lasts / 2, 2);
             let cut = Strike::new(Kind::Partitions, at + delay, lasts - delay + lasts / 16, minority.clone());
             strikes.push(cut.drawn(Drawn { awaits: None, ..drawn }));
         }
-        // A partition overlaps the next one, so that the leader never reaches those that return.
+        // Consecutive partitions overlap, so that the old leader never reaches the returning
+        // servers.
         let lasts =
             if self.away.is_outage() { lasts.saturating_sub(MILLISECOND) } else { lasts + MILLISECOND };
         strikes.push(Strike::new(self.away, at, lasts, minority).drawn(drawn));

@@ -1,4 +1,4 @@
-//! Moves the episodes of a storm in time, for the search around a finding.
+//! Shifts a storm's episodes in time, to generate runs that are similar to a finding.
 
 use std::time::Duration;
 

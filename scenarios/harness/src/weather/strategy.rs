@@ -1,5 +1,5 @@
-//! Chooses how a seed of executables plans its faults. No strategy is best for all bugs, so a
-//! campaign mixes them.
+//! Chooses the fault strategy for a run whose servers are executables. No strategy is best for all
+//! bugs, so a campaign mixes them.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::{FaultPlan, Kind, Strike, Weather, catch_up, elections, rotation};
 use crate::support::dice::Dice;
 use crate::support::streams::STRATEGY;
 
-/// The length of a storm beyond which it no longer says how slow the system is.
+/// Fault timings grow with the length of the storm, up to this length.
 const MAX_SCALE: Duration = Duration::from_secs(40);
 
 /// A way to plan the faults of a seed.
@@ -23,9 +23,9 @@ pub(crate) enum Strategy {
     Episodes,
     /// Episodes, and faults right after events.
     Events,
-    /// A changing minority is always away, and faults follow events.
+    /// A changing minority of the servers is always unavailable, and events trigger more faults.
     Rotation,
-    /// One server falls far behind, and faults follow the events of its return.
+    /// One server falls far behind, and its events trigger faults while it catches up.
     CatchUp,
     /// Faults strike each new leader right after its election.
     Elections,
@@ -45,7 +45,8 @@ impl Strategy {
 }
 
 impl FaultPlan {
-    /// Replaces the episodes by these strikes, if there are any. Kinds that only episodes plan are kept.
+    /// Replaces the episodes with `strikes`, unless that list is empty. Keeps the faults whose
+    /// kinds only episodes can schedule.
     fn replace_episodes(&mut self, strategy: Strategy, strikes: Vec<Strike>) {
         if strikes.is_empty() {
             return;
@@ -87,7 +88,7 @@ impl FaultPlan {
         if self.strikes.is_empty() {
             return;
         }
-        // The planned faults end early, so that the rules can also strike the recovery from them.
+        // The planned faults end early, so that rules can also inject faults during the recovery.
         let healed = onset + (self.lasts - onset) * 9 / 10;
         match wanted {
             Strategy::Rotation => {

@@ -17,7 +17,8 @@ pub enum Target {
     Leader,
     /// The server with this number, from 0, among the others. Those that are up come first.
     Follower(usize),
-    /// The latest server, other than the present leader, that led at an earlier strike or at the beginning.
+    /// The most recent leader other than the current one. Leaders are observed at the beginning and
+    /// at earlier faults.
     FormerLeader,
     /// The server that printed the latest line that a strike has [waited for](Strike::after_line).
     Printer,
@@ -47,7 +48,7 @@ pub(super) struct Trigger {
     pub(super) delay: Duration,
 }
 
-/// An action of its target for which a strike waits briefly.
+/// An action by the target server that a fault briefly waits for.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Moment {
     Sync,

@@ -160,8 +160,8 @@ pub(crate) fn dispose(node: NodeId, (task, joiner): Removed) {
     }
 }
 
-/// A task, or its result, that its node has left behind. Its destructors cannot change files of the host, whichever code
-/// drops it.
+/// A task or task result that has outlived its node. The value's destructors cannot change host
+/// files, no matter which code drops it.
 pub(crate) struct Leftover {
     owner: Owner,
     task: Removed,

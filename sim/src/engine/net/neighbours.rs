@@ -6,9 +6,10 @@ use crate::engine::lifecycle::NodeStatus;
 use crate::model::network::tcp::{Endpoint, Ends};
 
 const SECOND: u64 = 1_000_000_000;
-/// The time for three unanswered requests.
+/// Address resolution fails after this long, the time for three unanswered ARP requests.
 const RESOLUTION_TIME: u64 = 3 * SECOND;
-/// The time for which a known address is still used: `base_reachable_time` and `delay_first_probe_time`.
+/// A resolved address stays cached for this long: Linux's `base_reachable_time` plus
+/// `delay_first_probe_time`.
 const CACHE_TIME: u64 = 35 * SECOND;
 
 impl WorldState {

@@ -18,7 +18,7 @@ pub(super) struct Memory {
     stops: BTreeMap<NodeId, u64>,
     /// The payload of the message that is being sent.
     pub(super) payload: Option<String>,
-    /// The text in that payload, if its preview does not have all of it.
+    /// The text extracted from the payload, unless the preview already shows the whole text.
     pub(super) readable: Option<String>,
 }
 

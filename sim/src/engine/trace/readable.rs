@@ -1,9 +1,10 @@
 //! Extracts the text of a message, so that a report can find and show the values in it.
 
-/// The number of bytes of a message that are read.
+/// Text is extracted from at most this many leading bytes of a message.
 const MAX_BYTES: usize = 2000;
 
-/// The minimum length of a string in binary data, unless its length precedes it.
+/// A string in binary data must be at least this long to be extracted, unless it has a length
+/// prefix.
 const MIN_STRING: usize = 4;
 
 /// Returns the text of a message on one line, without HTTP headers, the framing of Redis and binary

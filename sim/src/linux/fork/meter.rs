@@ -11,7 +11,7 @@ use libc::clockid_t;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Excess {
     Computes,
-    /// It uses no CPU time, and is not waiting for a CPU or the disk.
+    /// The thread or fork uses no CPU time, and is not waiting for a CPU or the disk.
     IsBlocked,
 }
 
@@ -22,8 +22,9 @@ pub(super) struct Meter {
     folder: PathBuf,
     limit: Duration,
     last: Duration,
-    /// The CPU time since the last reset, and the real time since it last grew.
+    /// The CPU time used since the last reset.
     computed: Duration,
+    /// The real time since the CPU time last increased.
     idle: Duration,
 }
 

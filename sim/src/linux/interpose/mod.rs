@@ -47,7 +47,8 @@ pub(crate) fn world() -> Option<&'static Hooks> {
     }
 }
 
-/// Returns a value if this thread is running code that must not change the host: that of a world, also after its end.
+/// Returns `Some` if this thread must not change the host, because it is running code from a
+/// current or finished world.
 pub(crate) fn confined() -> Option<()> {
     (world().is_some() || STANDING.get() == Standing::Ended).then_some(())
 }

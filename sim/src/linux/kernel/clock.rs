@@ -41,7 +41,7 @@ const READINGS: u64 = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Clock {
-    /// Also the clock of used CPU time of a linked process, as if it computed all the time.
+    /// Also serves as a linked process's CPU-time clock, as if the process were always busy.
     Monotonic,
     Wall,
 }

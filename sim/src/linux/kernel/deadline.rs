@@ -31,7 +31,7 @@ impl Timeout {
     }
 }
 
-/// Returns whether the deadlines on a clock move when it is set.
+/// Returns whether setting this clock moves the deadlines that are based on it.
 pub(super) fn follows_steps(clock: Clock) -> bool {
     clock == Clock::Wall && !with_world(|world| world.is_before_format_5())
 }

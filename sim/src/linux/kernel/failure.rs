@@ -41,7 +41,8 @@ pub(crate) fn ensure(holds: bool, number: c_int) -> Result<()> {
     if holds { Ok(()) } else { errno(number) }
 }
 
-/// Treats other flags than the known ones as unsupported: a Linux from before their time fails with `EINVAL`.
+/// Reports flags outside `known` as unsupported. The error is `EINVAL`, as on a Linux version that
+/// predates those flags.
 pub(crate) fn known_flags(call: &str, flags: c_int, known: c_int) -> Result<()> {
     match flags & !known {
         0 => Ok(()),

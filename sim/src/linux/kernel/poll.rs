@@ -57,7 +57,7 @@ impl Series {
         POLL_TIME * (1 << (self.length.get().saturating_sub(FREE_POLLS) / 2).min(MAX_POLL_DOUBLINGS))
     }
 
-    /// Makes the waits short again, because the thread does more than poll.
+    /// Resets the polling slowdown, because the thread has done other work.
     pub(crate) fn note_work(&self) {
         self.length.set(self.length.get().min(FREE_POLLS));
     }

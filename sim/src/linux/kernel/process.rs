@@ -52,7 +52,7 @@ pub(crate) struct Thread {
     pub(crate) name: Cell<[u8; 16]>,
     /// The tid that the libc of a linked process has noted, and passes to calls for a `pthread_t`.
     pub(crate) alias: Cell<pid_t>,
-    /// Its CPU time, if it belongs to an executable.
+    /// The thread's CPU time. Only tracked for executables.
     pub(super) used: Cell<std::time::Duration>,
     /// By how much its sleeps may end late; `None` for the default.
     pub(super) slack: Cell<Option<std::time::Duration>>,

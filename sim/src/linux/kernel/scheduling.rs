@@ -1,4 +1,5 @@
-//! The CPUs, priorities and policies of threads. One thread runs at a time, in an order that all of them allow.
+//! Thread CPU affinities, priorities and scheduling policies. One thread runs at a time, in an
+//! order that is valid under any of these settings.
 
 use std::ffi::c_int;
 use std::ops::RangeInclusive;
@@ -22,7 +23,7 @@ pub(super) fn priority_range(policy: c_int) -> Result<RangeInclusive<i64>> {
 }
 
 impl Thread {
-    /// Returns the CPU on which it runs: the first that it may use.
+    /// Returns the CPU that the thread runs on, which is the first CPU in its affinity mask.
     pub(crate) fn processor(&self) -> u32 {
         self.avoided_processors.get().trailing_ones()
     }

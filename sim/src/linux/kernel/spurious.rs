@@ -11,12 +11,13 @@ use crate::engine::with_world;
 use crate::model::random::{DecisionKind, StreamId, StreamName, name_hash};
 use crate::schedule::strategy::Schedule;
 
-/// One in this many of a thread's first waits ends spuriously. A higher rate would hide lost
-/// wake-ups, because the thread checks its condition again.
+/// Initially, one in this many futex waits ends spuriously. A higher rate would hide lost wake-ups,
+/// because a woken thread checks its condition again.
 const FIRST_WAITS_ONE_IN: u64 = 8;
-/// The number of a thread's waits after which the rate has halved. It keeps falling.
+/// The spurious wake-up rate falls as a thread keeps waiting, and reaches half after this many
+/// waits.
 const HALVING_WAITS: u64 = 8;
-/// The number of a thread's waits that can end spuriously.
+/// A thread gets no more spurious wake-ups after this many waits.
 const MAX_WAITS: u64 = 256;
 
 /// The state that a thread needs to decide on spurious wake-ups.

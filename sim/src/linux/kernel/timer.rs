@@ -41,7 +41,7 @@ pub(crate) struct Timer {
     expiries: Cell<u64>,
     /// The expiries for which the last signal stands, besides its own.
     overrun: Cell<u64>,
-    /// For a timer of CPU time: how much of it the process must have used at the next expiry.
+    /// A CPU-time timer next expires when the process has used this much CPU time.
     due: Cell<Option<Duration>>,
     /// If the timer is set to a wall-clock time, this reports the clock changes that move its deadline.
     steps: RefCell<Option<StepWatch>>,
@@ -138,7 +138,7 @@ impl Timer {
         }
     }
 
-    /// Moves the deadline if the wall clock was set. Returns whether it has.
+    /// Moves the deadline if the wall clock was set. Returns whether the deadline moved.
     fn follow_step(&self) -> bool {
         let step = self.steps.borrow_mut().as_mut().map_or(0, StepWatch::take_step);
         if step == 0 {
@@ -156,7 +156,8 @@ impl Timer {
         true
     }
 
-    /// Counts the expiries since a deadline that is `late` in the past, and plans the next one.
+    /// Counts the expiries missed since the deadline passed `late` ago, and schedules the next
+    /// expiry.
     fn count_missed(&self, late: Duration) {
         let interval = self.interval.get();
         let periods = late.as_nanos().checked_div(interval.as_nanos()).unwrap_or(0) as u64 + 1;
@@ -210,7 +211,7 @@ impl Timer {
         let previous = self.get();
         let used = self.due.get().and(self.process.upgrade()).map(|process| process.family.used.get());
         self.due.set(used.map(|used| if is_absolute { value } else { used + value }));
-        // `expire` waits for the rest of a CPU time.
+        // For a CPU-time timer, `expire` waits until the remaining CPU time has been used.
         let is_absolute = is_absolute && used.is_none();
         let delay = if is_absolute { value.saturating_sub(self.clock.now()) } else { value };
         self.deadline.set((!value.is_zero()).then(|| Clock::Monotonic.now() + delay));

@@ -103,7 +103,8 @@ impl Kernel {
 }
 
 impl Caller<'_> {
-    /// Returns the CPU time in a counter. A linked process has none, and counts as computing all the time.
+    /// Returns the CPU time stored in `used`. Linked processes do not track CPU time, so they get
+    /// the monotonic clock instead.
     pub(super) async fn processor_time(&self, used: &Cell<Duration>) -> Duration {
         if self.process.is_linked() { self.read_clock(Clock::Monotonic).await } else { used.get() }
     }

@@ -1,4 +1,4 @@
-//! Aborts and faults of the CPU in a process. Each is a finding with its place.
+//! Reports aborts and CPU faults in a process as findings with a source location.
 
 use std::backtrace::Backtrace;
 use std::ffi::{c_int, c_void};

@@ -32,7 +32,7 @@ pub(super) const STACK: usize = 8 << 20;
 /// One start of a node whose code runs on threads.
 pub(super) struct Running {
     pub(super) process: Rc<kernel::Process>,
-    /// None for a native node, which shares those of the test.
+    /// The process's static variables. Empty for a native node, which shares the test's statics.
     pub(super) statics: Statics,
     /// The tokio runtime of a native node.
     pub(super) runtime: OnceCell<Handle>,

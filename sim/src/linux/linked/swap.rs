@@ -4,7 +4,7 @@
 
 use std::mem::MaybeUninit;
 
-/// What the CPU can do. It is kept here, since detecting it uses a static variable.
+/// Caches the detected CPU features, because feature detection itself uses a static variable.
 #[derive(Clone, Copy)]
 pub(super) struct Swapper {
     #[cfg(target_arch = "x86_64")]

@@ -55,7 +55,7 @@ impl Naps {
         call
     }
 
-    /// Returns how much longer a sleep of this duration lasts, if it is a nap that is prolonged.
+    /// Returns the extra delay for a short sleep, or `None` if the sleep should end on time.
     pub(crate) fn prolong(&self, duration: impl FnOnce() -> Option<Duration>) -> Option<Duration> {
         let is_enabled =
             with_world(|world| world.executables.prolongs_naps && world.executables.timing.go_workarounds);

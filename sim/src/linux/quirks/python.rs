@@ -11,10 +11,11 @@ use crate::model::disk::Timestamp;
 
 /// The interpreter's main loop, which runs under the global lock.
 pub(crate) const INTERPRETER_SYMBOL: &str = "_PyEval_EvalFrameDefault";
-/// The time after which another thread asks for the lock: the switch interval, and a late timer.
+/// A waiting thread requests the global lock within this time: Python's switch interval plus a
+/// margin for a late timer.
 pub(crate) const LOCK_HANDOFF_TIME: Duration = Duration::from_millis(6);
-/// The header bytes with the flags and the source's modification time. The flags are 0 in a cache that is
-/// validated by that time (PEP 552).
+/// The cache header bytes that hold the flags and the source file's modification time. The flags
+/// are 0 in a timestamp-based cache (PEP 552).
 const VALIDATION_BYTES: Range<usize> = 4..12;
 
 pub(crate) fn is_enabled() -> bool {

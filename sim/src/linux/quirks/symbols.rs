@@ -20,6 +20,6 @@ pub(crate) const RUNTIME_PREFIXES: &str = "runtime internal/ syscall. reflect. f
     sort. math time. os. io. io/ errors. path. path/ hash/ text/ go/ testing encoding/ crypto/ compress/ vendor/ type. type: \
     3std 4core 5alloc 4test 7getopts 5gimli 9addr2line 11miniz_oxide 14rustc_demangle \
     11__sanitizer 6__asan 6__tsan __asan __tsan __interceptor";
-/// The name prefixes of the runtime functions that work directly for the program.
+/// Runtime functions with these name prefixes are treated as code under test.
 pub(crate) const OWN_PREFIXES: [&str; 4] =
     ["runtime.map", "internal/runtime/maps", INTERPRETER_SYMBOL, "18InterpreterRuntime"];

@@ -1,5 +1,5 @@
-//! How busy a node is, and what each system call says about that. The parameters are those of the
-//! [timing model](crate::linux::timing). Times are in nanoseconds.
+//! Tracks how busy a node is, and classifies its system calls for throttling. The [timing
+//! model](crate::linux::timing) defines the parameters. Times are in nanoseconds.
 
 use std::cell::Cell;
 
@@ -9,22 +9,24 @@ use crate::linux::timing::{self, nanos};
 
 const CALL_INTERVAL_NS: u64 = nanos(timing::SUSTAINED_CALL_INTERVAL);
 
-/// The load of one start of a node.
+/// Tracks how busy a node has been since it last started.
 #[derive(Default)]
 pub(super) struct Load {
-    /// The time at which its calls so far would end at the sustained rate.
+    /// The time at which the node's calls so far would finish if they ran at the sustained rate
+    /// limit.
     paid_until: Cell<u64>,
-    /// The time until which one of its threads computes.
+    /// At least one of the node's threads is busy until this time.
     busy_until: Cell<u64>,
     handoffs: Cell<u64>,
-    /// The size of the allowance for useful work, and the part of it that is used.
+    /// The node's work allowance: this many useful calls are exempt from throttling.
     allowance_calls: u64,
+    /// The number of calls already taken from the allowance.
     spent_calls: Cell<u64>,
-    /// The end of the current reporting window, and the delay by throttling within it.
+    /// The time at which the current reporting window ends.
     window_end: Cell<u64>,
+    /// The total throttling delay in the current reporting window.
     window_delay: Cell<u64>,
-    /// The number of times that a thread has run, not counting the iterations of a loop in which it is
-    /// parked.
+    /// Counts how often the node's threads have run, excluding iterations of a detected spin loop.
     pub(super) changes: Cell<u64>,
 }
 
@@ -34,7 +36,7 @@ impl Load {
         Load { allowance_calls: if is_legacy { 0 } else { timing::WORK_ALLOWANCE_CALLS }, ..Load::default() }
     }
 
-    /// Counts the time since a thread has last run.
+    /// Credits the node for the idle time since any of its threads last ran.
     pub(super) fn note_rest(&self, now: u64) {
         let rest = now.saturating_sub(self.busy_until.get()).saturating_sub(nanos(timing::MIN_REST));
         self.stay_busy_until(now);
@@ -64,7 +66,8 @@ impl Load {
         self.paid_until.update(|until| until.saturating_sub(calls * CALL_INTERVAL_NS));
     }
 
-    /// Counts a handoff, and returns how often its time is doubled.
+    /// Counts a handoff between threads, and returns how many times to double the handoff's
+    /// duration.
     pub(super) fn count_handoff(&self) -> u64 {
         let doublings = || self.handoffs.get() / timing::HANDOFFS_PER_DOUBLING;
         let is_exempt =
@@ -79,7 +82,8 @@ impl Load {
         self.handoffs.set(0);
     }
 
-    /// Returns how often handoffs have doubled the time of all calls and clock reads.
+    /// Returns how many times to double the duration of calls and clock reads because of frequent
+    /// handoffs.
     pub(super) fn doublings(&self) -> u64 {
         (self.handoffs.get() / timing::HANDOFFS_PER_DOUBLING).saturating_sub(timing::FREE_HANDOFF_DOUBLINGS)
     }
@@ -101,8 +105,9 @@ pub(super) fn is_write(call: Call) -> bool {
     [SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev, SYS_pwritev2].contains(&call.number)
 }
 
-/// Returns whether a call has moved data, used a file, changed memory or passed work between
-/// threads. Failures, empty polls, sleeps and mere queries are what a waiting loop consists of.
+/// Returns whether a call moved data, used a file, changed memory or passed work between threads.
+/// Failures, empty polls, sleeps and queries do not count, because they are typical of
+/// busy-waiting.
 pub(super) fn is_work(call: Call, result: &Result) -> bool {
     use libc::*;
     let Ok(value) = *result else { return false };

@@ -45,7 +45,7 @@ pub(super) struct Machine {
     pub(super) stalls: Option<Stalls>,
     pub(super) sightings: Sightings,
     pub(super) naps: Naps,
-    /// The unsupported features that each process has met, or a child of it that has failed.
+    /// The unsupported features requested by each process or by its failed children.
     absent: RefCell<BTreeMap<libc::pid_t, BTreeSet<String>>>,
     spaces: RefCell<Vec<Weak<Space>>>,
     /// The process with which the node goes down.

@@ -12,7 +12,7 @@ use super::tracee::Tracee;
 use crate::engine::executables::{Resource, Usage};
 use crate::engine::with_world;
 
-/// The CPU time of a process between two samples of its memory.
+/// A process's memory use is sampled each time the process has used this much CPU time.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(20);
 /// Counting pages is slow. After this many counts, a program sees a new size only once in [`RECOUNT`] virtual nanoseconds.
 const FREE_COUNTS: u32 = 64;
@@ -27,8 +27,9 @@ const MEBIBYTE: u64 = 1 << 20;
 #[derive(Default)]
 pub(super) struct Meter {
     time: Cell<Duration>,
-    /// Its private and shared memory, and its CPU time when that was read.
+    /// The process's private and shared memory at the last sample.
     memory: Cell<u64>,
+    /// The process's CPU time at the last memory sample.
     memory_read_at: Cell<Duration>,
     /// The size that programs see, how often it was counted, and the virtual time of the last count.
     resident: Cell<u64>,

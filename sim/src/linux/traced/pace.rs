@@ -17,8 +17,9 @@ const CALL_NS: u64 = nanos(timing::CALL_TIME);
 pub(super) struct Pace {
     /// The calls that are left of this time slice.
     calls_left: u64,
-    /// The ordinary time of the slice so far, and what throttling adds to it.
+    /// The virtual time used in this time slice so far, excluding throttling.
     owed_ns: u64,
+    /// The delay that throttling adds to this time slice.
     penalty_ns: u64,
     /// The number of its waits, and of its calls since the last one.
     waits: u64,
@@ -125,7 +126,8 @@ impl Thread {
         }
     }
 
-    /// Counts a delay by throttling, and reports the node once its programs could notice.
+    /// Records a throttling delay, and reports the node as throttled once the delays are
+    /// noticeable.
     fn note_delay(&self, delay_ns: u64) {
         if delay_ns > 0 && self.machine.load.note_delay(delay_ns, self.machine.now()) {
             with_world(|world| {

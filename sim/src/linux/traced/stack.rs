@@ -5,8 +5,9 @@ use super::space::Space;
 use super::{PAGE, frame, image, layout};
 use crate::linux::kernel::{Caller, Memory, Result, random_bytes};
 
-/// The most bytes of all arguments and environment variables, and of one.
+/// The maximum total size of all arguments and environment variables, in bytes.
 pub(super) const MAX_COMMAND: usize = 2 << 20;
+/// The maximum size of one argument or environment variable, in bytes.
 pub(super) const MAX_ARGUMENT: usize = 128 << 10;
 
 const AT_MINSIGSTKSZ: u64 = 51;

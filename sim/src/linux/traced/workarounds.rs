@@ -9,7 +9,8 @@ pub(super) fn is_compiler(thread: &kernel::Thread) -> bool {
 }
 
 impl Thread {
-    /// If `call` has woken a JIT compiler thread, pauses until all of those are blocked again.
+    /// If `call` woke a JIT compiler thread, pauses the caller until all compiler threads block
+    /// again.
     pub(super) async fn yield_to_compilers(&self, call: Call, result: &Result) {
         if call.number != libc::SYS_futex || !matches!(result, Ok(1..)) || is_compiler(&self.kernel) {
             return;

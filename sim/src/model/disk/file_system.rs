@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::device::Disk;
 use super::ext4::Ext4;
 
-/// A file system model: the rules for what survives a power loss without a sync, and for what
-/// follows a failed sync. Stricter tests come later in the order.
+/// A file system model, which defines what unsynced data survives a power loss and what happens
+/// after a failed sync. Later variants allow more data loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
@@ -64,7 +64,7 @@ impl Disk {
         self.journal.is_ordered = self.ext4.is_some();
     }
 
-    /// Records that a fault has had an effect which this model allows.
+    /// Records that a fault had an effect that depends on the rules of `model`.
     pub(super) fn rely_on(&mut self, model: FileSystem) {
         self.relied_on = self.relied_on.max(Some(model));
     }

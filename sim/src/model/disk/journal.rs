@@ -71,7 +71,8 @@ impl Journal {
         self.next
     }
 
-    /// Returns the position before which no entry is pending.
+    /// Returns the number of the first uncommitted entry, or of the next entry if all are
+    /// committed.
     pub(super) fn committed(&self) -> u64 {
         self.pending.first_key_value().map_or(self.next, |(number, _)| *number)
     }

@@ -12,7 +12,7 @@ use std::rc::Rc;
 /// The maximum number of dirty blocks of a removed file that are kept in case the removal is lost.
 const REMOVED_BLOCKS_MAX: usize = 16;
 
-/// The lowest id of the syncs that stand for entries of ext4's journal.
+/// Sync ids from this value upwards represent ext4 journal entries.
 pub(super) const FIRST_JOURNAL_SYNC: u64 = 1 << 63;
 
 /// An unfinished fsync, with the file as it was when the fsync began. Blocks are shared with the cache until
@@ -211,7 +211,7 @@ impl Pages {
     fn clean(&mut self, index: u64, then: Option<&Block>) {
         let same = match (self.cache.get(&index), then) {
             (Some(now), Some(then)) => Rc::ptr_eq(now, then),
-            // A later sync may still write data that the hole has replaced since.
+            // The block is now a hole, but a pending sync may still write the block's old data.
             (None, None) => self.syncs.iter().all(|sync| !sync.writes_data(index)),
             _ => false,
         };

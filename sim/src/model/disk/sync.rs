@@ -31,7 +31,7 @@ pub(super) enum Scope {
 pub(super) struct FileSync {
     ino: Ino,
     id: u64,
-    /// The position before which it also commits an ordered journal.
+    /// On ext4, the sync also commits all journal entries before this position.
     commit: Option<u64>,
 }
 

@@ -120,7 +120,7 @@ impl Chance {
         self.keep(0);
     }
 
-    /// Returns whether the overrides name a stream as calm.
+    /// Returns whether the overrides list this random stream in `calm_streams`.
     pub(crate) fn is_calm(&self, stream: &str) -> bool {
         self.overrides.calm_streams.contains(stream)
     }

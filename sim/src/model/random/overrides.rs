@@ -69,12 +69,12 @@ impl Overrides {
     #[doc(hidden)]
     pub const SWITCHES: &str = "switches";
 
-    /// If this stream is calm, the simulator behaves as it did for findings of format 4 and earlier.
-    /// Nothing is drawn from it.
+    /// Listing this name in `calm_streams` makes the simulator behave as it did for findings of
+    /// format 4 and earlier. The name is only a flag, not a real random stream.
     #[doc(hidden)]
     pub const BEFORE_FORMAT_5: &str = "before format 5";
 
-    /// If this stream is calm, all programs get the ext4 model, whichever the story asks for.
+    /// Listing this name in `calm_streams` gives all programs the ext4 model, overriding the story.
     #[doc(hidden)]
     pub const FORCE_EXT4: &str = "force ext4";
 

@@ -16,7 +16,8 @@ use crate::linux::traced;
 use crate::process::options::write_file;
 use crate::{NodeId, World};
 
-/// The file on a simulated disk that stands for the data on the caller's disk.
+/// A marker file on the simulated disk, which shows that the node has data on the caller's real
+/// disk.
 const DATA: &str = "/external-data";
 
 thread_local! {
@@ -49,7 +50,7 @@ impl Drop for Main {
     }
 }
 
-/// One start of a program that the caller runs.
+/// One execution of a program that runs outside the simulator.
 #[doc(hidden)]
 #[derive(Clone)]
 pub struct External {
@@ -72,7 +73,7 @@ pub struct Launch {
     /// The contents of the node's first files, by their absolute paths.
     pub files: std::collections::BTreeMap<PathBuf, Rc<[u8]>>,
     pub readable: Vec<PathBuf>,
-    /// All programs that its node may start.
+    /// All programs that the node may start.
     pub programs: Vec<PathBuf>,
 }
 
@@ -102,7 +103,7 @@ impl External {
         }
     }
 
-    /// Returns the other programs that should be running next to this first one.
+    /// Returns the other programs that should be running alongside the node's main program.
     pub fn jobs(&self) -> Vec<External> {
         self.handle.jobs.borrow().iter().map(|job| External::new(self.node, job.clone())).collect()
     }
@@ -140,7 +141,7 @@ impl External {
         self.handle.program.on_report.iter().for_each(|reader| reader(file, bytes));
     }
 
-    /// Records the end of the program. A node goes down with its first program.
+    /// Records the program's exit. If this is the node's main program, the node goes down.
     pub fn finish(&self, exit: Exit) {
         if self.has_ended() {
             return;
@@ -158,7 +159,8 @@ impl External {
 
 #[doc(hidden)]
 impl World {
-    /// Leaves all later starts of executables on this thread to the caller.
+    /// Makes the caller responsible for running all executables that this thread starts from now
+    /// on.
     pub fn run_executables_externally(self) {
         IS_EXTERNAL.set(true);
     }
@@ -169,7 +171,7 @@ impl World {
         is_started.then(|| External::new(node, self.executable(node))).filter(|it| !it.has_ended())
     }
 
-    /// Returns whether the latest start of a node was asked to terminate.
+    /// Returns whether a node has been asked to terminate since it last started.
     pub fn was_terminated(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.was_terminated)
     }

@@ -61,7 +61,8 @@ impl World {
         Guest(self.executable(node).jobs.borrow().last().expect("the node is up").clone())
     }
 
-    /// Returns a program with the environment variables, user and files of a node. It is first searched next to the node's own.
+    /// Returns a program with a node's environment variables, user and files. `name` is looked up
+    /// first in the directory of the node's executable.
     pub fn program_for(self, node: NodeId, name: &Path) -> Program {
         let own = self.executable(node);
         let mut program = own.program.clone();

@@ -244,7 +244,8 @@ impl Program {
         Program { on_report: Some(Rc::new(reader)), ..self }
     }
 
-    /// Runs it in an image. It is searched in its own `PATH`, and has no environment variables but those that it is given.
+    /// Runs the program in a container image. The program is looked up in its own `PATH`, and
+    /// inherits no environment variables.
     #[doc(hidden)]
     pub fn container(self, container: Container) -> Program {
         Program { container: Some(container.into()), ..self }

@@ -37,7 +37,7 @@ const LINKS: [[&str; 2]; 7] = [
 ];
 
 const MAX_LINKS: usize = 40;
-/// A larger file of the host is mounted read-only instead of being copied.
+/// The size limit for copying a host file. Larger files are mounted read-only instead.
 const MAX_COPY: u64 = 1 << 20;
 
 pub(super) struct Disk {
@@ -88,12 +88,12 @@ impl Disk {
         self.layout.path("/")
     }
 
-    /// Replaces `/etc/hosts` by a text that extends the previous one.
+    /// Overwrites `/etc/hosts` without truncating it, so `text` must extend the previous content.
     pub(super) fn set_hosts(&self, text: &str) -> io::Result<()> {
         self.hosts.write_all_at(text.as_bytes(), 0)
     }
 
-    /// Returns what programs have added to the file for assertions since the last call.
+    /// Returns the bytes that programs have appended to the assertions file since the last call.
     pub(super) fn take_reports(&mut self) -> io::Result<Vec<u8>> {
         // An SDK may truncate the file when it starts, which also leaves holes for other writers.
         if self.reports.metadata()?.len() < self.reports.stream_position()? {
@@ -128,7 +128,7 @@ impl Layout {
         self.folder.join(part).join(PathBuf::from_iter(names))
     }
 
-    /// Returns where the supervisor finds a path of the node.
+    /// Translates a path on the node to the path at which the supervisor sees the same file.
     fn path(&self, path: impl AsRef<Path>) -> PathBuf {
         self.below("root", path.as_ref())
     }
@@ -167,8 +167,8 @@ impl Layout {
         settings.into_iter().try_for_each(|[path, text]| self.write(path, text.as_bytes()).map(drop))
     }
 
-    /// Makes a directory, regular file or symbolic link of the host visible, below the node's own
-    /// files. The parent of the path has no links.
+    /// Makes a host directory, regular file or symbolic link visible to the node. The node's own
+    /// files take precedence. The parent of `path` must not contain symbolic links.
     fn show(&self, path: &Path) -> io::Result<()> {
         // Mounting by descriptor needs no escaping, and mounts exactly what was examined.
         let Ok(source) = open_path(path) else { return Ok(()) };
@@ -186,7 +186,8 @@ impl Layout {
                 mount_bind(name_of(&source), target)?;
             }
         } else if found.is_dir() && self.has_mounts_below(path) {
-            // An unprivileged overlay of such a directory would reveal what the mounts hide.
+            // Add the entries one by one. Linux forbids an unprivileged overlay of a directory that
+            // contains mounts, because the overlay would expose the files under the mounts.
             for entry in fs::read_dir(path).into_iter().flatten() {
                 self.show(&entry?.path())?;
             }

@@ -27,14 +27,14 @@ use super::sandbox::{SCRATCH, Sandbox};
 use super::switch::{Port, Switch};
 use super::{Attempt, probes};
 
-/// The step in which the world advances.
+/// The amount of virtual time by which the world advances in each step.
 const TICK: Duration = Duration::from_millis(1);
 
 /// The interval at which the listeners and the assertions of the nodes are read.
 const SURVEY: Duration = Duration::from_millis(50);
 
-/// The longest lag behind the real clock that the world catches up on. It is limited because catching up
-/// shortens timeouts and faults.
+/// The maximum delay that virtual time makes up after falling behind the real clock. There is a
+/// limit because catching up shortens timeouts and faults.
 const MAX_LAG: Duration = Duration::from_millis(50);
 
 /// Runs until the world ends, or until something cannot be set up.
@@ -74,7 +74,7 @@ impl Poller {
     }
 }
 
-/// One start of a node.
+/// The state of a node from the time it starts until it stops.
 struct Start {
     first: External,
     sandbox: Sandbox,
@@ -136,7 +136,7 @@ struct Driver {
     /// The content of `/etc/hosts`.
     hosts: String,
     clock: Stopwatch,
-    /// The real time that the world has not made up for.
+    /// The total real time that was skipped because virtual time had fallen too far behind.
     skipped: Duration,
     next_survey: Duration,
 }
@@ -157,7 +157,8 @@ impl Driver {
         })
     }
 
-    /// Applies the state of the world, and passes real events to it until its next step is due.
+    /// Applies the simulated state to the real nodes, then forwards real events to the world until
+    /// the next step is due.
     fn tick(&mut self) -> io::Result<()> {
         let world = self.world;
         world.all_nodes().skip(self.switch.ports.len()).try_for_each(|node| self.connect(node))?;

@@ -1,4 +1,5 @@
-//! The seccomp filter of programs. It closes the ways to the host that namespaces leave open.
+//! The seccomp filter for the programs under test. It blocks system calls that could reach the host
+//! despite the namespaces.
 
 use libc::{BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_W, sock_filter};
 
@@ -10,9 +11,9 @@ const FIRST_ARGUMENT: u32 = 16;
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 const FIRST_X32_CALL: u32 = 0x4000_0000;
 
-/// The calls that fail as on a kernel without them.
+/// The system calls that fail as if the kernel did not implement them.
 const UNAVAILABLE: [i64; 12] = [
-    // The user's keyrings, and the state of the host's kernel.
+    // These calls access the user's keyrings or the state of the host's kernel.
     libc::SYS_add_key,
     libc::SYS_request_key,
     libc::SYS_keyctl,
@@ -23,7 +24,7 @@ const UNAVAILABLE: [i64; 12] = [
     // These two calls are blocked because a seccomp filter cannot inspect what they are asked to do.
     libc::SYS_io_uring_setup,
     libc::SYS_clone3,
-    // Further namespaces and mounts.
+    // These calls create or enter namespaces, or change mounts.
     libc::SYS_unshare,
     libc::SYS_setns,
     libc::SYS_mount,

@@ -62,7 +62,7 @@ pub(super) fn run(request: &Request) -> Result<Outcome, CommandError> {
     reply.attempt("get the result of the run")?.map_err(refuse)
 }
 
-/// Acts as the supervisor. Its standard input is a socket to the command.
+/// Runs this process as the supervisor. Standard input is a socket connected to `confirm`.
 pub(crate) fn serve() -> CommandResult {
     if !sandbox::is_supervisor() {
         return Err(refusal("this subcommand is internal; use `confirm`"));
@@ -70,7 +70,7 @@ pub(crate) fn serve() -> CommandResult {
     let channel = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let request = receive(&channel)?;
     std::thread::Builder::new().spawn(|| {
-        // The command sends nothing more, so this returns when it has ended.
+        // The `confirm` process sends nothing more, so this read returns when that process exits.
         _ = io::stdin().read_to_end(&mut Vec::new());
         std::process::exit(0)
     })?;

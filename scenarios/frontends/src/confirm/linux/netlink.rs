@@ -15,8 +15,9 @@ const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const TCP_LISTEN: u32 = 10;
 const PREFIX_LENGTH: u8 = 16;
 
-/// The indices of a node's interfaces. Tunnel modules add their own to each namespace, from 2 on.
+/// The index of a node's loopback interface.
 pub(super) const LOOPBACK: u32 = 1;
+/// The index of `eth0`. It is high because tunnel modules add interfaces starting at index 2.
 pub(super) const ETH0: u32 = 99;
 
 /// A socket for the network namespace in which it was opened.
@@ -99,7 +100,8 @@ impl Netlink {
         self.request(libc::RTM_SETLINK, libc::NLM_F_ACK, &interface(index, libc::IFF_UP as u32)).map(drop)
     }
 
-    /// Gives `eth0` its address, and the default route, by which some servers find that address.
+    /// Assigns an address to `eth0` and adds a default route. Some servers use the default route to
+    /// discover their own address.
     pub(super) fn set_address(&self, address: Ipv4Addr) -> io::Result<()> {
         let family = libc::AF_INET as u8;
         let index = ETH0.to_ne_bytes();

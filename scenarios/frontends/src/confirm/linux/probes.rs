@@ -1,5 +1,5 @@
-//! Simulated listeners that stand for the real ones of a node. The story's probes connect to them,
-//! and its checks see by them whether a server is listening.
+//! Mirrors each real TCP listener of a node with a simulated listener. The story's probes and
+//! checks use the simulated listeners to reach a server and to see whether it is listening.
 
 use std::fs::File;
 use std::io;

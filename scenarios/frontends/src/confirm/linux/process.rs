@@ -15,7 +15,7 @@ use stormglass_sim::process::{Exit, External, Stream};
 use super::Attempt;
 use super::sandbox::Sandbox;
 
-/// A longer line is split.
+/// The maximum length of an output line, in bytes. Longer lines are split.
 const MAX_LINE: usize = 32 << 20;
 
 /// The standard output or error of a program.
@@ -42,7 +42,7 @@ impl Output {
         Ok(Output { pipe, stream, line: Vec::new() })
     }
 
-    /// Passes one write on to the story.
+    /// Reads the data of one `write` call from the pipe and forwards it to the story.
     fn read(&mut self, program: &External) {
         let mut buffer = [0; PIPE_BUF];
         let Ok(count @ 1..) = rustix::io::read(&self.pipe, &mut buffer) else { return };
@@ -80,7 +80,8 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Starts a program. `watch` gets each descriptor that epoll must watch, the pipes while they are empty.
+    /// Starts a program. Calls `watch` with each descriptor that epoll must watch. The output pipes
+    /// are passed to `watch` while they are still empty.
     pub(super) fn start(
         program: External,
         sandbox: &Sandbox,
@@ -143,7 +144,7 @@ impl Process {
         Ok(())
     }
 
-    /// Returns whether it has ended, and has left no child behind that uses its pipes.
+    /// Returns whether the process has ended and no child process still holds its pipes open.
     pub(super) fn is_gone(&mut self) -> bool {
         self.program.has_ended()
             && matches!(self.child.try_wait(), Ok(Some(_)))

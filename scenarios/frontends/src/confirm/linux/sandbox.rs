@@ -20,7 +20,8 @@ use rustix::thread::{self, ThreadNameSpaceType as Namespace, UnshareFlags};
 
 use super::{Attempt, filter};
 
-/// The supervisor's directory for the disks. A tmpfs there hides nothing that a node may read.
+/// The directory in which the supervisor keeps the disks. Nodes may not read the host's `/sys`, so
+/// mounting a tmpfs over it hides nothing that they need.
 pub(super) const SCRATCH: &str = "/sys";
 
 const INERT: MountFlags = MountFlags::NOSUID.union(MountFlags::NODEV).union(MountFlags::NOEXEC);
@@ -34,7 +35,7 @@ fn unshare(namespaces: UnshareFlags) -> io::Result<()> {
     Ok(unsafe { thread::unshare_unsafe(namespaces - UnshareFlags::FILES) }?)
 }
 
-/// Runs `work` on a thread of its own, whose namespaces it may change.
+/// Runs `work` on a new thread, so that `work` can change namespaces without affecting the caller.
 fn on_thread<T: Send>(work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
     std::thread::scope(|scope| scope.spawn(work).join()).unwrap_or_else(|it| std::panic::resume_unwind(it))
 }
@@ -94,7 +95,8 @@ impl UserNamespace {
     }
 }
 
-/// Starts a command as pid 1 of new namespaces. The returned child only waits for it.
+/// Starts a command as pid 1 in new namespaces. The returned child is an intermediate process that
+/// only waits for the command.
 pub(super) fn spawn_supervisor(mut command: Command) -> io::Result<Child> {
     let user = UserNamespace::with_id(0)?;
     let enter = move || {
@@ -152,7 +154,7 @@ pub(super) fn protect_host() -> io::Result<()> {
     Ok(process::setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })?)
 }
 
-/// The namespaces of one start of a node, which its init process keeps alive.
+/// The namespaces of a running node. The node's init process keeps them alive.
 pub(super) struct Sandbox {
     init: Child,
     pidfd: OwnedFd,
@@ -222,8 +224,8 @@ impl Sandbox {
         self.init.stdin.iter_mut().try_for_each(|pipe| pipe.write_all(&[signal.as_raw() as u8]))
     }
 
-    /// Kills all processes of the node and waits for them. `programs` must be all children from
-    /// [`spawn`](Self::spawn) that were not waited for, because the namespace lasts until they are.
+    /// Kills all processes of the node and waits for them. `programs` must include every unreaped
+    /// child from [`spawn`](Self::spawn), because unreaped children keep the PID namespace alive.
     pub(super) fn destroy(mut self, programs: impl Iterator<Item = Child>) -> io::Result<()> {
         self.init.kill()?;
         programs.chain([self.init]).try_for_each(|mut child| child.wait().map(drop))

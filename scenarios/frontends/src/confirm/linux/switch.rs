@@ -17,20 +17,22 @@ use stormglass_sim::{NodeId, World};
 use super::netlink::{ETH0, LOOPBACK, Netlink};
 use super::sandbox::{check, in_new_network};
 
-/// With this option a header precedes each frame, which keeps checksums and segmentation offloaded.
+/// The socket option that puts a virtio-net header before each frame, so that checksums and
+/// segmentation stay offloaded.
 const PACKET_VNET_HDR: i32 = 15;
 
-/// Offsets in a frame with that header.
+/// Byte offsets in a frame that begins with a virtio-net header.
 const DESTINATION: usize = 10;
 const ETHER_TYPE: usize = DESTINATION + 12;
 const PACKET: usize = ETHER_TYPE + 2;
 
 const MAX_FRAME: usize = 128 << 10;
-/// The most frames that wait on one link, and the most that are read from one node at a time.
+/// The maximum number of frames queued on one link.
 const MAX_QUEUED: usize = 4096;
+/// The maximum number of frames read from one node at a time.
 const MAX_BURST: usize = 256;
 
-/// The network of one node. It outlasts the node's processes, as a host does.
+/// A node's connection to the switch. It persists when the node's processes end.
 pub(super) struct Port {
     pub(super) namespace: File,
     pub(super) diagnostics: Netlink,
@@ -46,7 +48,7 @@ struct Frame {
 
 pub(super) struct Switch {
     world: World,
-    /// The source of latencies. Without it each frame has the minimum of its link.
+    /// The random stream for latencies. If `None`, each frame has its link's minimum latency.
     jitter: Option<Stream>,
     pub(super) ports: BTreeMap<NodeId, Port>,
     /// The frames in flight, by sender and receiver.

@@ -28,7 +28,8 @@ use yaml::{Node, Result};
 
 const MAX_SERVICES: usize = 200;
 
-/// The largest number of obstacles that are found in one setting, such as a list of volumes.
+/// The maximum number of parsing passes. This limits how many errors are found in one setting, such
+/// as a list of volumes.
 const MAX_PASSES: usize = 50;
 
 /// A project, or all its mistakes, sorted by line.
@@ -41,12 +42,12 @@ pub(super) struct Project {
     pub(super) services: BTreeMap<String, Service>,
     /// The first address of each network that has a subnet.
     pub(super) subnets: BTreeMap<String, Ipv4Addr>,
-    /// The absolute paths of the file itself and of its `.env`.
+    /// The absolute paths of the Compose file and its `.env` file.
     #[serde(skip)]
     pub(super) files: Vec<PathBuf>,
 }
 
-/// What the keys of a service refer to.
+/// The context needed to resolve names, paths and variables in a service definition.
 struct Context<'a> {
     document: &'a Node,
     folder: &'a Path,
@@ -89,8 +90,8 @@ impl Project {
         Ok(Project::parse(&text, &folder, &lookup, selection).map(|project| Project { files, ..project }))
     }
 
-    /// Reads the text repeatedly, each time without the obstacles found so far, because one of them
-    /// may hide another.
+    /// Parses the text in several passes, because one error may hide another. Each pass leaves out
+    /// the settings that earlier passes have rejected.
     fn parse(text: &str, folder: &Path, outer: text::Lookup<'_>, selection: &Selection) -> Parsed {
         let mut document = yaml::parse(text)?;
         document.retain(|node| !node.key.starts_with("x-"));
@@ -181,7 +182,8 @@ fn variable(name: &str) -> Option<String> {
     inputs::var(name).map(|value| value.display().to_string())
 }
 
-/// Drops optional dependencies that are missing, and fails for other missing ones and for cycles.
+/// Drops optional dependencies on missing services. Fails if a required service is missing or the
+/// dependencies form a cycle.
 fn check_dependencies(services: &mut BTreeMap<String, Service>) -> std::result::Result<(), String> {
     let mut waiting = BTreeSet::from_iter(services.keys().cloned());
     let mut missing = Vec::new();
@@ -240,7 +242,8 @@ fn drop_unused(
 }
 
 impl Context<'_> {
-    /// Returns the network, volume, config or secret that `user` names.
+    /// Looks up the network, volume, config or secret called `name`. `user` is the YAML node that
+    /// refers to it.
     fn declared(&self, section: &str, name: &str, user: &Node) -> Result<&Node> {
         let all = self.document.get(section).map_or(Ok(Vec::new()), Node::entries)?;
         let found = all.into_iter().find(|it| it.key == name);

@@ -1,4 +1,4 @@
-//! What keeps a Compose file from running, and what a story can do about it.
+//! Errors that prevent a Compose file from running, and the remedies to suggest to the user.
 
 use std::path::Path;
 
@@ -8,7 +8,8 @@ use crate::base::toml_list;
 #[derive(Debug)]
 pub(super) struct Mistake {
     pub(super) line: usize,
-    /// The place in the document, as `ignore` names it. It is empty for the whole file.
+    /// The path of the setting, in the syntax of the story's `ignore` key. The path is empty if the
+    /// mistake concerns the whole file.
     pub(super) path: String,
     pub(super) service: Option<String>,
     pub(super) text: String,
@@ -17,14 +18,15 @@ pub(super) struct Mistake {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Remedy {
-    /// The file is invalid.
+    /// The file is invalid, and the user must correct it.
     Correct,
     UpdateStory,
     SetVariable,
     CreateFile,
     /// The file refers to definitions that Compose can resolve.
     Flatten,
-    /// The service can run without the setting. The text says how it then differs.
+    /// The service can run without the setting. The text describes the effect of ignoring the
+    /// setting.
     Ignore(&'static str),
     /// The service needs access to the host itself, as a monitoring agent or a Docker proxy does.
     Exclude,
@@ -50,7 +52,7 @@ impl Remedy {
         })
     }
 
-    /// Returns whether `ignore` removes the obstacle.
+    /// Returns whether listing the setting under `ignore` in the story resolves the error.
     pub(super) fn can_ignore(self) -> bool {
         matches!(self, Remedy::Ignore(_) | Remedy::Exclude | Remedy::CreateFile)
     }
@@ -92,7 +94,7 @@ impl Mistake {
     }
 }
 
-/// Lists the mistakes with their remedies, followed by the line that a story needs.
+/// Lists the mistakes with their remedies, followed by the line to add to the story file.
 pub(super) fn report(file: &Path, mistakes: &[Mistake]) -> String {
     let mut lines = Vec::new();
     for mistake in mistakes {

@@ -72,12 +72,12 @@ pub(crate) struct Service {
     #[serde(skip)]
     pub(crate) line: usize,
     pub(crate) image: Option<String>,
-    /// Whether it has `build`, so that its image is made locally.
+    /// Whether the service has a `build` key, which means that its image is built locally.
     #[serde(skip)]
     pub(crate) is_built: bool,
     pub(crate) entrypoint: Option<Vec<String>>,
     pub(crate) command: Option<Vec<String>>,
-    /// An environment variable without a value removes that of the image.
+    /// The environment variables. A value of `None` unsets a variable that the image defines.
     pub(crate) environment: BTreeMap<String, Option<String>>,
     #[serde(skip)]
     pub(crate) env_files: Vec<PathBuf>,
@@ -165,7 +165,7 @@ impl Service {
             "entrypoint" => self.entrypoint = Some(words(node)?),
             "command" => self.command = Some(words(node)?),
             "build" => self.is_built = true,
-            // This is usually an environment variable that is not set.
+            // Skip empty values, which usually come from an unset environment variable.
             _ if node.text().is_ok_and(str::is_empty) => {}
             "env_file" => self.read_files(node, context)?,
             "environment" => node.pairs()?.iter().try_for_each(|it| self.set_variable(it, context))?,

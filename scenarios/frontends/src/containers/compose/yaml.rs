@@ -10,7 +10,7 @@ use super::obstacles::{Mistake, Remedy};
 const MAX_DEPTH: usize = 64;
 /// The length to which a path is cut when it becomes the prefix of its children's paths.
 const MAX_PATH: usize = 300;
-/// The most bytes that aliases may copy, counting 64 for each value.
+/// The maximum number of bytes that YAML aliases may copy. Each value adds 64 bytes to the count.
 const MAX_COPIED: usize = 32 << 20;
 /// About the most bytes that [`parse`] reads in its further attempts.
 const MAX_PARSED_AGAIN: usize = 2 << 20;
@@ -23,7 +23,7 @@ pub(super) struct Node {
     /// In a mapping, the line and the name of its key.
     pub(super) line: usize,
     pub(super) key: String,
-    /// Its place in the document, such as `services.api.volumes[./data:/data]`.
+    /// The path of this node in the document, such as `services.api.volumes[./data:/data]`.
     pub(super) path: String,
     pub(super) value: Value,
 }
@@ -48,8 +48,8 @@ impl Node {
         Err(Mistake { text, ..self.mistake("") }.with(Remedy::for_key(&self.key)))
     }
 
-    /// Gives a path to each value below it. An item of a list is named by its text if possible, so
-    /// that its path survives edits of the list.
+    /// Assigns a path to each descendant of this node. A list item is named by its text if
+    /// possible, so that editing the list does not change the item's path.
     pub(super) fn assign_paths(&mut self) {
         let parent = format!("{:.MAX_PATH$}", self.path);
         match &mut self.value {
@@ -153,7 +153,7 @@ impl Node {
         self.unsupported_keys(keys)?.into_iter().next().map_or(Ok(self), Err)
     }
 
-    /// Returns a mistake for each setting other than these.
+    /// Returns a mistake for each setting whose key is not in `keys`.
     pub(super) fn unsupported_keys(&self, keys: &[&str]) -> Result<Vec<Mistake>> {
         let others = self.settings()?.into_iter().filter(|it| !keys.contains(&it.key.as_str()));
         Ok(others.filter_map(|it| it.unsupported::<()>().err()).collect())

@@ -33,7 +33,7 @@ pub(super) fn provide(
         if lock.try_lock().is_ok() {
             remove_unfinished(&folder)?;
         }
-        // Some file systems have no locks. Nothing is removed there.
+        // Ignore errors: on a file system without locks, no process removes unfinished folders.
         _ = lock.lock_shared();
         let temporary = tempfile::TempDir::with_prefix_in(UNFINISHED, &folder)?;
         let new = temporary.path().join("new");
@@ -44,7 +44,7 @@ pub(super) fn provide(
     Ok(path)
 }
 
-/// Removes what killed commands have left behind, as far as possible.
+/// Tries to remove the unfinished cache entries that killed processes have left behind.
 fn remove_unfinished(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)?.flatten() {
         if entry.file_name().to_string_lossy().starts_with(UNFINISHED) && entry.path().join("new").exists() {

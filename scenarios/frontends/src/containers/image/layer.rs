@@ -1,7 +1,8 @@
 //! Unpacks layers, and stacks them (OCI image-spec, `layer.md`).
 //!
-//! An unpacked layer is a list of entries, and the content of each file under its position in the list. No name or link of an
-//! image becomes one of the host, so none can lead outside, and owners need no privileges.
+//! An unpacked layer consists of a list of entries, and of content files named by their index in
+//! that list. The image's paths and links are never created on the host, so they cannot escape the
+//! folder. File owners are only recorded, which needs no privileges.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -52,13 +52,13 @@ impl Workload {
         Generated::of(BuiltIn::Workload(self.checked_as())).expect("each workload has a record").mix
     }
 
-    /// Returns whether its final reads are an addition of Stormglass, which Maelstrom does not make.
+    /// Returns whether Stormglass adds final reads that Maelstrom does not make for this workload.
     pub(super) fn has_extra_final_reads(self) -> bool {
         self == Workload::LinKv || self.has_transactions()
     }
 
-    /// Returns whether the success of an operation shows that the nodes work: a write, or any request
-    /// of a workload without data.
+    /// Returns whether the operation, if it succeeds, shows that the nodes make progress. This is
+    /// true for writes, and for every request in a stateless workload.
     pub(super) fn shows_progress(self, operation: &workloads::Operation) -> bool {
         !self.mix().has_state() || stormglass_check::changes(operation) && operation.f != "crash"
     }

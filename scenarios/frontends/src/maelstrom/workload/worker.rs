@@ -19,8 +19,9 @@ use stormglass_check::edn;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How often the final read of a key is tried, and the pause between two attempts.
+/// The maximum number of attempts at the final read of a key.
 const FINAL_ATTEMPTS: u32 = 5;
+/// The pause between two attempts at a final read.
 const RETRY: Duration = Duration::from_secs(1);
 
 pub(in crate::maelstrom) struct Worker {

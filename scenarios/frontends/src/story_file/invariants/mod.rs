@@ -13,9 +13,9 @@ pub(super) use self::monitor::Monitor;
 use super::member::value;
 use super::schema::{InvariantTable, Mistake, forbid, unknown_name};
 
-/// The values that every line has without a capture group: the name of its node, and the number of that
-/// node's start.
+/// The built-in value that holds the name of the node that printed the line.
 const NODE: &str = "node";
+/// The built-in value that counts how many times the printing node has started.
 const START: &str = "start";
 
 pub(super) struct Invariant {

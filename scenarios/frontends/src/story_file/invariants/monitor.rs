@@ -12,11 +12,11 @@ use stormglass_sim::NodeId;
 
 use super::{Invariant, NODE, Rule, START};
 
-/// A line that has matched.
+/// A log line that has matched the invariant's pattern.
 struct Line {
     node: NodeId,
     start: u64,
-    /// The number of messages that this start had sent before.
+    /// The number of messages that the node sent between its latest start and this line.
     sends: u64,
     at: Duration,
     text: String,
@@ -27,7 +27,7 @@ struct Line {
 pub(crate) struct Monitor {
     stage: Stage,
     invariant: &'static Invariant,
-    /// The earlier lines that still matter, by their values of `per`.
+    /// The earlier lines that a new line may conflict with, grouped by the values named in `per`.
     lines: RefCell<BTreeMap<Vec<String>, VecDeque<Line>>>,
 }
 
@@ -90,7 +90,8 @@ impl Monitor {
         earlier.push_back(line);
     }
 
-    /// Describes how a line contradicts the earlier ones, and forgets those that no longer matter.
+    /// Describes how `line` conflicts with the `earlier` lines, if it does. Also removes lines from
+    /// `earlier` that can no longer cause a conflict.
     fn conflict(&self, earlier: &mut VecDeque<Line>, line: &Line) -> Option<String> {
         let name = match &self.invariant.rule {
             Rule::One(name) | Rule::NeverDecreases(name) => name,

@@ -82,9 +82,9 @@ pub(super) struct Command {
     arguments: Vec<String>,
 }
 
-/// A file of the host for the disk of a node.
+/// A host file that is copied to a node's disk.
 pub(super) struct Copied {
-    /// Its path as the story names it.
+    /// The path on the host, as written in the story file.
     pub(super) source: PathBuf,
     pub(super) content: Vec<u8>,
 }
@@ -245,7 +245,7 @@ impl Member {
         [&self.run].into_iter().chain(optional).chain(tests).chain(self.commands.values())
     }
 
-    /// Returns one of its commands, with its environment variables and files.
+    /// Builds the program for `command`, with this member's environment variables and files.
     pub(super) fn program(&self, command: &Command) -> Program {
         let path = command.executable.as_deref().unwrap_or(Path::new(&command.name));
         let mut program = Program::new(path)

@@ -50,10 +50,11 @@ pub(super) struct Log {
     history: Rc<RefCell<Recorded>>,
     clients: RefCell<BTreeMap<String, Client>>,
     pub(super) answers: RefCell<Answers>,
-    /// The writes before the final reads of the adapters, and when the first of these reads lacked one.
+    /// The index of the writes made before the adapters' final reads.
     ledger: OnceCell<Option<Ledger>>,
+    /// The time at which a final read first lacked an acknowledged write.
     behind_since: OnceCell<Duration>,
-    /// The replicas must agree once the adapters have waited for that.
+    /// Whether replicas may still lag. Becomes `MustAgree` when their time to catch up has run out.
     replicas: Rc<Cell<Replicas>>,
 }
 
@@ -65,9 +66,9 @@ pub(super) struct Answers {
     last_read: Option<Phase>,
     pub(super) first_write: Option<Phase>,
     has_called_write: bool,
-    /// The times of the writes that were called since the latest one was acknowledged or refused.
+    /// The call times of the writes issued since a write was last acknowledged or refused.
     pub(super) writes_in_vain: Vec<Duration>,
-    /// The number of writes that were called since the latest one was acknowledged.
+    /// The number of writes issued since a write was last acknowledged.
     pub(super) failed_writes: usize,
 }
 
@@ -123,8 +124,9 @@ impl Log {
         verdict::Answers { answered, last_read, has_called_write, first_write, writes, unread_writes }
     }
 
-    /// Returns whether an adapter should repeat the final read that it has just made, because the answer
-    /// lacks acknowledged writes and the check lets replicas lag. They get at most half of `deadline`.
+    /// Returns whether an adapter should repeat its latest final read, because the answer lacks
+    /// acknowledged writes and the check lets replicas lag. Replicas get at most half of `deadline`
+    /// to catch up.
     pub(super) fn should_read_again(&self, client: &str, deadline: Duration) -> bool {
         let history = self.history.borrow();
         let operations = &history.operations;

@@ -16,7 +16,8 @@ use crate::generator::{Bias, Keys};
 /// The factor by which a burst raises the rate of operations.
 pub(crate) const BURST: u32 = 4;
 
-/// What the clients do at one time. The default is the story's own rate with an even mix.
+/// The request pattern of the clients during one phase. The default uses the story's request rate
+/// and an unbiased mix of operations.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Load {
     pub(crate) is_silent: bool,
@@ -35,7 +36,7 @@ impl Load {
     }
 }
 
-/// The loads of one seed.
+/// The schedule by which the load changes during one run.
 pub(crate) struct Phases {
     /// The virtual time in which the load varies.
     during: Range<Duration>,
@@ -47,7 +48,8 @@ pub(crate) struct Phases {
 }
 
 impl Phases {
-    /// Draws the phases from now on. Returns `None` for a seed with a steady workload.
+    /// Draws a random schedule of phases that starts now. Returns `None` if this seed has a steady
+    /// load.
     pub(crate) fn draw(world: World, duration: Duration, weights: &Weights) -> Option<Phases> {
         if weights.is_steady || world.is_before_format_5() {
             return None;

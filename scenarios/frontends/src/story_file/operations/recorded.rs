@@ -1,4 +1,4 @@
-//! The operations of a run with their times, in the history and in the trace.
+//! Records a run's operations and their times in both the history and the trace.
 
 use std::time::Duration;
 
@@ -18,7 +18,8 @@ pub(super) struct Recorded {
     /// The fields of each operation as its client has printed them.
     printed: Vec<Fields>,
     pub(super) clients: ClientNames,
-    /// The latest time. Each event has its own, because the checker takes equal times as concurrent.
+    /// The latest timestamp. Each event gets a distinct timestamp, because the checker treats equal
+    /// timestamps as concurrent.
     latest: u64,
 }
 
@@ -34,13 +35,13 @@ impl Recorded {
         }
     }
 
-    /// Returns the present time of the history.
+    /// Returns a timestamp for the current time that is greater than all earlier timestamps.
     pub(super) fn timestamp(&mut self) -> u64 {
         self.latest = (self.world.now().as_nanos() as u64).max(self.latest + 1);
         self.latest
     }
 
-    /// Records a call that is made now, or was made `since` an earlier time. Returns its index.
+    /// Records a call and returns its index. The call time is `since` if given, and otherwise now.
     pub(super) fn call(&mut self, client: &str, fields: &Fields, since: Option<u64>) -> usize {
         let index = self.operations.len();
         let call = since.unwrap_or_else(|| self.timestamp());
@@ -51,7 +52,8 @@ impl Recorded {
         index
     }
 
-    /// Records an answer, if it is valid. The fields are those of the whole operation.
+    /// Records an answer if it is valid. `fields` describes the whole operation, including the
+    /// call.
     pub(super) fn answer(&mut self, index: usize, fields: Fields) -> Result<(), String> {
         let Operation { client, call, .. } = self.operations[index];
         let answered = operation(client, &fields, call).ok(self.timestamp(), edn(&answer_of(&fields)));
@@ -86,7 +88,8 @@ impl Recorded {
         Some(format!("{client} has waited {} for its {}", span(waited), self.describe(index)))
     }
 
-    /// Returns the history as JSON lines. Of the operations without an effect, only transactions have one.
+    /// Returns the history as JSON lines. Failed operations are left out, unless they are
+    /// transactions.
     pub(super) fn lines(&self) -> String {
         let all = self.operations.iter().zip(&self.printed);
         let checked = all.filter(|(operation, fields)| !operation.has_failed() || fields.contains_key("txn"));
@@ -132,7 +135,7 @@ impl Recorded {
     }
 }
 
-/// Converts the fields of a call.
+/// Builds an operation from the JSON fields that a client has printed for a call.
 fn operation(client: u64, fields: &Fields, call: u64) -> Operation {
     let value = match fields.get("txn").or(fields.get("value")) {
         None if fields.contains_key("amount") => &Value::Object(without_answer(fields)),
@@ -144,7 +147,8 @@ fn operation(client: u64, fields: &Fields, call: u64) -> Operation {
     operation
 }
 
-/// Returns the answer in the fields of an operation. Clients in Go also print fields that are not set.
+/// Extracts the answer from an operation's fields. Empty fields are ignored, because Go clients
+/// also print unset fields.
 fn answer_of(fields: &Fields) -> Value {
     let given = |name| fields.get(name).filter(|value| !is_empty(Some(value)));
     match fields.get("ok") {

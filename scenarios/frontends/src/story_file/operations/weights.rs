@@ -6,7 +6,7 @@ use super::Generator;
 use crate::story_file::schema::{File, Mistake, forbid};
 use stormglass_check::CheckSpec;
 
-/// The weight of reads, and that of writes, unless the story gives another.
+/// The default for both the read weight and the write weight.
 const DEFAULT_WEIGHT: u32 = 10;
 
 #[derive(Default)]
@@ -20,7 +20,7 @@ pub(crate) struct Weights {
     pub(crate) is_steady: bool,
 }
 
-/// An operation that adapters perform and the history leaves out.
+/// A custom operation that the story defines. Adapters perform it, but the history omits it.
 struct Own {
     name: String,
     weight: u64,
@@ -60,7 +60,8 @@ impl Weights {
         })
     }
 
-    /// Returns the name of one of the story's own operations, or `None` for a generated one.
+    /// Draws one of the story's custom operations by weight and returns its name. Returns `None` if
+    /// a generated operation should run instead.
     pub(crate) fn draw_own(&self, random: u64) -> Option<&str> {
         let total = self.generated + self.own.iter().map(|own| own.weight).sum::<u64>();
         let mut position = Dice(!random).below(total);

@@ -38,7 +38,7 @@ pub(super) enum Damage {
     /// Every adapter must complete its final reads.
     #[default]
     None,
-    /// One adapter is enough, because the server of another may never work again.
+    /// Only one adapter must complete its final reads, because a damaged server may never recover.
     Minority,
     /// There may be no quorum left, so all adapters may give up.
     HalfOrMore,
@@ -47,8 +47,8 @@ pub(super) enum Damage {
 /// What the adapters of a run share.
 pub(super) struct Workload {
     generator: RefCell<Generator>,
-    /// The phases of the workload. They are drawn when the first adapter begins, which is after the shared
-    /// start.
+    /// The phases of the workload. They are drawn when the first adapter begins, which is after the
+    /// startup that several seeds share.
     phases: OnceCell<Option<Phases>>,
     /// For each of the story's own operations that was tried, whether it was ever answered.
     own: RefCell<BTreeMap<&'static str, bool>>,
@@ -176,7 +176,8 @@ impl Adapter {
         while workload.busy.get() > 0 {
             sleep(RESTART).await;
         }
-        // A rare operation may time out in one storm, so only a campaign must see it succeed.
+        // A rare operation may always time out in one run, so it only has to succeed once per
+        // campaign.
         for (name, is_answered) in workload.own.take() {
             let event = format!("the operation `{name}` is answered");
             self.run.stage.expect_event(&event);
@@ -217,7 +218,8 @@ impl Adapter {
         workload.has_final_reads.set(true);
     }
 
-    /// Waits before the next operation. Returns whether the beginning or end of a fault has cut that short.
+    /// Waits before the next operation. Returns whether the wait ended early because a fault began
+    /// or ended.
     async fn wait(&self, pause: Duration, load: Load) -> bool {
         let pause = if load.is_burst { pause / BURST } else { pause };
         if self.has_ended || !load.follows_faults {
@@ -227,7 +229,7 @@ impl Adapter {
         timeout(pause, self.run.stage.next_fault_change()).await.is_ok()
     }
 
-    /// Returns whether its latest final read has reached a replica that may still catch up.
+    /// Returns whether the adapter's latest final read reached a replica that may still catch up.
     fn should_read_again(&self) -> bool {
         let name = &self.member.host.name;
         self.run.log.as_ref().is_some_and(|log| log.should_read_again(name, self.run.setup.deadline))

@@ -1,4 +1,4 @@
-//! Starts a client, on a node of its own or on that of a server.
+//! Starts a client, either on its own node or on a server's node.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -21,11 +21,11 @@ use crate::story_file::schema::Phase;
 #[derive(Clone)]
 pub(super) struct Client {
     pub(super) member: &'static Member,
-    /// The node on which it runs.
+    /// The node on which the client runs.
     pub(super) host: NodeId,
-    /// Whether it went down with that node.
+    /// Whether the client was stopped because its node went down.
     pub(super) was_stopped: Rc<Cell<bool>>,
-    /// Set if it runs on the node of a server.
+    /// The client's job, if the client runs on a server's node.
     job: Option<Job>,
     end: Shared<LocalBoxFuture<'static, ()>>,
 }
@@ -131,7 +131,8 @@ fn observed_program(run: &Rc<Run>, member: &'static Member) -> Program {
     program
 }
 
-/// Keeps a client's standard output for `stdin-from`, by whole lines so that copies do not mix theirs.
+/// Saves a client's standard output for `stdin-from`. Whole lines are saved, so that the output of
+/// several copies of the client is not mixed within a line.
 fn keep_output(run: &Rc<Run>, member: &'static Member, program: Program) -> Program {
     let run = run.clone();
     program.on_line(move |stream, line| {
@@ -141,7 +142,8 @@ fn keep_output(run: &Rc<Run>, member: &'static Member, program: Program) -> Prog
     })
 }
 
-/// Records that a client has tested nothing if it prints the line with which TAP skips all tests.
+/// Records that a client has tested nothing if it prints the TAP line that means "all tests
+/// skipped".
 fn notice_skip(run: &Run, member: &'static Member, program: Program) -> Program {
     let stage = run.stage.clone();
     program.on_line(move |_, line| {

@@ -119,7 +119,7 @@ impl Composer {
         self.run.storm_ended_at.get().is_some()
     }
 
-    /// Starts a command on one of the nodes that have it, unless they are all down.
+    /// Starts a command on a node that provides it. Returns `None` if all such nodes are down.
     fn launch(&self, command: &'static TestCommand) -> Option<Job> {
         let world = self.run.world;
         let hosts =
@@ -206,7 +206,8 @@ impl Composer {
         }
     }
 
-    /// Lets the commands of the storm finish. With an `eventually_` command, half of the runs kill them.
+    /// Waits for the commands started during the storm. If the template has an `eventually_`
+    /// command, half of the runs kill the running commands instead.
     pub(super) async fn end_storm(&self) {
         let has_eventually = !self.template.with(&[Prefix::Eventually]).is_empty();
         if has_eventually && self.run.world.stream("test ending").below(2) == 1 {

@@ -1,4 +1,4 @@
-//! Completes the record of a run with what only a story file knows.
+//! Records the evidence about a run that is specific to story files.
 
 use std::rc::Rc;
 

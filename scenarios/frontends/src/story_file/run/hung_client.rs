@@ -15,15 +15,16 @@ use crate::output::shown;
 use crate::stack::python::{self, Interrupt};
 use crate::story_file::member::Member;
 
-/// The virtual time that a client gets to print its stacks, and the number of lines that are read.
+/// The virtual time that a client gets to print its stacks.
 const ANSWER_TIME: Duration = Duration::from_millis(200);
+/// The maximum number of lines that are read from a stack dump.
 const MAX_LINES: usize = 5000;
 
 pub(super) struct HungClient {
     stage: Stage,
     name: &'static str,
     interrupt: Interrupt,
-    /// Whether it runs on the node of a server.
+    /// Whether the client runs on a server's node.
     is_guest: bool,
     output: Rc<Output>,
 }

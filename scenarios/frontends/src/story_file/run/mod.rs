@@ -57,7 +57,7 @@ struct Run {
     /// The last lines of each node and client.
     recent: RefCell<BTreeMap<&'static str, Recent>>,
     listeners: RefCell<BTreeMap<&'static str, Rc<Listener>>>,
-    /// The standard output of each table that a `stdin-from` names.
+    /// The saved standard output of the clients that `stdin-from` refers to, by client table name.
     outputs: RefCell<BTreeMap<&'static str, Vec<u8>>>,
     storm_ended_at: Cell<Option<Duration>>,
     /// Whether all phases have ended.
@@ -178,7 +178,7 @@ impl Run {
         };
         self.record_end_of_clients();
         if self.world.activity(|activity| activity.phase) == activity::Phase::Storm {
-            // The end of a storm starts all nodes that are down, but these have done their work.
+            // Retire the nodes that have finished, because the end of the storm would restart them.
             nodes.iter().filter(|node| node.has_finished()).for_each(|node| self.world.retire(node.id));
             rest.await;
         }

@@ -56,7 +56,7 @@ pub(super) struct Node {
     logs: Logs,
     /// The monitors of the invariants, which all nodes share.
     pub(super) monitors: Rc<[Monitor]>,
-    /// Why it is not ready, while the story waits for that.
+    /// The reason why the node is not ready yet, while the story waits for the node.
     pub(super) obstacle: Cell<Option<String>>,
     /// For each of its `commands` that has run, whether it has ever exited with 0.
     pub(super) commands: RefCell<std::collections::BTreeMap<&'static str, bool>>,
@@ -173,12 +173,12 @@ impl Node {
         &self.member.host.name
     }
 
-    /// Returns the record of its first process: the setup, until that has succeeded.
+    /// Returns the setup process's record until setup succeeds, then the main process's record.
     fn log(&self) -> &ProcessLog {
         self.logs.setup.as_ref().filter(|_| !self.is_set_up.get()).unwrap_or(&self.logs.main)
     }
 
-    /// Brings the records of its running processes up to date.
+    /// Updates the records of the node's running processes.
     pub(super) fn observe(&self) {
         if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
             self.log().runs_on(self.id);
@@ -190,7 +190,7 @@ impl Node {
         }
     }
 
-    /// Returns whether it has ended by itself and stays down.
+    /// Returns whether the node's program has exited by itself and the node stays down.
     pub(super) fn has_finished(&self) -> bool {
         self.has_finished.get() && !self.run.world.is_up(self.id)
     }
@@ -288,7 +288,7 @@ impl Node {
         self.start.set(start);
     }
 
-    /// Describes the end of one of its processes.
+    /// Describes how one of the node's processes has ended.
     fn end(&self, end: End) -> End {
         let was_asked = matches!(self.run.stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
         let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);

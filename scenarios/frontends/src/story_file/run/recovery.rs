@@ -24,7 +24,7 @@ const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(40);
 /// The time after the storm within which a write should succeed again, in addition to `recovery`.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// With fewer failed writes than this, the clients may just have been unlucky.
+/// The minimum number of failed writes to report. Fewer may fail by chance.
 const MIN_FAILED_WRITES: usize = 20;
 
 /// The threshold for failed writes after the recovery. It is lower because no fault can explain them.
@@ -62,7 +62,7 @@ impl Run {
         }
     }
 
-    /// Waits until no node is between a failure and a stable start, or until the deadline.
+    /// Waits until every node that has failed runs stably again, or until the deadline.
     pub(super) async fn settle(&self, nodes: &[Rc<Node>]) {
         let deadline = self.world.now() + self.setup.deadline.max(MIN_SETTLE_TIMEOUT);
         loop {
@@ -112,7 +112,8 @@ impl Run {
         }
     }
 
-    /// Has the adapters make their final reads. Returns whether one of them has completed them.
+    /// Tells the adapters to make their final reads. Returns whether at least one adapter completed
+    /// all of its reads.
     pub(super) async fn read_finally(
         &self,
         nodes: &[Rc<Node>],

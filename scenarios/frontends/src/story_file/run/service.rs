@@ -22,9 +22,10 @@ pub(super) struct Service {
     pub(super) was_ready: Cell<bool>,
     /// Whether it has exited with 0 and is not started again.
     pub(super) is_done: Cell<bool>,
-    /// Whether it only holds test commands, and therefore gets the faults of a client.
+    /// Whether the service only holds test commands, and therefore gets the same faults as a
+    /// client.
     pub(super) acts_as_client: Cell<bool>,
-    /// The node for which its first start waits.
+    /// The node that this service is waiting for before its first start.
     awaited: Cell<Option<&'static str>>,
     is_past_first_start: Cell<bool>,
     restarts: Cell<u32>,

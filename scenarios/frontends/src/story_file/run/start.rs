@@ -11,7 +11,8 @@ use crate::story_file::member::{Announces, Member};
 use crate::story_file::schema::Phase;
 use crate::story_file::setup::Setup;
 
-/// Servers seed their own random generators when they start, so a campaign needs several starts.
+/// The default for how seeds share a cluster startup. A campaign needs several different startups,
+/// because servers seed their own random generators when they start.
 const STARTS: SharedStarts = SharedStarts { seeds: 32, interleaved: 8 };
 
 /// The time in which adapters load their runtime, before the storm and their operations begin.

@@ -28,7 +28,8 @@ const STDERR_GRACE: Duration = Duration::from_millis(300);
 /// Real time in which a process that has closed its pipes must end.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The limit on a run's real time, as a multiple of that on its CPU time. It catches runs that are blocked.
+/// A run may take this many times its maximum CPU time in real time. This second limit catches
+/// blocked runs, which use no CPU.
 const REAL_TIME_FACTOR: u32 = 10;
 
 /// Real time in which a worker must be ready.
@@ -76,7 +77,7 @@ pub(super) struct Worker {
     waited: Duration,
     ready: bool,
     hung: Option<Hang>,
-    /// The CPU time of the run in progress.
+    /// The maximum CPU time for the current run.
     timeout: Duration,
     limits: Limits,
     /// The time since its stdout was closed.

@@ -13,8 +13,8 @@ use crate::outcome::{Identity, Outcome};
 /// The number of seeds that are listed for one failure.
 pub(super) const SEEDS_PER_FAILURE: usize = 20;
 
-/// The number of distinct failures that are kept for one story in each shard. More occur if the
-/// claims contain text that differs from run to run.
+/// The maximum number of distinct failures kept per story and shard. A story can reach this limit
+/// if its claims contain text that differs from run to run.
 pub(super) const MAX_FAILURES: usize = 1000;
 
 /// The number of findings that are saved for one failure, those with the lowest seeds.
@@ -69,11 +69,11 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) replay: String,
     /// The `replay` arguments of each finding in the corpus that has this failure.
     pub(crate) kept: Vec<&'a str>,
-    /// A phrase that says how often it happened.
+    /// A phrase that says how often the failure occurred.
     pub(crate) frequency: String,
     /// The seeds that have this failure; `None` if it only occurred in the corpus.
     pub(crate) runs: Option<&'a Failure>,
-    /// Its reason in the file of known failures.
+    /// The reason that the file of known failures gives for accepting this failure.
     pub(crate) known: Option<&'a String>,
 }
 
@@ -85,7 +85,8 @@ impl Failure {
         self.seeds.extend(&other.seeds);
         self.seeds.sort_unstable();
         self.seeds.truncate(SEEDS_PER_FAILURE);
-        // Files stay on disk if a lower seed fails later. That is rare: seeds finish nearly in order.
+        // When a lower seed displaces a saved finding, the displaced file stays on disk. This is
+        // rare, because seeds finish nearly in order.
         let saved = &self.seeds[..self.seeds.len().min(FILES_PER_FAILURE)];
         self.findings.extend_from_slice(&other.findings);
         self.findings.retain(|sample| saved.contains(&sample.seed));

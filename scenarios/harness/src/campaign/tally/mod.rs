@@ -48,7 +48,7 @@ pub(crate) struct StoryTally {
     pub(crate) seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     pub(crate) tested: Tested,
-    /// The distinct failures by the keys of their identities.
+    /// The distinct failures, indexed by identity key.
     pub(crate) failures: BTreeMap<String, Failure>,
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
     #[serde(default, rename = "further")]
@@ -229,8 +229,8 @@ impl StoryTally {
         }
     }
 
-    /// Returns the most severe verdict of all runs, except those of known failures. With a warning it
-    /// is at least undecided.
+    /// Returns the most severe verdict of all runs, ignoring known failures. If the story has a
+    /// warning, the verdict is undecided or worse.
     pub(crate) fn verdict(&self) -> Verdict {
         let has_known = !self.known.is_empty() && self.uncounted_failures == 0;
         let unless_known = |count| if has_known { 0 } else { count };

@@ -11,7 +11,8 @@ const RISK: f64 = 0.01;
 /// edit may make a bug rarer without fixing it.
 const MARGIN: f64 = 3.0;
 
-/// The key `reproduction` of a finding. The default is that of a finding without a measurement.
+/// How often a finding's failure reproduces, stored under the JSON key `reproduction`. The default
+/// value means that the rate was not measured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Baseline {
     /// The number of tries that had the finding's failure.

@@ -24,7 +24,7 @@ const MIN_TRIES: u64 = 20;
 #[serde(rename_all = "snake_case", tag = "result")]
 pub(crate) enum OnExt4 {
     Fails,
-    /// Enough tries have passed, by the same standard as for the verification of a fix.
+    /// The failure did not occur in as many tries as are needed to verify a fix.
     NotSeen {
         passed: u64,
     },

@@ -118,8 +118,8 @@ pub(crate) fn measure(
     Ok(baseline)
 }
 
-/// Searches for the failure of a finding. `wanted` replaces the number of passing tries that
-/// follows from the baseline.
+/// Tries to reproduce a finding's failure. If set, `wanted` is the number of tries that must pass;
+/// otherwise that number is computed from the baseline.
 pub(crate) fn verify(
     finding: &Finding,
     baseline: &Baseline,
@@ -159,8 +159,8 @@ pub(crate) fn verify(
     })
 }
 
-/// Runs tries until `visit` has seen enough or a limit is reached. It sees them in their order, so
-/// the result does not depend on the number of workers.
+/// Runs tries until `visit` stops the search or a limit is reached. `visit` receives the tries in
+/// index order, so the result does not depend on the number of workers.
 fn search(
     finding: &Finding,
     pool: &mut Pool,

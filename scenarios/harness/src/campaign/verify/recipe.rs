@@ -7,20 +7,20 @@ use crate::campaign::{Unit, seed_of};
 use crate::support::streams::{REACTIONS, RandomStream, SHIFT, WORKLOAD_PHASES};
 use crate::weather::SHIFTS;
 
-/// What a try takes over from the finding. Everything else comes from a new seed. In particular
-/// that includes delays, preemptions and the schedule, which any edit of a program changes too.
+/// The decisions that a try copies from the finding. All other decisions come from a new seed,
+/// including delays, preemptions and the schedule, which any program edit would also change.
 #[derive(Clone, Copy, PartialEq)]
 enum Keeps {
-    /// The workload and the faults, as far as shrinking has left them.
+    /// The workload and the faults that remain after shrinking.
     Everything,
     /// The faults that shrinking has left.
     Faults,
-    /// The fault plan, with the faults that shrinking has removed.
+    /// The original fault plan, including the faults that shrinking removed.
     Plan,
     Nothing,
 }
 
-/// The kinds of tries, which take turns.
+/// Successive tries cycle through these variants.
 const TURNS: [Keeps; 4] = [Keeps::Everything, Keeps::Plan, Keeps::Faults, Keeps::Nothing];
 
 impl Keeps {
@@ -45,7 +45,8 @@ pub(super) struct Recipe {
 }
 
 impl Recipe {
-    /// Creates the recipe of a run from the decisions that it makes with the programs to be tried.
+    /// Creates a recipe from a run and the decisions that the run made with the programs under
+    /// test.
     pub(super) fn new(mut unit: Unit, decisions: &[Decision]) -> Recipe {
         for decision in decisions.iter().filter(|it| Keeps::Everything.stream(&it.stream)) {
             if !unit.overrides.calms(&decision.stream) {
@@ -55,8 +56,8 @@ impl Recipe {
         Recipe { unit }
     }
 
-    /// Returns the try with this index, which is also its tag. It is not cut off, since the failure
-    /// may now come later.
+    /// Returns the try with this index, tagged with the index. The try does not stop at the
+    /// finding's end time, since the failure may now occur later.
     pub(super) fn nth(&self, index: usize) -> Unit {
         let Unit { story, seed, bug, schedule, overrides: all, .. } = &self.unit;
         let keeps = TURNS[index % TURNS.len()];
@@ -67,7 +68,8 @@ impl Recipe {
         if !overrides.is_empty() {
             overrides.set(SHIFT.to_string(), 0, draw("shift") % SHIFTS);
         }
-        // These select the simulator's rules, which the failure may need.
+        // Keep the overrides that select the simulator's rules, since the failure may depend on
+        // them.
         for rules in [Overrides::BEFORE_FORMAT_5, Overrides::FORCE_EXT4] {
             overrides.calm_streams.extend(all.calm_streams.get(rules).cloned());
         }

@@ -1,4 +1,4 @@
-//! Measures the findings that a campaign has saved.
+//! Measures how often each finding saved by a campaign reproduces.
 
 use std::time::Duration;
 
@@ -9,12 +9,13 @@ use crate::campaign::{Attachments, Campaign, Finding, Pool, build, write_atomica
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
 
-/// The real time for all measurements is a tenth of the campaign's, but at least this.
+/// The minimum real-time budget for all measurements. The budget is otherwise a tenth of the
+/// campaign's duration.
 const MIN_TIME: Duration = Duration::from_secs(1);
 
 impl Campaign {
-    /// Adds a baseline to the findings of Rust stories now, because the next build replaces their program.
-    /// The findings of story files record their programs, so `replay` can measure them on demand.
+    /// Measures how often each Rust finding reproduces, before a rebuild replaces the failing
+    /// binary. Findings from story files record their programs, so `replay` can measure them later.
     pub(crate) fn measure_findings(&self, pool: &mut Pool) -> Result<(), CommandError> {
         if self.plan().bug.is_some() {
             return Ok(());

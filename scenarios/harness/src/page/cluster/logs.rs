@@ -24,7 +24,8 @@ pub(in crate::page) struct Entry {
     pub(in crate::page) message: String,
     /// The lines as they were printed.
     pub(in crate::page) lines: Vec<String>,
-    /// Whether it reports an operation or a test, and so cannot be a key line.
+    /// Whether this entry reports an operation or a test. Such entries are shown elsewhere, so they
+    /// are never chosen as key lines.
     #[serde(skip)]
     pub(in crate::page) is_shown_elsewhere: bool,
 }

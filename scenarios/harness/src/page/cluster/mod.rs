@@ -19,8 +19,9 @@ use super::trail::{Trail, is_failure_of_client, trails};
 use super::words::cut;
 use crate::outcome::Identity;
 
-/// The most log entries and operations in a report.
+/// The maximum number of log entries in a report.
 const MAX_ENTRIES: usize = 30_000;
+/// The maximum number of operations in a report.
 const MAX_OPERATIONS: usize = 4000;
 
 /// The score of a step that is not shown at first.

@@ -14,7 +14,7 @@ const SEGMENT_GAP: u64 = 1_000_000;
 /// The maximum time between the head of an HTTP message and its body, in nanoseconds.
 const BODY_GAP: u64 = 100_000_000;
 
-/// The length at which a message takes no further segments.
+/// Once a message reaches this length, no more segments are appended to it.
 const MAX_LENGTH: usize = 4000;
 
 /// A log entry, or a message with all its segments.
@@ -29,16 +29,16 @@ pub(super) struct Action {
 #[derive(Clone, Copy)]
 pub(super) struct Transfer {
     pub(super) to: usize,
-    /// The event at which its last segment arrived, perhaps after retransmissions.
+    /// The event at which the message's last segment arrived, perhaps after retransmissions.
     pub(super) arrived: Option<usize>,
-    /// Whether its arrival made the receiver reset the connection.
+    /// Whether the receiver reset the connection when the message arrived.
     pub(super) is_rejected: bool,
-    /// The action that it answers.
+    /// The index of the request that this message answers.
     pub(super) request: Option<usize>,
 }
 
 impl Action {
-    /// Returns the event at which a node logged, sent or received this.
+    /// Returns the event at which `node` logged this entry, or sent or received this message.
     pub(super) fn event_on(&self, node: usize) -> Option<usize> {
         if self.node == node { Some(self.event) } else { self.transfer.filter(|it| it.to == node)?.arrived }
     }
@@ -70,7 +70,8 @@ pub(super) fn actions(run: &Run<'_, '_>, logs: &[Entry]) -> Vec<Action> {
 fn messages(run: &Run<'_, '_>) -> Vec<Action> {
     let at = |event: usize| run.trace.events[event].at;
     let mut actions: Vec<Action> = Vec::new();
-    // The latest action of each direction of a connection, and the action of each lost segment.
+    // `latest` maps each direction of a connection to its most recent action. `lost` maps each lost
+    // segment to the action that contains it.
     let mut latest: BTreeMap<[Socket; 2], usize> = BTreeMap::new();
     let mut lost = BTreeMap::new();
     // The directions from clients to servers, assuming that a client speaks first.

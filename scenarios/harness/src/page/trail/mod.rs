@@ -19,19 +19,21 @@ use super::segments::Role;
 use super::steps::Run;
 use crate::outcome::{Identity, Verdict};
 
-/// The maximum numbers of values that are looked up, and of those that get a trail.
+/// The maximum number of values to search for in logs and messages.
 const MAX_CANDIDATES: usize = 40;
+/// The maximum number of values that get a trail.
 const MAX_TRAILS: usize = 10;
 
 /// A word that is mentioned more often than this is too common to be an identifier.
 const MAX_MENTIONS: usize = 500;
 
-/// The number of a program's last lines that take the place of a missing error message.
+/// If a program has no error message, this many of its last output lines are used instead.
 const LAST_LINES: usize = 3;
 
 #[derive(Serialize)]
 pub(super) struct Trail {
-    /// `None` if the failure names no value, so that the trail only has the last faults.
+    /// The value being followed. If the failure names no value, this is `None` and the trail shows
+    /// only the last faults.
     pub(super) value: Option<String>,
     pub(super) rows: Vec<Row>,
 }
@@ -65,7 +67,8 @@ pub(super) fn is_failure_of_client(run: &Run<'_, '_>, identities: &[Identity]) -
     }
 }
 
-/// Returns the values of all failures of a run. The failures take turns, so that each gets a trail.
+/// Returns the values that the run's failures mention, interleaved so that each failure gets a
+/// trail.
 fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identity]) -> Vec<&'a str> {
     let witness = run.violation.map_or("", |violation| &violation.witness);
     let of_last_lines = || {

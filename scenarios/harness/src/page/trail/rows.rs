@@ -16,8 +16,9 @@ use crate::support::log_line::Level;
 /// The number of rows that fit on the first screen.
 const SHOWN: usize = 17;
 
-/// The maximum length of a row, and of the text before the value in it, in characters.
+/// The maximum length of a row, in characters.
 const MAX_TEXT: usize = 400;
+/// The maximum number of characters before the value in a row.
 const MAX_LEAD: usize = 80;
 
 /// Shorter messages, such as the replies of a handshake, say too little to count as a last step.
@@ -48,12 +49,12 @@ pub(in crate::page) struct Row {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Rank {
-    /// It is the third or a later one with the same text.
+    /// At least two earlier rows have the same text.
     Repetition,
-    /// It is an answer that repeats the value of its request.
+    /// The row is a reply that repeats the value from its request.
     Echo,
     Mention,
-    /// It is the first or last mention, or a message that was lost, late or sent twice.
+    /// The row is the value's first or last mention, or a lost, late or duplicated message.
     Notable,
     LastStep,
     Fault,

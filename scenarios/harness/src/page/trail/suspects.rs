@@ -17,10 +17,10 @@ use crate::page::trace::Kind;
 /// The maximum number of faults in a trail.
 const MAX_FAULTS: usize = 3;
 
-/// For how long a node is assumed to work on a value after it last mentioned it, in nanoseconds.
+/// How long a node is assumed to keep processing a value after mentioning it, in nanoseconds.
 const MAX_WORK: u64 = 5_000_000_000;
 
-/// The weights of the reasons to suspect a fault.
+/// The scores that rank a fault by how much it interfered with the processing of a value.
 const ENDS_WORK: f64 = 3.0;
 const BLOCKS_WORK: f64 = 2.0;
 const DISTURBS_WORK: f64 = 1.0;
@@ -87,7 +87,7 @@ pub(super) fn of_value<'a>(
 ) -> Vec<Suspect<'a>> {
     let work = work(run, actions, mentions, value);
     let at = |event: usize| run.trace.events[event].at;
-    // This is 1 right after a mention, and halves in the first second.
+    // Closeness is 1 right after the node mentions the value, and 0.5 one second later.
     let closeness = |node: usize, event: usize| {
         let current = work.iter().filter(|it| it.node == node && it.events.contains(&event));
         let start = current.map(|work| work.events.start).max();

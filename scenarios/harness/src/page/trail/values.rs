@@ -75,8 +75,8 @@ pub(super) fn is_id(word: &str) -> bool {
     word.contains(is_digit) && (is_named || is_random)
 }
 
-/// Returns the values of an assertion, starting with those that it names most often. If it has ids,
-/// its other numbers and words are left out.
+/// Returns the values in an assertion message, most frequent first. If the message contains ids,
+/// only the ids are returned.
 pub(super) fn of_assertion(assertion: &str) -> Vec<&str> {
     let text = failed_operand(assertion);
     let lists = lists(text);

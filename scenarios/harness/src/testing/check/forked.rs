@@ -56,8 +56,8 @@ pub(super) fn check_after(first: &Outcome, progress: &Progress, run: Run<'_>) ->
     ))
 }
 
-/// Continues in forks of this process after a seed has asked for one. Their output passes through
-/// a file, since what the test runner captures in a fork is lost with it.
+/// Continues the check in forks of this process, after a seed turned out to need a fork. The forks
+/// write their output to a file, since output captured inside a fork is lost when the fork exits.
 pub(super) fn check_here(first: &Outcome, progress: &Progress, run: Run<'_>) -> Result<(), String> {
     let Ok(mut file) = tempfile::tempfile() else { return check_after(first, progress, run) };
     let result = check_after(first, progress, &|seed, way| {

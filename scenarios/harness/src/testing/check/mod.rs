@@ -111,7 +111,7 @@ fn run_once(story: &Story, seed: Seed, way: Way) -> Attempt {
     })
 }
 
-/// The seeds of a call, and the sum of the runs that have not failed so far.
+/// The seeds of one `check` call, and a tally of the runs that have completed without failing.
 #[derive(Clone, Serialize, Deserialize)]
 struct Progress {
     seeds: Seeds,

@@ -22,7 +22,7 @@ use crate::outcome::Outcome;
 use crate::run::way::{self, Attempt};
 use crate::testing::tally;
 
-/// The environment variable that marks a program which another one has started. It has the number of the call to run.
+/// The environment variable that tells a re-executed test program which `check` call to run.
 pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
 
 /// The environment variable with a [`Request`].

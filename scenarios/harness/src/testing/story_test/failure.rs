@@ -1,4 +1,4 @@
-//! What a test does with its failure: reduces it, keeps it, writes its HTML report, and says so.
+//! Handles a test's failure: shrinks it, saves it, writes an HTML report and prints a summary.
 
 use std::path::{Path, PathBuf};
 
@@ -74,7 +74,7 @@ impl Failure {
         };
         let mut saved = save(&finding, Baseline::default());
         if self.outcome.verdict.is_failure() {
-            // The test runner may kill the test while it shrinks, and would lose its captured output.
+            // Print now: if the runner kills the test during shrinking, captured output is lost.
             let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
             print_note(format!(
                 "{} fails with seed {}{place}; shrinking it",

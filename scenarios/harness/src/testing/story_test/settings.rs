@@ -89,7 +89,7 @@ impl Settings {
         self.set("shrink", duration(time), |settings, time| settings.shrink = time)
     }
 
-    /// The CPU time of a run.
+    /// Sets the maximum CPU time for each run.
     pub fn timeout(self, time: &str) -> Settings {
         self.set("timeout", duration(time), |settings, time| settings.limits.timeout = Some(time))
     }

@@ -180,7 +180,7 @@ impl Injector<'_> {
         }
     }
 
-    /// Returns a test for the files that a node has written itself.
+    /// Returns a predicate that selects the files that the node wrote itself.
     fn is_data(&self, node: NodeId) -> impl Fn(&Path) -> bool {
         let installed =
             if self.world.is_executable(node) { self.world.installed_files(node) } else { Vec::new() };
@@ -245,7 +245,8 @@ impl Injector<'_> {
         self.shared.borrow_mut().slow.clear();
     }
 
-    /// Holds back the messages to a node: in a sequence those of all named senders, otherwise those of one.
+    /// Delays the messages to `node`. A fault from a sequence affects all the senders that it
+    /// names; any other fault affects one sender.
     async fn delay(&self, due: &Due, node: NodeId) {
         let mut senders = match &due.strike.others[..] {
             [] if due.ranking.len() > 1 => due.ranking.clone(),
@@ -272,7 +273,7 @@ impl Injector<'_> {
         senders.iter().for_each(|sender| self.world.release(*sender, node));
     }
 
-    /// Holds the thread whose event has caused the strike, or else the next one that changes the disk.
+    /// Suspends the thread that triggered the fault, or else the next thread that changes the disk.
     async fn hold(&self, due: &Due, node: NodeId) {
         let action = match &due.cause {
             Some(Cause::Event { event, .. }) if due.strike.drawn.is_some() => Some(&event.action),

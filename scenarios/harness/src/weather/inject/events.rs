@@ -1,4 +1,4 @@
-//! Waits for the events at which strikes begin.
+//! Waits for the events that trigger faults.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,25 +20,25 @@ use crate::weather::reactions::Rule;
 use crate::weather::strike::{Moment, Trigger};
 use crate::weather::{Kind, Strike, Target, storm};
 
-/// The longest wait of a planned strike for a sync or a message of its target.
+/// The maximum time that a planned fault waits for its target to sync or send a message.
 const MOMENT_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// The longest wait of a sequence for a log line.
+/// The maximum time that a fault sequence waits for a log line.
 const TRIGGER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The most responses of one rule.
+/// The maximum number of times that one rule injects faults.
 const MAX_RESPONSES: usize = 20;
 
-/// The responses of a rule to one shape so far.
+/// Tracks how a rule has responded so far to events of one shape.
 #[derive(Default)]
 struct Responses {
     count: u64,
-    /// The servers whose latest response, or the rest after it, has not ended.
+    /// The servers that are still affected by the latest response or are in the cooldown after it.
     busy: Vec<NodeId>,
 }
 
 impl Injector<'_> {
-    /// Returns the result of a future, unless this time of the storm comes first.
+    /// Awaits `future`, or returns `None` once `time` has passed since the storm began.
     pub(super) async fn before<T>(&self, time: Duration, future: impl Future<Output = T>) -> Option<T> {
         match select(pin!(future), pin!(self.until(time))).await {
             Either::Left((value, _)) => Some(value),
@@ -46,8 +46,8 @@ impl Injector<'_> {
         }
     }
 
-    /// Lets a planned strike wait briefly for a moment of its target. It delays neither a later strike
-    /// nor the end of the storm, and leaves a pause half of its length.
+    /// Briefly delays a planned fault until its target syncs or sends a message. The wait never
+    /// delays a later fault or the end of the storm, and uses at most half the duration of a pause.
     pub(super) async fn wait_for_moment(&self, due: &Due, all: &[Strike]) -> Option<Cause> {
         let strike = &due.strike;
         let moment = strike.drawn?.awaits?;
@@ -67,7 +67,7 @@ impl Injector<'_> {
         self.prompt_client(due.random >> 8);
         let event = self.before(latest, next_event(Box::new(sends))).await?.event;
         let at = self.now();
-        // Most strikes let it finish a broadcast, and the others interrupt it.
+        // Four in five faults give the server time to finish a broadcast. The rest interrupt it.
         self.until(at + Duration::from_micros(300) * u32::from(!due.random.is_multiple_of(5))).await;
         Some(Cause::Event { event, at })
     }

@@ -49,13 +49,13 @@ pub(crate) struct Shared {
     pub(crate) damaged: Vec<NodeId>,
     /// A line for each strike that has taken place.
     pub(crate) struck: Vec<String>,
-    /// The same strikes in the syntax of a story file, if they are wanted.
+    /// The injected faults in the syntax of a story file, if the caller requested that list.
     pub(crate) sequence: Option<Vec<String>>,
     pub(crate) script: Option<script::Script>,
     pub(crate) has_run_command: bool,
     /// The strikes of a sequence that could not take place.
     pub(crate) missed: Vec<Missed>,
-    /// Those that wait for the next beginning or end of a strike.
+    /// The channels to notify when the next fault begins or ends.
     pub(crate) listeners: Vec<oneshot::Sender<()>>,
     /// Whether generated workloads should mostly read during this storm.
     pub(crate) wants_reads: bool,
@@ -92,7 +92,7 @@ struct Due {
 
 /// The event that a strike has waited for.
 enum Cause {
-    /// Its target has begun a sync.
+    /// The fault's target has begun a sync.
     Sync,
     Event {
         event: Event,
@@ -112,9 +112,9 @@ struct Injector<'a> {
     rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
     /// The latest leader that the story has named. A guess from the traffic is not reported.
     leader: Cell<Option<Leader>>,
-    /// All leaders that strikes have looked for, the latest last.
+    /// The leaders found so far while choosing fault targets, oldest first.
     leaders: RefCell<Vec<NodeId>>,
-    /// The node that printed the latest line that a strike has waited for.
+    /// The node that most recently printed a log line that triggered a fault.
     printer: Cell<Option<NodeId>>,
     /// The total time for which the sequence has waited for lines.
     postponed: Cell<Duration>,

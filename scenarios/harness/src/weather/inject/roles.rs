@@ -10,7 +10,7 @@ use super::Injector;
 use crate::weather::Target;
 use crate::weather::strike::Roles;
 
-/// An answer of the story to the question who leads.
+/// The node that the story reported as the leader, and the time of that report.
 #[derive(Clone, Copy)]
 pub(super) struct Leader {
     pub(super) node: NodeId,
@@ -53,7 +53,8 @@ impl Injector<'_> {
         2 * servers.iter().filter(|other| self.world.is_cut(server, **other)).count() > servers.len()
     }
 
-    /// Replaces a role that depends on the past by its node. Returns `None` if no node has it.
+    /// Resolves a role that depends on earlier events, such as the former leader, to a node.
+    /// Returns `None` if no node has the role.
     pub(super) fn resolve(&self, target: Target) -> Option<Target> {
         match target {
             Target::Printer => {

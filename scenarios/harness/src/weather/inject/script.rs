@@ -24,22 +24,23 @@ const LINE_TOLERANCE: Duration = Duration::from_millis(300);
 /// The words in which the dates of a real run may differ from the simulated ones.
 const DATE_WORDS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun AM PM";
 
-/// What a storm does about a script.
+/// Whether a storm records its faults in a script or replays them from one.
 #[derive(Clone)]
 pub(crate) enum Script {
     Record(Vec<Entry>),
-    /// These entries replace its random strikes. `tables` has the table of each node, by its name.
+    /// The storm injects `entries` instead of random faults. `tables` maps each node's name to the
+    /// story file table that defines the node.
     Follow {
         entries: Vec<Entry>,
         tables: BTreeMap<String, String>,
     },
 }
 
-/// A strike as it took place. Servers are given by their positions in the storm.
+/// A recorded fault. Servers are identified by their indices in the storm's list of servers.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) kind: Kind,
-    /// Whether a disk operation or a message has triggered it.
+    /// Whether a disk operation or a message triggered the fault.
     pub(crate) was_triggered: bool,
     line: Option<Line>,
     at: Duration,
@@ -48,9 +49,10 @@ pub(crate) struct Entry {
     others: Vec<usize>,
     ranking: Vec<usize>,
     leader: Option<usize>,
-    /// Whether the story has named the leader. Otherwise it is the server that clearly sends most.
+    /// Whether the story reported the leader. If not, the leader is assumed to be the server that
+    /// sends clearly the most data.
     is_leader_named: bool,
-    /// The strikes of one episode have the same number, and return to the same servers.
+    /// Identifies the episode. Faults in the same episode target the same servers.
     episode: u64,
     random: u64,
     shape: usize,
@@ -72,17 +74,19 @@ fn constant_words(line: &str) -> impl Iterator<Item = &str> {
     line.split(|c: char| !c.is_alphanumeric()).filter(move |word| !word.is_empty() && !varies(word)).take(12)
 }
 
-/// The servers of this run that stand for those of the recorded one.
+/// Maps the servers of the recorded run to the servers of this run.
 struct Mapping {
     servers: Vec<NodeId>,
-    /// The positions that were targets, and the episodes that have begun.
+    /// The indices of the servers that faults have already targeted.
     struck: BTreeSet<usize>,
+    /// The episodes that have begun.
     episodes: BTreeSet<u64>,
 }
 
 impl Mapping {
-    /// Lets the present leader stand for the recorded one. A server that was struck keeps its place,
-    /// since the failure may depend on its state, unless a new episode strikes the leader.
+    /// Maps the recorded leader to the current leader. A server that already had a fault is not
+    /// remapped, since the failure may depend on its state. The exception is a new episode that
+    /// targets the leader.
     fn align(
         &mut self,
         entry: &Entry,
@@ -192,7 +196,8 @@ impl Injector<'_> {
         join_all(entries.into_iter().map(&inject)).await;
     }
 
-    /// Waits for a line like the recorded one and then for its delay, or else until `latest`.
+    /// Waits for a log line that matches the recorded line, and then for the recorded delay. Stops
+    /// waiting for the line at `latest`.
     async fn wait_for_line(&self, Line { text, delay, .. }: Line, printer: Option<NodeId>, latest: Duration) {
         let is_alike = move |event: &Event| {
             Some(event.node) == printer

@@ -8,7 +8,7 @@ use stormglass_sim::NodeId;
 use super::{Due, Injector};
 use crate::weather::partition::Cut;
 
-/// How long before a line was printed the sequence begins to wait for it.
+/// The sequence starts waiting for a log line this long before the line's recorded time.
 const LINE_LEAD: Duration = Duration::from_millis(1);
 
 impl Injector<'_> {
@@ -21,8 +21,8 @@ impl Injector<'_> {
         });
     }
 
-    /// Adds a hold of the thread that has printed `line`. It waits for the longest part of the line
-    /// without digits, because timestamps and counters differ from run to run.
+    /// Adds an entry that suspends the thread that prints `line`. The entry matches the longest
+    /// part of the line without digits, because timestamps and counters differ from run to run.
     pub(super) fn list_hold_at(&self, due: &Due, line: &str) {
         let text = line.split(char::is_numeric).max_by_key(|part| part.len()).unwrap_or_default();
         self.list_before(LINE_LEAD, due, || format!("on = {}, nodes = [\"printer\"]", json!(text)));

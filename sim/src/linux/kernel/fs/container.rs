@@ -1,4 +1,4 @@
-//! Mounts the files of a container: its image, its volumes, and what it binds of the host.
+//! Mounts a container's image, volumes and bind mounts.
 
 use std::net::Ipv4Addr;
 use std::rc::Rc;

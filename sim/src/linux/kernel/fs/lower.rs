@@ -56,7 +56,8 @@ pub(crate) fn is_system(path: &str) -> bool {
     SYSTEM.iter().any(|directory| is_within(path, directory))
 }
 
-/// Returns the time that a world with this epoch shows for a time of the host, or without one for an installed file.
+/// Converts a host file's timestamp to the timestamp shown in a world with this epoch. Without a
+/// host timestamp, returns the fixed time used for installed files.
 ///
 /// The world's clock may be years behind, so times are moved into its past by a fixed distance. That keeps their order, on
 /// which `make` relies. Times that would then be too old for a ZIP archive are compressed instead.

@@ -61,7 +61,8 @@ impl Caller<'_> {
 
     pub(in crate::linux::kernel) async fn mkdirat(&self, dirfd: DirFd, path: CStrPtr, mode: u32) -> Result {
         let path = self.path(path)?;
-        // A linked process begins in `/`, whose listing lacks the directories of the host. So it can create its `etc`.
+        // A linked process starts in `/`, where host directories are not listed. The process may
+        // therefore create its own directory with a name such as `etc`.
         if self.process.is_linked()
             && !path.starts_with('/')
             && let Ok(place) = self.walk(dirfd, &path, Last::Keep)
@@ -111,7 +112,7 @@ impl Caller<'_> {
         disks::number_at(&place.path)
     }
 
-    /// Returns the number on the disk of a Unix socket to which the caller may connect.
+    /// Returns the inode number of a Unix socket file, after checking that the caller may connect.
     pub(in crate::linux::kernel) fn socket_file(&self, path: &[u8]) -> Result<u64> {
         let place = self.find(DirFd::CWD, &encode(path), Last::Follow)?;
         self.check_access(&place.status, libc::W_OK)?;

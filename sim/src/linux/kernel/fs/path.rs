@@ -30,7 +30,7 @@ impl From<Flags> for Last {
 }
 
 impl Caller<'_> {
-    /// Leaves a call of the test itself to Linux, since its files are those of the host.
+    /// Passes the call to the real kernel if the caller is the test, which uses the host's files.
     pub(in crate::linux::kernel) fn only_on_node(&self) -> Result<()> {
         if self.process.is_test() { Err(Failure::Native) } else { Ok(()) }
     }
@@ -181,7 +181,8 @@ impl Caller<'_> {
         })
     }
 
-    /// Returns whether a path that the node lacks means the same on the host: no part of it was removed or moved.
+    /// Returns whether a path that is missing on the node may be looked up on the host. This
+    /// requires that the node has not removed or moved any path component.
     fn may_ask_machine(&self, path: &str) -> bool {
         let is_in_place = with_disk(|disk| {
             let mut parts = Path::new(path).ancestors().filter_map(Path::to_str);
@@ -197,8 +198,8 @@ impl Caller<'_> {
             && is_in_place == Ok(true)
     }
 
-    /// Follows a path at which something may be created. Any directory of the host appears for that, empty, since
-    /// packages create directories for their servers.
+    /// Resolves a path at which a file may be created. Missing directories that exist on the host
+    /// appear as empty ones, because servers expect the directories that their packages install.
     pub(super) fn walk_to_create(&self, dirfd: DirFd, path: &str, last: Last) -> Result<Place> {
         match self.walk(dirfd, path, last) {
             Err(Failure::Errno(libc::ENOENT)) if path.starts_with('/') => {

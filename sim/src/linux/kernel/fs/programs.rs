@@ -113,7 +113,7 @@ impl Files {
     }
 
     fn create_first_directories(&self, user: u32) -> Result<()> {
-        // Where the host has a link in place of one, that stays.
+        // If one of these directories is a symbolic link on the host, keep the link.
         for path in ["/tmp", "/var/tmp", "/run/lock"] {
             _ = self.provide_shared(path, Volume::Root);
         }

@@ -30,7 +30,8 @@ impl Files {
     pub(super) fn reports_at(&self, path: &str) -> Option<Place> {
         let reader = self.reports.get().filter(|_| path == REPORTS)?;
         let mut status = Status::new(Mount::Dev, ino_of_path(path), libc::S_IFREG | 0o666);
-        // Every user counts as its owner: the C++ SDK stays silent unless `fchmod` succeeds.
+        // Treat every user as the file's owner, because the C++ SDK writes nothing unless `fchmod`
+        // succeeds.
         status.attributes.is_owned = false;
         Some(Place {
             path: path.to_owned(),

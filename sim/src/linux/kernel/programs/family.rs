@@ -32,7 +32,7 @@ pub(crate) struct Family {
     pub(crate) program: RefCell<Vec<u8>>,
     /// The path that was passed to `execve`. Unlike `program`, it may be a symbolic link or a script.
     pub(crate) started_as: RefCell<Vec<u8>>,
-    /// The environment variables at its start, each followed by a zero byte.
+    /// The process's initial environment variables, each followed by a zero byte.
     pub(crate) environment: RefCell<Vec<u8>>,
     pub(in crate::linux::kernel) groups: RefCell<Vec<u32>>,
     pub(super) has_executed: Cell<bool>,
@@ -52,8 +52,9 @@ pub(crate) struct Family {
     pub(super) change: Cell<Option<Change>>,
     /// Its threads that wait for a child, or for being continued.
     pub(super) waiters: RefCell<Waiters>,
-    /// The CPU time of its threads, and of the children for which it has waited.
+    /// The CPU time used by the process's threads.
     pub(crate) used: Cell<Duration>,
+    /// The CPU time used by the children that the process has waited for.
     pub(crate) used_by_children: Cell<Duration>,
 }
 

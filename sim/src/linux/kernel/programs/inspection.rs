@@ -93,7 +93,8 @@ impl Caller<'_> {
             }
             GETREGS => self.memory.put(data, &registers.get())?,
             _ => {
-                // As for a set of registers that the CPU lacks.
+                // Reject other register sets with the error that Linux returns when the CPU lacks
+                // them.
                 ensure(address == libc::NT_PRSTATUS as u64, libc::EINVAL)?;
                 let room: Buffer = self.memory.get(data)?;
                 self.memory.scatter(&[room], bytes_of(&registers.get()))?;

@@ -58,7 +58,7 @@ pub(crate) struct Boot<'a> {
     /// The programs whose installations it sees.
     pub(crate) programs: &'a [PathBuf],
     pub(crate) folder: &'a Path,
-    /// The files and folders of the host that it sees besides the system's.
+    /// The host files and folders that the node can read, in addition to the system directories.
     pub(crate) readable: &'a [PathBuf],
     pub(crate) hidden: Option<&'a Path>,
     pub(crate) container: Option<&'a Container>,

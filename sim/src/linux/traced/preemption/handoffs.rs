@@ -13,24 +13,25 @@ use super::stalls::{Interest, Place};
 use crate::linux::kernel::{Call, Result};
 use crate::linux::traced::thread::Thread;
 
-/// A thread is rarely active if the one that wakes it has waited this many times as often.
+/// A thread counts as rarely active if its waker has waited this many times as often as it has.
 const RARE_WAIT_RATIO: u64 = 3;
-/// How late such a thread wakes up.
+/// A rarely active thread's wake-up is delayed by this long.
 const LATE_WAKE_NS: u64 = 15_000_000;
-/// The time that the other thread gets to run.
+/// A thread that releases a lock stalls for this long so that the woken thread can run.
 const YIELD_NS: u64 = 500_000;
 
-/// The latest wake-up of a rarely active thread of a node.
+/// Records the last time that a rarely active thread was woken on a node.
 #[derive(Default)]
 pub(super) struct RareWake {
     waker_tid: Cell<i32>,
     woken_tid: Cell<i32>,
-    /// The time at which the woken thread runs, if it is late.
+    /// The time at which the woken thread will run, if its wake-up was delayed.
     runs_at: Cell<u64>,
 }
 
 impl Thread {
-    /// Returns the stall that is aimed at this thread as it wakes up, in nanoseconds.
+    /// Returns the wake-up delay in nanoseconds if this is the rarely active thread that was just
+    /// woken.
     pub(super) fn late_wake(&self) -> Option<u64> {
         let rare = &self.stalls()?.rare_wake;
         (rare.woken_tid.get() == self.kernel.tid).then(|| {
@@ -39,7 +40,7 @@ impl Thread {
         })
     }
 
-    /// Perhaps stalls after a futex wake, which is how a contended lock is released.
+    /// May stall the thread after a futex wake, the call that releases a contended lock.
     pub(in crate::linux::traced) async fn after_call(&self, call: Call, result: &Result) {
         let was_stalled = self.preemption.was_stalled.take();
         let command = call.arguments[1] as c_int & !libc::FUTEX_PRIVATE_FLAG;

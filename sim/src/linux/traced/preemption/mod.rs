@@ -39,7 +39,7 @@ use crate::schedule::strategy::Dice;
 
 /// The calls of a thread after which it sets breakpoints less often, so that long runs stay cheap.
 const DENSE_CALLS: u64 = 1024;
-/// The number of breakpoints that a run reaches before it [saves stops](Thread::saves_stops).
+/// After this many breakpoint hits, a run starts to [avoid ptrace stops](Thread::saves_stops).
 const DENSE_BREAKPOINTS: u64 = 256;
 /// How often a new thread sets more breakpoints. Its creator may have used up those of the code that they share.
 const AT_START: usize = 32;
@@ -57,7 +57,7 @@ pub(super) struct Preemption {
     /// When its last call began, and whether a timer has ended it.
     called_at: Cell<u64>,
     pub(super) has_timed_out: bool,
-    /// Whether it was stalled since its last call returned.
+    /// Whether the thread has been stalled since its last system call returned.
     was_stalled: Cell<bool>,
     /// Its steps in generated code.
     walked: u64,

@@ -20,7 +20,7 @@ use crate::schedule::strategy::{Dice, Schedule};
 /// The nanoseconds from which a stall is long. Only a busy machine has these.
 const LONG: u64 = 1 << 24;
 const LONGEST_SHORT: u64 = 16_000_000;
-/// The nanoseconds of a stall that outlasts the time slice of an interpreter.
+/// A stall of this many nanoseconds outlasts an interpreter's time slice.
 const LASTING: u64 = timing::nanos(python::LOCK_HANDOFF_TIME);
 /// The nanoseconds of a stall for which the node has no credit. The others still run until they wait.
 const SHORTEST: u64 = 1000;
@@ -59,7 +59,8 @@ pub(super) struct Interest {
     pub(super) is_timer: bool,
     /// Whether there are only a few breakpoints, so that each one has to stall more often.
     pub(super) is_sparse: bool,
-    /// The stall that [`handoffs`](super::handoffs) asks for. Three in four of these take place.
+    /// The stall duration requested by [`handoffs`](super::handoffs). Three in four requests are
+    /// granted.
     pub(super) aimed_ns: Option<u64>,
 }
 

@@ -20,8 +20,8 @@ const ESCAPE: u8 = 0x0f;
 const HLT: u8 = 0xf4;
 /// The most bytes of one of these instructions.
 const LONGEST: u64 = 5;
-/// Runtimes examine the CPU with their first generated code. Faulting makes each stop about half as slow again, so it
-/// ends after this many.
+/// `cpuid` faulting is turned off after this many ptrace stops, because it slows each stop by about
+/// 50%. Runtimes detect CPU features early, in their first generated code.
 const FAULTING_STOPS: u32 = 1000;
 const CARRY_FLAG: u64 = 1;
 const STATUS_FLAGS: u64 = 0x8d5;

@@ -56,7 +56,8 @@ impl Snapshot {
         Ok(Snapshot { spaces, memories, pinned })
     }
 
-    /// Returns the CPU time of the real processes, which Linux adds to that of children only when they end.
+    /// Returns the CPU time used by the traced processes. Linux includes this time in the parent's
+    /// `RUSAGE_CHILDREN` only after they exit.
     pub fn processor_time(&self) -> Duration {
         self.spaces.iter().map(|space| meter::processor_time(&space.tracee)).sum()
     }
@@ -119,7 +120,7 @@ impl Snapshot {
         };
         _ = branch.map(|branch| wait(branch, 0));
         while let Ok(pid @ 1..) = wait(-1, libc::WNOHANG) {
-            // The host may have killed an original.
+            // The host may have killed one of the snapshot's original processes.
             let tracees = self.spaces.iter().map(|space| &space.tracee);
             tracees.filter(|tracee| i64::from(tracee.pid()) == pid).for_each(|tracee| tracee.disown());
         }

@@ -47,7 +47,8 @@ pub(super) struct Tracee {
     pub(super) cpuid_faults_for: Cell<Option<u32>>,
     /// The addresses of its breakpoints; 0 for one that is not set.
     breakpoints: Cell<[u64; BREAKPOINTS]>,
-    /// The registers exactly as Linux has them, if they were read since they last changed.
+    /// A cached copy of the tracee's registers, or `None` if they may have changed since the last
+    /// read.
     known_registers: Cell<Option<Registers>>,
 }
 

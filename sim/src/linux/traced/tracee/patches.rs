@@ -7,7 +7,8 @@ use super::Tracee;
 use crate::linux::kernel::Result;
 use crate::linux::traced::PAGE;
 
-/// The number of bytes from which opening the process's memory file pays off.
+/// When at least this many bytes are patched, writing to the process's memory file is faster than
+/// ptrace.
 const MIN_BATCH: usize = 64;
 
 impl Tracee {

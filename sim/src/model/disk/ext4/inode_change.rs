@@ -42,7 +42,7 @@ impl Permissions {
     }
 }
 
-/// Returns the id of the sync that stands for an entry.
+/// Returns the id of the sync that represents this journal entry.
 pub(super) fn sync_id(entry: u64) -> u64 {
     FIRST_JOURNAL_SYNC + entry
 }

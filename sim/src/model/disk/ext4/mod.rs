@@ -26,7 +26,7 @@ const SECOND: u64 = 1_000_000_000;
 const COMMIT_INTERVAL: u64 = 5 * SECOND;
 /// The age at which dirty data is due for write-back (`vm.dirty_expire_centisecs`).
 pub(crate) const DIRTY_EXPIRY: u64 = 30 * SECOND;
-/// The interval at which Linux looks for such data (`vm.dirty_writeback_centisecs`).
+/// The interval at which Linux looks for expired dirty data (`vm.dirty_writeback_centisecs`).
 const WRITE_BACK_INTERVAL: u64 = 5 * SECOND;
 /// The number of dirty blocks that the journal may keep in memory before it commits early.
 const RETAINED_BLOCKS_MAX: usize = 1 << 14;
@@ -47,13 +47,13 @@ pub(super) struct Ext4 {
 #[derive(Debug, Default)]
 struct ChangedFile {
     write_back_at: Option<u64>,
-    /// Whether it was truncated to zero, so that the next `close` starts its write-back.
+    /// Whether the file was truncated to zero, in which case the next `close` starts a write-back.
     is_being_replaced: bool,
-    /// Its earlier lengths, oldest first.
+    /// The file's earlier lengths, oldest first.
     lengths: Vec<EarlierLength>,
 }
 
-/// The length that a file cannot exceed if an entry before `position` is lost.
+/// If a power loss discards a journal entry before `position`, the file is at most this long.
 #[derive(Debug)]
 struct EarlierLength {
     position: u64,
@@ -100,7 +100,8 @@ impl Disk {
         expired.into_iter().for_each(|ino| self.start_write_back(ino));
     }
 
-    /// Writes back a mapped file, whose stores the disk has learned of only after they were `due`.
+    /// Performs a mapped file's write-back that was due at `due`. The write-back is late because
+    /// the disk does not see memory writes when they happen.
     pub(crate) fn write_back_late(&mut self, number: u64, due: u64) {
         let position = self.journal.position();
         self.start_write_back(Ino(number));
@@ -210,8 +211,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Returns the position up to which the sync of a file commits the journal. It commits nothing
-    /// if the metadata that it covers is durable already, as after an overwrite and `fdatasync`.
+    /// Returns the position up to which syncing this file commits the journal. Returns `None` if
+    /// the relevant metadata is already durable, as for `fdatasync` after an overwrite.
     #[inline(never)]
     pub(super) fn commit_of_sync(&self, ino: Ino, coverage: &Coverage) -> Option<u64> {
         let pages = self.tree.file(ino).ok()?;

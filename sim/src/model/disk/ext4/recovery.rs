@@ -1,5 +1,5 @@
-//! What a power loss leaves of ext4: a prefix of the journal, and any of the dirty blocks that lie
-//! within the files as they were at that point.
+//! Recovers ext4 after a power loss. A prefix of the journal survives, and dirty blocks may survive
+//! if they lie within the recovered file lengths.
 
 use crate::model::disk::device::Disk;
 use crate::model::disk::pages::{Pages, cut};

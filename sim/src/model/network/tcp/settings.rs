@@ -9,8 +9,9 @@ use crate::model::network::Reuse;
 pub(crate) struct Settings {
     pub(crate) send_buffer: u64,
     pub(crate) receive_buffer: u64,
-    /// Whether each buffer may grow. It does not once the program has set its size.
+    /// Whether the send buffer may grow. False once the program has set the size explicitly.
     pub(crate) grows_send_buffer: bool,
+    /// Whether the receive buffer may grow. False once the program has set the size explicitly.
     pub(crate) grows_receive_buffer: bool,
     pub(crate) nodelay: bool,
     pub(crate) keepalive: Option<Keepalive>,

@@ -230,7 +230,7 @@ pub(crate) struct Streams {
     pub(crate) chance: FxHashMap<(NodeId, NodeId), StreamId>,
     /// The local addresses that connections of processes have left. Entries that have expired may remain.
     pub(crate) time_wait: BTreeMap<(NodeId, SocketAddr), TimeWait>,
-    /// The pairs of a node and a peer whose hardware address a socket of the node has learned.
+    /// The ARP cache: contains `(node, peer)` if the node has resolved the peer's hardware address.
     pub(crate) neighbours: BTreeSet<(NodeId, NodeId)>,
     /// The number of endpoints created so far.
     pub(crate) made: u64,

@@ -70,7 +70,8 @@ struct Mirror {
     known: RefCell<BTreeMap<u64, Box<[u8]>>>,
     /// Whether stores can reach it.
     is_writable: Cell<bool>,
-    /// The virtual time of its creation or last periodic write-back.
+    /// The virtual time of the last periodic write-back, or of this mirror's creation before the
+    /// first one.
     written_back_at: Cell<u64>,
 }
 

@@ -197,7 +197,8 @@ fn status(caller: &Caller<'_>, task: &Task) -> String {
     lines.iter().flat_map(|(name, value)| [name, ":\t", value, "\n"]).collect()
 }
 
-/// Adds sizes to the lines of `maps`. Which pages are resident depends on the host, so the first writable ones count.
+/// Adds sizes to the lines of `maps`. The first writable pages are reported as resident, because
+/// real residency depends on the host.
 pub(super) fn smaps(task: &Task, maps: &[u8]) -> String {
     let mut left = task.process.memory_use().resident;
     let with_sizes = |line: &str| {

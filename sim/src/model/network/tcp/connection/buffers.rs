@@ -3,8 +3,9 @@
 use super::Connection;
 use crate::model::network::tcp::Settings;
 
-/// The default maximums of `net.ipv4.tcp_wmem` and `net.ipv4.tcp_rmem`, in bytes.
+/// The default maximum of `net.ipv4.tcp_wmem`, in bytes.
 const SEND_BUFFER_MAX: u64 = 4 << 20;
+/// The default maximum of `net.ipv4.tcp_rmem`, in bytes.
 const RECEIVE_BUFFER_MAX: u64 = 6 << 20;
 
 /// The size of the send buffer in congestion windows.
@@ -50,8 +51,8 @@ impl Connection {
     /// Grows the send buffer after an acknowledgement, if the program is filling it.
     pub(super) fn grow_send_buffer(&mut self) {
         let Some(growth) = self.tuned.as_mut().and_then(|it| it.growth.as_mut()) else { return };
-        // Until the first loss, Linux's window grows by every byte that is acknowledged. That of
-        // this model grows more slowly if acknowledgements cover several segments.
+        // Until the first loss, Linux's congestion window grows by every acknowledged byte. The
+        // simulated window grows more slowly if acknowledgements cover several segments.
         let sent = self.sending.top() - self.syn;
         let window = sent.min(self.sending.threshold).max(self.sending.congestion);
         let wanted = (SEND_FACTOR * window).min(SEND_BUFFER_MAX);

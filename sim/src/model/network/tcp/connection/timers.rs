@@ -31,7 +31,7 @@ impl Connection {
         Some(self.began + limit)
     }
 
-    /// Returns when the next keepalive probe is due. Only a connection with nothing to send has them.
+    /// Returns when the next keepalive probe is due. Only idle connections send probes.
     fn keepalive_deadline(&self) -> Option<u64> {
         let is_closed = self.sending.is_finished() && self.receiving.is_at_end();
         self.tuned.as_ref()?.keepalive_deadline().filter(|_| !self.sending.timer.is_running() && !is_closed)
