@@ -28,7 +28,9 @@ pub(super) fn remaining_tests(workspace: &Workspace) -> String {
 
 /// Selects the packages that have tests. `--lib` would compile the others again, despite `test = false`.
 fn with_tests(workspace: &Workspace) -> String {
-    all_except(workspace.packages.iter().filter(|package| !package.has_tests()))
+    // The lean crate has only an integration test, which the core runs.
+    let is_skipped = |package: &&Package| !package.has_tests() || package.name == "stormglass-test";
+    all_except(workspace.packages.iter().filter(is_skipped))
 }
 
 fn all_except<'a>(packages: impl IntoIterator<Item = &'a Package>) -> String {
