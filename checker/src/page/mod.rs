@@ -30,7 +30,7 @@ pub struct About<'a> {
     pub timed: bool,
 }
 
-/// Returns the report as HTML, with clients by number.
+/// Returns the report as HTML. Clients are labelled with their numbers, not their names.
 ///
 /// ```
 /// # #![expect(deprecated)]
