@@ -180,13 +180,13 @@ impl Listener {
     }
 }
 
-/// Returns the UTF-16 code unit of the `\u` escape with which a text begins.
+/// Parses a `\uXXXX` escape at the start of `text`, and returns its UTF-16 code unit.
 fn escaped_unit(text: &str) -> Option<u16> {
     u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok()
 }
 
-/// Replaces the invalid JSON that SDKs write and serde rejects: `NaN`, `Infinity` and unpaired
-/// surrogates.
+/// Repairs the invalid JSON that Antithesis SDKs write and serde rejects. `NaN` and `Infinity`
+/// become strings, and unpaired surrogates become U+FFFD.
 fn to_strict_json(mut rest: &str) -> String {
     let (mut text, mut is_quoted, mut is_escaped) = (String::new(), false, false);
     while let Some(next) = rest.chars().next() {
@@ -222,7 +222,8 @@ impl Assertion {
                 .map(|file| format!(", at {file}:{}", self.location["begin_line"].as_u64().unwrap_or(0))),
         );
         text.extend(field("function").map(|function| format!(", in {function}")));
-        // The details are parsed only here, since they may be too deep or have numbers that are too large.
+        // `details` is not a field of `Assertion`, because serde may reject it for deep nesting or
+        // huge numbers. In that case, show the whole line instead.
         let details = match serde_json::from_str::<Value>(line) {
             Ok(message) => {
                 message.pointer("/antithesis_assert/details").filter(|it| !it.is_null()).map(Value::to_string)

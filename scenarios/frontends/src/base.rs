@@ -16,7 +16,7 @@ use stormglass_sim::process::container::{Account, Container, Content, Mount, Sou
 pub(crate) struct Base {
     /// The image name, as written in the story or Compose file.
     pub(crate) image: String,
-    /// The digests of the image.
+    /// The image ID, followed by the manifest digest if it is known.
     pub(crate) digests: String,
     /// The host files that the service uses: the Compose file, env files and mounted paths.
     pub(crate) sources: Vec<Named>,
@@ -40,7 +40,7 @@ pub(crate) struct Base {
     pub(crate) subnet: Option<Ipv4Addr>,
 }
 
-/// A file or folder of the host.
+/// A file or folder on the host, with a name that does not depend on the project's location.
 #[derive(Clone)]
 pub(crate) struct Named {
     /// The name under which findings record the file. It is the same in every copy of the project.
@@ -51,14 +51,14 @@ pub(crate) struct Named {
 /// The replicas of each service.
 pub(crate) type Services = BTreeMap<String, Vec<Base>>;
 
-/// The parts of a Compose file that a story uses.
+/// The story file's choice of which services and settings of a Compose file to use.
 #[derive(Default)]
 pub(crate) struct Selection {
     /// The services that run even if their Compose profiles are not active.
     pub(crate) wanted: Vec<String>,
-    /// The services that are left out.
+    /// The names of the services that must not run, from the story's `exclude` key.
     pub(crate) exclude: Vec<String>,
-    /// The paths of the settings that are left out.
+    /// The Compose settings to ignore, as paths such as `services.api.privileged`.
     pub(crate) ignore: Vec<String>,
 }
 
@@ -70,7 +70,7 @@ pub(crate) struct Survey {
     pub(crate) ignored: Vec<Ignored>,
 }
 
-/// What is known about a service without its image.
+/// A summary of a Compose service, taken from the Compose file alone without reading the image.
 pub(crate) struct Outline {
     pub(crate) name: String,
     pub(crate) image: String,
@@ -91,7 +91,7 @@ pub(crate) fn toml_list(items: impl IntoIterator<Item = impl AsRef<str>>) -> Str
     toml::Value::Array(items.into_iter().map(|item| item.as_ref().into()).collect()).to_string()
 }
 
-/// The source of the initial content of a path in a container.
+/// Where a path in a container gets its initial content: from a mounted host path or an image.
 enum Backing<'a> {
     Host(PathBuf),
     Image(&'a Tree),
@@ -133,8 +133,8 @@ impl Base {
         Ok(())
     }
 
-    /// Returns the container paths that a command-line word may refer to, including paths in
-    /// `PATH`.
+    /// Returns the container paths that the command-line argument `word` may refer to. It is
+    /// resolved against the working directory and, if it has no slash, each directory in `PATH`.
     fn candidates(&self, word: &str) -> impl Iterator<Item = String> {
         let searched =
             self.environment.get("PATH").filter(|_| !word.contains('/')).map_or("", String::as_str);
@@ -147,7 +147,8 @@ impl Base {
         self.candidates(program).any(|path| self.root.get(&path).is_some() || is_mounted(&path))
     }
 
-    /// Returns the host files that back the container paths to which `word` may refer.
+    /// Returns where the host stores each container file that the command-line argument `word` may
+    /// refer to: either in a mounted folder or in the image cache.
     pub(crate) fn stored(&self, word: &str) -> impl Iterator<Item = PathBuf> {
         self.candidates(word).filter_map(|path| match self.backing(&path)? {
             Backing::Host(path) => Some(path),
@@ -156,7 +157,8 @@ impl Base {
         })
     }
 
-    /// Looks up a path that contains no symbolic links.
+    /// Finds the host path or image entry that provides the container path `path`, which must not
+    /// contain symbolic links.
     fn backing(&self, path: &str) -> Option<Backing<'_>> {
         let mount = self.container.mount_of(path)?;
         let part = if let Storage::Shared { subpath, .. } = &mount.storage { subpath } else { "" };

@@ -22,7 +22,7 @@ use crate::story_file;
 
 const FINDING: &str = "finding.json";
 
-/// The mode of a bundle and of its members, which may hold secrets.
+/// Owner-only permissions, used for a bundle and the files in it because they may hold secrets.
 const PRIVATE: u32 = 0o600;
 
 /// The size limits that are enforced while a bundle is unpacked.
@@ -82,7 +82,8 @@ fn members(manifest: &Manifest) -> BTreeSet<String> {
     hashes.map(|hash| format!("{FOLDER}/{hash}")).chain([FINDING.to_owned()]).collect()
 }
 
-/// Fails if the output is a stream, or an existing gzip file that is not a bundle.
+/// Checks that a bundle may be written to `output`, and creates the parent folder. Fails for
+/// stdout, a path that is not a regular file, or a non-empty file that is not a bundle.
 fn check_replaceable(output: &Path) -> io::Result<()> {
     if is_stdout(output) || output.exists() && !output.is_file() {
         return Err(io::Error::other("a bundle can only be written to a regular file"));

@@ -28,12 +28,13 @@ enum Command {
     Inspect(Box<inspect::Inspect>),
     /// Run a finding on the real kernel, in private namespaces, and count how often it fails in the same way
     Confirm(Box<confirm::Confirm>),
-    /// Make one run for `confirm`
+    /// Run a finding once on the real kernel, on behalf of `confirm`
     #[command(hide = true)]
     ConfirmRun,
     /// Pack a finding with its programs and files so that it replays on another host, or list a bundle
     Bundle(bundle::Bundle),
-    /// Print a Compose file as Stormglass reads it, in JSON, or list its unsupported settings and what to do
+    /// Print a Compose file as Stormglass reads it, in JSON, or list its unsupported settings with
+    /// remedies
     Compose {
         /// The Compose file, or a story file that names one. Its images are not needed
         file: PathBuf,

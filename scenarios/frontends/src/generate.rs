@@ -31,7 +31,7 @@ enum Output {
 impl Generate {
     pub(crate) fn execute(self, command: clap::Command) -> CommandResult {
         let mut command = command.name(NAME).disable_help_subcommand(true);
-        // The generators panic if they cannot write, so they get a buffer instead of stdout.
+        // Write to a buffer first, because `clap_complete` panics if a write to stdout fails.
         let mut text = Vec::new();
         match self.what {
             Output::Bash => generate(Bash, &mut command, NAME, &mut text),
@@ -45,7 +45,7 @@ impl Generate {
     }
 }
 
-/// Writes one page, with a section for each subcommand.
+/// Writes a single man page for `command`, with a section for each subcommand.
 fn write_man_page(mut command: clap::Command, page: &mut Vec<u8>) -> io::Result<()> {
     command.build();
     let top = Man::new(command.clone());

@@ -1,8 +1,8 @@
-//! Draws the operations of a workload, for Maelstrom and for the adapters of story files.
+//! Generates random client operations, for `stormglass maelstrom` and for story file adapters.
 //!
-//! Most operations compete for a few live keys, which finds errors of concurrency. A register that is
-//! overwritten cannot show that an earlier value was lost, so some writes go to a key of their own,
-//! which is not used again until the final reads.
+//! Most operations compete for a few keys at a time, which exposes concurrency bugs. However,
+//! overwriting a key hides the loss of its earlier value. Some writes therefore go to a fresh key
+//! that is not used again until the final reads at the end of the run.
 
 use std::collections::BTreeSet;
 
@@ -52,16 +52,16 @@ pub(crate) enum Op {
 pub(crate) enum Mix {
     Bank,
     Broadcast,
-    /// Reads, writes and compare-and-sets of a few values.
+    /// Reads, writes and compare-and-sets on registers, with values from a small range.
     CasRegisters,
     Echo,
     GCounter,
     Kafka,
     ListAppend,
-    /// Adds of distinct elements, which only the final reads observe.
+    /// Only additions of unique elements. Nothing is read until the end of the run.
     OnlyAdds,
     PnCounter,
-    /// Reads, and writes of distinct values.
+    /// Reads and writes on registers. Each write has a unique value.
     Registers,
     RwRegister,
     Set,
@@ -96,12 +96,12 @@ pub(crate) struct Shape {
 /// The exclusive upper bound on register values in `lin-kv`.
 const VALUES: u64 = 5;
 
-/// The total weight of operations after which clients move on to a new register. This bounds the checker's
-/// search.
+/// The number of operations on a register after which clients move on to a new one, to bound the
+/// checker's search. An unknown outcome counts as `UNKNOWN_WEIGHT` further operations.
 const REGISTER_WEIGHT: u64 = 400;
 
-/// The weight that an operation with an unknown outcome adds to each register that its client group
-/// uses. An ordinary operation has weight 1.
+/// How many operations an unknown outcome counts as towards `REGISTER_WEIGHT`, since it makes
+/// checking much more expensive. It is charged to every register that the client's group uses.
 const UNKNOWN_WEIGHT: u64 = 20;
 
 /// The number of registers that a group of clients uses at a time.
@@ -110,7 +110,7 @@ const LIVE_REGISTERS: usize = 3;
 /// The number of bank accounts, which are numbered from 0.
 const ACCOUNTS: u64 = 5;
 
-/// The number of reads with which a bank begins. They show the balances before any transfer.
+/// The number of reads at the start of the bank workload, which observe the initial balances.
 const OPENING_READS: u64 = 3;
 
 /// How operations are spread over keys.
@@ -127,7 +127,7 @@ pub(crate) enum Keys {
 /// Adjusts a workload's default share of reads and its choice of keys.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Bias {
-    /// The share of operations that only read.
+    /// The percentage of operations that are read-only, or `None` for the workload's default.
     pub(crate) read_percent: Option<u64>,
     pub(crate) keys: Keys,
 }
@@ -150,17 +150,19 @@ impl Slot {
 pub(crate) struct Generator {
     settings: Shape,
     pub(crate) bias: Bias,
-    /// The live keys. Each group of clients has registers of its own.
+    /// The keys currently in use. In register workloads, each group of clients has `LIVE_REGISTERS`
+    /// consecutive slots to itself.
     slots: Vec<Slot>,
     next_key: u64,
     next_element: u64,
     /// The number of operations so far. It also serves as a unique value to write.
     operations: u64,
-    /// The keys that the final reads cover.
+    /// The keys for which a write was generated. They are all read back at the end of the run.
     written: BTreeSet<u64>,
     /// The number of writes to registers so far.
     register_writes: u64,
-    /// The value of `register_writes` at which the next write gets a key of its own.
+    /// The value that `register_writes` must reach before the next write is sent to a fresh key,
+    /// which is never overwritten.
     next_single_write: u64,
 }
 
@@ -221,8 +223,9 @@ impl Generator {
         }
     }
 
-    /// Returns the operations that read everything that was written. A transaction reads at most
-    /// `txn_length` keys. A client of `kafka` polls instead, since it needs the returned offsets.
+    /// Returns the operations that read back all written data at the end of a run. A transaction
+    /// reads at most `txn_length` keys. The result is empty for `kafka`, where each poll depends on
+    /// the offsets returned by the previous one.
     pub(crate) fn final_reads(&self, txn_length: usize) -> Vec<Op> {
         let mut keys = Vec::from_iter(self.written.iter().copied());
         if keys.is_empty() {
@@ -243,9 +246,9 @@ impl Generator {
         }
     }
 
-    /// Counts a register write, and returns a fresh key if the write should get a key of its own.
-    /// Every third write gets a fresh key at first. The share then falls, so that a long run still
-    /// needs few final reads.
+    /// Counts a register write, and sometimes returns a fresh key for it that is never overwritten.
+    /// At first every third write gets such a key. Later fewer do, so that a long run does not have
+    /// too many keys to read back at its end.
     fn single_write_key(&mut self) -> Option<u64> {
         self.register_writes += 1;
         if self.register_writes < self.next_single_write {
@@ -262,7 +265,8 @@ impl Generator {
         self.next_element - 1
     }
 
-    /// Counts a use of a slot's key. A key that has been used `limit` times is replaced first.
+    /// Counts one use of the key in `slots[slot]`, and returns a copy of that slot. If the key has
+    /// reached its usage limit, it is first replaced by a fresh key.
     fn take(&mut self, slot: usize, limit: u64) -> Slot {
         let limit = if self.bias.keys == Keys::Many { limit.isqrt() } else { limit };
         if self.slots[slot].used >= limit {
@@ -291,7 +295,8 @@ impl Generator {
             return Op::Write { key, value };
         }
         self.written.insert(key);
-        // Most compare-and-sets name the expected value, so that some succeed even in a short run.
+        // Choose the value to compare with, or `None` for a plain write. Prefer the register's
+        // likely current value, so that some compare-and-sets succeed even in a short run.
         let from = match dice.below(4) {
             _ if !has_cas => None,
             0 => None,
@@ -312,7 +317,8 @@ impl Generator {
         if self.bias.keys == Keys::Hot { slots - 1 } else { dice.skewed(slots) }
     }
 
-    /// Decides whether an operation only reads. Returns `None` if the bias sets no share of reads.
+    /// Randomly decides whether an operation is read-only, according to `bias.read_percent`.
+    /// Returns `None` if that is not set.
     fn biased_read(&self, dice: &mut Dice) -> Option<bool> {
         self.bias.read_percent.map(|percent| dice.percent(percent))
     }

@@ -1,5 +1,5 @@
-//! The front ends of Stormglass, above its harness:  story files, `exec` for one program,
-//! `maelstrom` and `cargo`. Users depend on the crate `stormglass`.
+//! The front ends of Stormglass, which are built on its harness: story files, and commands such as
+//! `exec`, `maelstrom` and `cargo`. Users should depend on the `stormglass` crate instead.
 
 mod assertions;
 mod base;

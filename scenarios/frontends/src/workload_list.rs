@@ -1,4 +1,5 @@
-//! Lists the generated workloads and the front ends that run them, for tests that cover them all.
+//! Lists the workloads that Stormglass can generate and the front ends that support each, so that
+//! tests can cover every combination.
 
 use crate::generator::Mix;
 use crate::workloads::{Generated, WORKLOADS};
@@ -27,7 +28,8 @@ pub struct GeneratedWorkload {
 pub fn generated_workloads() -> Vec<GeneratedWorkload> {
     let describe = |&Generated { checker, mix, verbs }: &Generated| {
         let mut levels = checker.levels();
-        // Session guarantees are only defined for registers whose values are written once.
+        // Offer the levels with session guarantees only for `Mix::Registers`, because checking them
+        // needs registers in which each written value is unique.
         levels.retain(|level| level.guarantees().is_empty() || mix == Mix::Registers);
         GeneratedWorkload {
             key: checker.option(),

@@ -1,4 +1,5 @@
-//! The generated workloads of story files and of Maelstrom. Each is one record in [`WORKLOADS`].
+//! Defines the workloads that Stormglass can generate for story files and `stormglass maelstrom`.
+//! Each is one entry in [`WORKLOADS`].
 
 use stormglass_checker::workloads::Workload;
 
@@ -7,15 +8,16 @@ use stormglass_check::{Against, BuiltIn};
 
 /// A workload whose operations Stormglass generates.
 pub(crate) struct Generated {
-    /// The checker, which also gives the workload its name.
+    /// The checker for this workload's history. The workload has the same name as its checker.
     pub(crate) checker: BuiltIn,
-    /// The operations and the final reads.
+    /// Which kinds of operation are generated, both during the run and for the final reads.
     pub(crate) mix: Mix,
-    /// The names of the operations for adapters, or `None` if only Maelstrom has the workload.
+    /// The operation names that are sent to a story file's adapter, or `None` if only
+    /// `stormglass maelstrom` supports the workload.
     pub(crate) verbs: Option<Verbs>,
 }
 
-/// What the plain read and the plain write of a workload are called.
+/// The names of a workload's read and write operations, such as `get` and `put`.
 #[derive(Clone, Copy)]
 pub(crate) struct Verbs {
     pub(crate) read: &'static str,

@@ -132,8 +132,8 @@ fn link_doctests(cargo: &mut Command, runtime: &Path) {
     let flag = format!("-Clink-arg={}", runtime.display());
     let plain =
         || env::var("RUSTDOCFLAGS").map(|flags| flags.split_whitespace().collect::<Vec<_>>().join("\x1f"));
-    // Set `CARGO_ENCODED_RUSTDOCFLAGS` only if necessary. Like `RUSTDOCFLAGS`, it overrides the
-    // flags in cargo's configuration.
+    // Prefer `CARGO_BUILD_RUSTDOCFLAGS`, which keeps the flags in cargo's configuration. Use the
+    // encoded variable only if the user already overrides those flags, or `flag` has whitespace.
     match env::var(ENCODED).or_else(|_| plain()) {
         Ok(flags) if flags.contains(&flag) => cargo,
         Ok(flags) if flags.is_empty() => cargo.env(ENCODED, flag),

@@ -1,7 +1,7 @@
-//! `stormglass confirm`: runs a finding on the real kernel, and counts how often its failure occurs.
+//! `stormglass confirm`: runs a finding on the real kernel, and counts how often it fails there.
 //!
-//! The story, its faults and its checks run in a world as they always do. That world follows the real
-//! clock and leaves its executables to [`linux`], which runs them in namespaces.
+//! The story, its faults and its checks still run in a simulated world, but at the pace of the real
+//! clock. The [`linux`] module runs the world's executables as real processes in namespaces.
 
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported.rs")]
 mod linux;
@@ -50,13 +50,14 @@ pub(crate) struct Confirm {
     limits: Limits,
 }
 
-/// What the process of one run is asked to do.
+/// The description of one run, which `confirm` sends to the supervisor process that performs it.
 #[derive(Serialize, Deserialize)]
 struct Request {
     run: RealRun,
     /// Maps each node's name to the name of its `[[node]]` table in the story file.
     tables: BTreeMap<String, String>,
-    /// The size of the disk of a node whose table gives no `memory`, in bytes.
+    /// The disk size in bytes for nodes that do not set `memory` in the story file. A node's disk
+    /// is a tmpfs, so it is sized by the memory limit.
     memory: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The result of `confirm`, as text and as JSON.
+//! Collects the results of the runs of `confirm`, and formats them as text or JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 

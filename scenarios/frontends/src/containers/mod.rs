@@ -21,7 +21,7 @@ pub(crate) struct Images {
     /// Where images are, by their names.
     places: BTreeMap<String, String>,
     known: BTreeMap<String, Rc<Image>>,
-    /// The images that services of the Compose file build.
+    /// The names of the images that are built locally, because their service has a `build` key.
     built: BTreeSet<String>,
 }
 

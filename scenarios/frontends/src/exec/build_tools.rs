@@ -1,7 +1,8 @@
-//! Commands that compile before they test.
+//! Supports build tools, such as `go test` and `cargo test`, as the command of `stormglass exec`.
 //!
-//! `go test` and `cargo test` run once on the host, with a hook that only records how each test program is called. These
-//! programs then run under the seeds.
+//! The tool runs once on the host, with a runner script (the hook) that records how each test
+//! program would be called instead of running it. The test programs are then simulated once per
+//! seed.
 
 use std::ffi::OsStr;
 use std::io::{self, Write};
@@ -24,8 +25,8 @@ printf '%s\0' "$(pwd -P)" "$@" >"$call/words"
 env -0 >"$call/environment"
 case $1 in */go-build*) cp "$1" "$call/program" ;; esac
 "#;
-/// The prefixes of the environment variables that the recorder's shell, rustup and cargo add for their own
-/// use.
+/// Prefixes of the `NAME=VALUE` environment entries that the shell, rustup and cargo add for their
+/// own use. These entries are not passed on to the simulated test.
 const OF_TOOLS: [&str; 13] = [
     "_=",
     "PWD=",
@@ -73,19 +74,20 @@ impl Builder {
     }
 }
 
-/// Returns the position of the first argument that is neither an option nor its value.
+/// Returns the index of the cargo or go subcommand: the first argument that is not an option, an
+/// option's value or a `+toolchain`.
 fn find_subcommand(arguments: &[String]) -> Option<usize> {
     let is_value = |index: usize| index > 0 && TAKE_A_VALUE.contains(&arguments[index - 1].as_str());
     (0..arguments.len()).find(|index| !arguments[*index].starts_with(['+', '-']) && !is_value(*index))
 }
 
-/// Returns whether cargo sets an environment variable for every test.
+/// Returns whether `name` is one of the environment variables that cargo sets for every test.
 pub(super) fn is_of_cargo(name: &str) -> bool {
     OF_CARGO.iter().any(|start| format!("{name}=").starts_with(start))
 }
 
-/// Returns whether cargo has set `NAME=VALUE` for a test: by itself, from `[env]` in its
-/// configuration, or for a build script.
+/// Returns whether cargo added the environment entry `NAME=VALUE` for the test. It may be one of
+/// cargo's standard variables, or come from the `[env]` configuration table or a build script.
 fn is_set_for_test(assignment: &str) -> bool {
     let Some((name, value)) = assignment.split_once('=') else { return false };
     let is_inherited = env::var_os(name).is_some_and(|own| own.to_string_lossy() == value);
@@ -188,7 +190,8 @@ fn record(
     // and the folder's path may contain spaces.
     let opened = fs::File::open(folder.path())?;
     prepare(&mut tool, Path::new(&format!("/proc/{}/fd/{}/hook", process::id(), opened.as_raw_fd())));
-    // The build tool's output claims that the tests have passed, although none has run yet.
+    // Hide the build tool's stdout unless it fails. It would claim that the tests have passed,
+    // although none has run yet.
     let built = tool.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?;
     if !built.status.success() {
         io::stderr().write_all(&built.stdout)?;

@@ -26,7 +26,8 @@ impl Keep {
         seed: u64,
         has_failed: bool,
     ) -> Result<(), String> {
-        // No link is followed at or below `top`.
+        // Copies the node's file `from` to the host path `to`, without following a symbolic link at
+        // or below the host path `top`.
         let copy = |from: &Path, to: &Path, top: &Path| {
             let content = world.disk(node, |disk| disk.content(from));
             let folder = top.parent().unwrap_or(top);

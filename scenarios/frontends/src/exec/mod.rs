@@ -61,7 +61,8 @@ pub(crate) struct Exec {
     /// Longest time for which a thread stalls or wakes up late; 0 for an idle machine [default: 500ms]
     #[arg(long, value_name = "TIME", value_parser = duration_or_zero)]
     max_stall: Option<Duration>,
-    /// The program's standard input; - waits for the end of this command's input [default: what is redirected into this command]
+    /// File for the program's standard input, or - to read stdin to its end [default: what is
+    /// redirected into this command]
     #[arg(long, value_name = "FILE", value_parser = input_file())]
     stdin: Option<PathBuf>,
     /// Save what the program writes to this file or folder, for the first seed and for each failing seed
@@ -148,8 +149,9 @@ impl Exec {
                 None => !is_mostly_untested(self.seeds, &self.many_seeds(stories, command, &mut report)?),
             };
         }
-        // A test filter only has to match in one of the programs. When this command runs as the hook of `go
-        // test`, it cannot check that, because it does not see the other packages.
+        // The verdict is undecided if none of the programs tested anything. Skip this rule under
+        // `go test -exec`, where a test filter may match in a package that this process does not
+        // see.
         if !has_tested && commands[0].builder != Some(Builder::GoHook) {
             report.verdict = report.verdict.max(Verdict::Undecided);
         }
@@ -219,8 +221,8 @@ impl Exec {
     /// Stdout is the program's alone.
     fn one_seed(&self, command: &Command, seed: u64) -> Result<Outcome, CommandError> {
         let unit = command.unit(seed)?;
-        // The trace passes through a temporary file, because the worker that writes it does not share the
-        // streams of this process.
+        // Have the worker process write the trace to a temporary file. `--trace` may name a stream
+        // of this process, such as stdout, which the worker does not share.
         let scratch = self.trace.as_ref().map(|_| tempfile::NamedTempFile::new()).transpose()?;
         let trace = scratch.as_ref().map(|file| file.path().to_owned());
         let mut pool = self.workers.one().with_streams();

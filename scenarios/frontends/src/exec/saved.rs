@@ -27,7 +27,8 @@ pub(crate) fn story_of(unit: &Unit) -> Result<Story, String> {
     Ok(command.story(unit.story.clone().leak(), unit))
 }
 
-/// Returns what the user must know before a saved command is repeated.
+/// If the command saved at `path` runs a test program built by cargo or go, returns a note that a
+/// replay does not rebuild that program.
 pub(crate) fn advice(path: &str) -> Option<String> {
     Some(read(path).ok()?.builder?.advice())
 }

@@ -32,7 +32,8 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Counts a run. As in a campaign, a run that tested nothing is counted but does not set the verdict.
+    /// Adds a run's outcome to the report. A run that tested nothing is included in the statistics
+    /// but does not affect the overall verdict.
     pub(super) fn count(&mut self, outcome: &Outcome) {
         let tested = outcome.tested();
         if tested.untested_runs() == 0 {
@@ -66,7 +67,8 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &Outcome) -> bool {
             Identity::Exit { .. } | Identity::Signal { .. } => {
                 format!("FAILED: {}", failure_title(&identity, outcome))
             }
-            // Removing the digest keeps the time of this particular run out of the headline.
+            // The name stands for many runs, so it must not include this run's failure time.
+            // `failure_headline` omits the time if the outcome has no digest.
             _ => failure_headline(&Outcome { digest: None, ..outcome.clone() }),
         };
         match kinds.iter_mut().find(|kind| kind.key == key) {
@@ -89,7 +91,8 @@ impl Exec {
         if self.json { Ok(()) } else { print_line(line) }
     }
 
-    /// Runs the seeds of a report, and adds their results to it. Returns what they have tested.
+    /// Runs `command` once per seed, starting at `report.from`, and adds the results to `report`.
+    /// Returns the statistics on what these runs tested.
     pub(super) fn many_seeds(
         &self,
         stories: &Catalog,
@@ -144,7 +147,8 @@ impl Exec {
         Ok(tested)
     }
 
-    /// Prints the rate of each kind of failure, and saves its mildest run.
+    /// Prints how many seeds hit each kind of failure, and saves one run per kind as a finding.
+    /// Prefers a run without a long thread stall, and then the run with the fewest events.
     fn save_kinds(
         &self,
         stories: &Catalog,

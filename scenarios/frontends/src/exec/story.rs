@@ -22,9 +22,10 @@ use crate::assertions::Listener;
 use crate::output;
 use crate::stack;
 
-/// The name of the process in messages and identities.
+/// The name by which failure messages and failure identities refer to the program under test.
 const NAME: &str = "the program";
-/// The threshold for a long thread stall, which occurs only on a machine under load.
+/// Thread stalls longer than this are pointed out to the user, because in reality they occur only
+/// on a busy machine.
 const LONG: Duration = Duration::from_millis(16);
 /// In nanoseconds.
 const SECOND: u64 = 1_000_000_000;
@@ -42,7 +43,8 @@ pub(crate) struct Command {
     pub(super) hidden: PathBuf,
     /// The standard input, with one character for each byte.
     pub(super) input: Option<String>,
-    /// Whether standard input did not reach end of file in time. The program then gets no input.
+    /// Whether reading the standard input of `stormglass exec` timed out before end of file. The
+    /// program then gets no input.
     #[serde(default)]
     pub(super) lacks_input: bool,
     pub(super) builder: Option<Builder>,
@@ -164,8 +166,8 @@ impl Command {
         }
     }
 
-    /// Appends the failed tests to the program's last output lines. If this command targets one of
-    /// the failed tests, only that test identifies the failure.
+    /// Appends the names of the failed tests and `hints` to `end.output`. If `self.test` is among
+    /// the failed tests, only that test is used to identify the failure.
     fn describe(&self, mut end: End, shows_output: bool, hints: &str) -> End {
         if shows_output {
             end.output.clear();

@@ -1,10 +1,10 @@
-//! Recognizes, in the output of common test runners, that no test has run.
+//! Detects from the output of common test runners that no test was run.
 
 use crate::output::without_colors;
 
 /// The prefixes of the lines in which a test runner says that it found no test.
 const NONE_FOUND: [&str; 7] = [
-    // CTest, Jest, Vitest, Surefire, PHPUnit and dotnet.
+    // These messages come from CTest, Jest, Vitest, Surefire, PHPUnit and dotnet.
     "No tests were found",
     "No tests found",
     "No test files found",
@@ -14,20 +14,21 @@ const NONE_FOUND: [&str; 7] = [
     "No test matches the given",
 ];
 
-/// The text before and after the number of tests in a summary.
+/// The pattern of a test runner's summary line: the text before and after the number of tests. For
+/// example, `Summary("Ran ", " test")` matches `Ran 3 tests`.
 struct Summary(&'static str, &'static str);
 
 const SUMMARIES: [Summary; 12] = [
-    // Rust, unittest, GoogleTest and CTest.
+    // The summary lines of Rust, Python's unittest, GoogleTest and CTest.
     Summary("test result: ok. ", " passed"),
     Summary("Ran ", " test"),
     Summary("[  PASSED  ] ", " test"),
     Summary("100% tests passed, 0 tests failed out of ", ""),
-    // Surefire, JUnit and PHPUnit.
+    // The summary lines of Surefire, JUnit and PHPUnit.
     Summary("[INFO] Tests run: ", ","),
     Summary("[WARNING] Tests run: ", ","),
     Summary("OK (", " test"),
-    // Node, Mocha, RSpec and Minitest.
+    // The summary lines of Node.js, Mocha, RSpec and Minitest.
     Summary("# pass ", ""),
     Summary("ℹ pass ", ""),
     Summary("", " passing ("),
@@ -52,7 +53,8 @@ impl TestCount {
         let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(200)]));
         let line = line.trim().trim_matches(['=', ' ']);
         if let Some(skipped) = Summary("OK (skipped=", ")").count(line) {
-            // unittest includes skipped tests in the number of tests that ran.
+            // Subtract the skipped tests, which Python's unittest included in its `Ran N tests`
+            // line.
             self.tests = self.tests.saturating_sub(skipped);
             self.has_empty_suite = true;
         }
@@ -82,7 +84,8 @@ impl Summary {
     }
 }
 
-/// Returns a lower bound on the number of tests that a line reports.
+/// Returns the minimum number of tests that ran according to one line of test runner output, or
+/// `None` if the line says nothing about that.
 fn count_in(line: &str) -> Option<u64> {
     if line == "1..0" || line.starts_with("1..0 #") || NONE_FOUND.iter().any(|start| line.starts_with(start))
     {
@@ -97,7 +100,8 @@ fn count_in(line: &str) -> Option<u64> {
             !line.ends_with("[no tests to run]") && !line.to_lowercase().contains("# skip"),
         ));
     }
-    // pytest, Jest and Vitest list only the outcomes that occurred.
+    // pytest, Jest and Vitest omit zero counts from their summaries, so " passed" means that at
+    // least one test ran.
     if line.contains(" passed") {
         return Some(1);
     }

@@ -1,4 +1,4 @@
-//! Writes the first part of a story for a Compose file.
+//! Generates the node definitions of a new story file from a Compose file.
 
 use std::path::Path;
 
@@ -6,7 +6,8 @@ use super::Application;
 use crate::base::{Outline, toml_list};
 use crate::containers;
 
-/// The usual ports of databases, brokers, mail servers and debuggers.
+/// Ports to skip when guessing the application's HTTP port: the default ports of databases,
+/// brokers, mail servers and debuggers.
 const NOT_HTTP: [u16; 13] = [1025, 1433, 2181, 2345, 3306, 4222, 5005, 5432, 5672, 6379, 9092, 9229, 27017];
 
 /// Words that identify a service as a mock if they occur in its name or image name.
@@ -21,7 +22,8 @@ fn is_mock(service: &&Outline) -> bool {
     has_word(&service.name, &MOCK_WORDS) || !service.is_built && has_word(&service.image, &MOCK_WORDS)
 }
 
-/// Returns the port of a well-known data store. Faults must wait until it has initialized its files.
+/// Returns the default port if `service` is a well-known data store, such as PostgreSQL. The story
+/// waits for this port, so that no fault is injected before the store has initialised its files.
 fn store_port(service: &Outline) -> Option<u16> {
     let usual = match service.image.rsplit('/').next()?.split([':', '@']).next()? {
         "postgres" | "postgresql" | "postgis" => 5432,
@@ -31,7 +33,8 @@ fn store_port(service: &Outline) -> Option<u16> {
         "rabbitmq" => 5672,
         _ => return None,
     };
-    // A service with its own command and no port may be a job that only uses the image's client program.
+    // Do not treat a service with a custom command and no ports as a server. It may be a job that
+    // only runs the image's client program, such as `psql`.
     let is_server = service.ports.contains(&usual) || service.ports.is_empty() && !service.has_command;
     is_server.then_some(usual)
 }

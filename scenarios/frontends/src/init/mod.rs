@@ -1,4 +1,5 @@
-//! `stormglass init`: writes a first story for an application, with a starter workload and audit.
+//! `stormglass init`: generates a story file for an application, and a starter script with a
+//! workload and a final check.
 
 mod compose;
 mod program;
@@ -33,7 +34,7 @@ pub(crate) struct Init {
     /// The language of the starter workload [default: javascript for a Node.js application, otherwise python]
     #[arg(long)]
     language: Option<Language>,
-    /// The command that starts the server. With it, no Compose file or package is read
+    /// The command that starts the server. If given, no Compose file or package manifest is read
     #[arg(last = true)]
     command: Vec<String>,
 }
@@ -64,13 +65,13 @@ impl Language {
     }
 }
 
-/// What the story needs to know about an application.
+/// The facts about the user's application from which `init` generates the story file.
 struct Application {
-    /// The beginning of the story, which defines the nodes.
+    /// The TOML text that defines the nodes. It goes at the top of the story file.
     nodes: String,
     /// The names of all nodes.
     names: Vec<String>,
-    /// The node to which the starter sends its requests.
+    /// The name of the node to which the generated workload script sends its requests.
     host: String,
     port: Option<u16>,
     mocks: Vec<String>,
@@ -85,7 +86,8 @@ impl Init {
         Ok(0)
     }
 
-    /// Writes the story and the starter, and returns the next steps.
+    /// Writes the story file and the workload script. Returns a message that tells the user what to
+    /// do next.
     fn create_files(&self) -> Result<String, String> {
         let found = fs::metadata(&self.path).map_err(|error| format!("{}: {error}", self.path.display()))?;
         let folder = if found.is_dir() { self.path.clone() } else { self.path.with_file_name(".") };
@@ -165,7 +167,8 @@ exempt = {}  # List the mocks of external services, which must not lose their st
     }
 }
 
-/// Prefers the system's interpreter to a version manager's shell script, which is slow to simulate.
+/// Returns the command with which to run `interpreter`. If `PATH` leads to a wrapper script such as
+/// a pyenv shim, which is slow to simulate, prefers the binary in `/usr/bin`.
 fn without_wrapper(interpreter: &str) -> String {
     let mut start = [0; 2];
     if let Ok(path) = Program::new(interpreter).find() {
@@ -175,7 +178,7 @@ fn without_wrapper(interpreter: &str) -> String {
     if start == *b"#!" && Path::new(&system).is_file() { system } else { interpreter.to_owned() }
 }
 
-/// Writes a file that does not exist yet.
+/// Writes `text` to a new file. Fails if `path` already exists.
 fn create(path: &Path, text: &str) -> Result<(), String> {
     let write = |mut file: File| file.write_all(text.as_bytes()).inspect_err(|_| _ = fs::remove_file(path));
     File::create_new(path).and_then(write).map_err(|error| match error.kind() {

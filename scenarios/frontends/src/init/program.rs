@@ -1,4 +1,4 @@
-//! Writes the first part of a story for a server that runs without an image.
+//! Generates the node definition of a new story file for a server that is not in a container.
 
 use std::fs;
 use std::path::Path;
@@ -13,10 +13,11 @@ use crate::base::toml_list;
 const NAME: &str = "app";
 const GIVE_COMMAND: &str = "Name the server's command: stormglass init --port 8000 -- PROGRAM ARGUMENT...";
 
-/// The extensions of the files that a script may load.
+/// The extensions of the source files that are copied to the node of an interpreted server.
 const SOURCES: [&str; 8] = ["js", "mjs", "cjs", "ts", "py", "rb", "php", "sh"];
 
-/// The programs whose command line need not name a script.
+/// Name prefixes of interpreters and launchers. They need the project's source files even if no
+/// argument names a script, as in `npm start`.
 const INTERPRETERS: [&str; 7] = ["node", "npm", "python", "gunicorn", "uvicorn", "flask", "ruby"];
 
 /// The folders that a server does not need, although they may contain scripts.
@@ -47,7 +48,8 @@ pub(super) fn of_package(folder: &Path, port: Option<u16>) -> Result<Application
     }
 }
 
-/// Splits a command line at its spaces, or hands it to a shell if it needs one.
+/// Splits a command line into arguments at whitespace. A line that uses shell syntax is wrapped in
+/// `sh -c` instead.
 fn split(line: &str) -> Vec<String> {
     let is_plain = line.chars().all(|c| c.is_alphanumeric() || " _-./:=,".contains(c));
     let sets_variable = line.split_whitespace().next().is_some_and(|first| first.contains('='));

@@ -48,8 +48,8 @@ impl Figures {
     pub(super) fn of(journal: &Journal, workload: Workload) -> Figures {
         let history = &journal.history.operations;
         let mut operations: BTreeMap<String, Outcomes> = BTreeMap::new();
-        // Leave out client crashes, which say nothing about the nodes, and the extra final reads, which would
-        // make the availability differ from Maelstrom's.
+        // Do not count simulated client crashes, which say nothing about the nodes. Also skip the
+        // final reads that only Stormglass makes, so that the availability matches Maelstrom's.
         let is_extra = |operation: &&Operation| operation.is_final && workload.has_extra_final_reads();
         for operation in history.iter().filter(|operation| operation.f != "crash" && !is_extra(operation)) {
             let outcomes = operations.entry(operation.f.clone()).or_default();

@@ -12,7 +12,7 @@ pub(super) struct History {
     pub(super) operations: Vec<Operation>,
     /// The client that runs each process. After an unknown outcome a client continues as a new process.
     pub(super) names: ClientNames,
-    /// The number of final reads at which a client has given up.
+    /// The number of clients that gave up before completing their final reads.
     pub(super) abandoned_reads: usize,
     events: Vec<Event>,
     /// The latest timestamp, in nanoseconds. Each event gets a distinct timestamp, because the
@@ -90,7 +90,7 @@ impl History {
     }
 }
 
-/// Returns whether a read has shown the state of its node. The error for a missing key counts as an answer.
+/// Returns whether `read` got an answer: either a value, or an error that the key does not exist.
 pub(super) fn is_answered(read: &Operation) -> bool {
     read.answer().is_some() || read.found_no_key()
 }

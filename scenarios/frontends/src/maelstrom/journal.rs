@@ -16,7 +16,7 @@ pub(super) const ANSWERS: &str = "a reply has the form that its request asks for
 /// The oracle of a result that is undecided. Reports print it instead of the claim.
 pub(super) const UNDECIDED: &str = "workload";
 
-/// A reason why one of the checks does not pass a run.
+/// The result of a check that failed or was undecided, with the violation that explains why.
 #[derive(Clone)]
 pub(super) struct Objection {
     pub(super) verdict: Verdict,

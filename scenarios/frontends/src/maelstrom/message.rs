@@ -114,7 +114,8 @@ impl rpc::Request for Packet {
     const NAME: &'static str = "message";
 }
 
-/// Traces and HTML reports show the body, beginning with its type.
+/// Human-readable formats, as used by traces and HTML reports, get only the message body, with its
+/// `type` field first. Other formats get the raw line.
 impl Serialize for Packet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let message = serializer.is_human_readable().then(|| Message::parse(self.0.as_bytes()));

@@ -1,7 +1,9 @@
-//! The faults of `--nemesis`. Each kind is switched on and off independently of the other kinds.
+//! Injects the faults selected by `--nemesis`. Each kind is switched on and off independently,
+//! except that pauses and crashes never overlap.
 //!
 //! Partitions, pauses and crashes are passed to the harness's fault injector as `Strike` values.
-//! The other kinds change link or clock rates, which a `Strike` cannot express.
+//! Message loss, duplication and clock faults are applied to the world directly, because a `Strike`
+//! cannot express their rates.
 
 use std::time::Duration;
 
@@ -146,14 +148,16 @@ impl<'a> Fault<'a> {
         }
     }
 
-    /// Injects strikes, and records their beginning and end in the history.
+    /// Has the harness inject the faults in `strikes`, and waits until they end. Records the start
+    /// and end in the history, with `what` as the description.
     async fn strike(&self, strikes: Vec<Strike>, what: String) {
         record(self.test, "start", self.kind, what);
         self.test.stage.strike_now(strikes, &Vec::from_iter(self.nodes.iter().map(|node| node.id))).await;
         record(self.test, "stop", self.kind, String::new());
     }
 
-    /// Records a fault that has changed a link or clock rate, and waits until the fault should end.
+    /// Waits for `lasts` while a link or clock fault is active, and records its start and end in
+    /// the history. The caller applies the fault and undoes it.
     async fn keep(&self, lasts: Duration, what: String) {
         let stage = &self.test.stage;
         stage.add_weather(format!("at {}: {}: {what}", span(stage.world().now()), self.kind.name()));

@@ -38,7 +38,7 @@ pub(super) struct Ending {
     store: Store,
     journal: Rc<RefCell<Journal>>,
     clients: Vec<Client>,
-    /// The anomalies that the checks found and tolerated.
+    /// Descriptions of the anomalies that the checks found but that do not fail the test.
     tolerated: RefCell<Vec<String>>,
 }
 
@@ -73,7 +73,8 @@ impl Ending {
             return None;
         }
         if !journal.is_complete {
-            // An incomplete history cannot show which writes are lost or which requests stay unanswered.
+            // The run was cut short, so report only safety violations. An incomplete history cannot
+            // show that a write is lost or that a request is never answered.
             return workload(&self.stage, journal, settings, tolerated)
                 .filter(|found| found.verdict == Verdict::Safety);
         }
@@ -95,8 +96,8 @@ impl Ending {
 
     fn write(&self) -> io::Result<()> {
         let journal = self.journal.borrow();
-        // Only the first run with the test's seed writes files, because `shrink` and HTML reports make
-        // further runs with the same seed.
+        // Write the files only for the first run with the test's seed. `shrink` and HTML reports
+        // run that seed again, and must not overwrite them.
         let Some(messages) = journal.messages.as_ref().filter(|_| !self.store.has_results()) else {
             return Ok(());
         };
@@ -187,7 +188,8 @@ fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<Strin
 }
 
 fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
-    // A node that is down or paused cannot answer.
+    // Leave unanswered echo requests out of the check if the run was cut short or nodes may have
+    // been down or paused, because a correct node could not have answered them.
     let has_outages = settings.nemesis.iter().any(|kind| matches!(kind, Nemesis::Crash | Nemesis::Pause));
     let has_ended = |operation: &&Operation| {
         journal.is_complete && !has_outages
@@ -226,7 +228,8 @@ fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &m
         }
         stage.evidence(|evidence| {
             report.record(&check.title(), evidence);
-            // A poll returns only a part of a log, so only the checker knows which messages were read.
+            // For `kafka`, take the number of unread writes from the checker. A poll returns only
+            // part of a log, so a later poll does not prove that a message was read.
             let unseen = report.allowed.iter().find(|anomaly| anomaly.kind == Kind::Unseen);
             if let Some((answers, unseen)) = evidence.answers.as_mut().zip(unseen) {
                 answers.unread_writes = unseen.cases as u64;
@@ -243,8 +246,8 @@ fn is_wrong(kind: Kind) -> bool {
     kind != Kind::Stale
 }
 
-/// Returns the report's reason for not passing the history, if any, and adds the allowed anomalies to
-/// `tolerated`.
+/// Converts the checker's report into an `Objection`, or `None` if the history passed. Adds
+/// descriptions of the anomalies that do not fail the test to `tolerated`.
 fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated: &mut Vec<String>) -> Found {
     for anomaly in report.allowed.iter().filter(|anomaly| is_wrong(anomaly.kind)) {
         tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));

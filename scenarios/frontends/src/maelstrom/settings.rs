@@ -119,7 +119,8 @@ pub(super) enum Distribution {
 }
 
 impl Settings {
-    /// Adds the working directory and the inherited environment variables of this process.
+    /// Copies this process's working directory into the settings, along with the environment
+    /// variables that nodes inherit, such as `PATH`.
     pub(crate) fn inheriting(mut self) -> Result<Settings, String> {
         self.folder = std::env::current_dir().map_err(|error| format!("the current folder: {error}"))?;
         self.env.splice(..0, super::surroundings::inherited());

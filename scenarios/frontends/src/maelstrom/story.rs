@@ -31,10 +31,11 @@ const SETUP: Duration = Duration::from_secs(10);
 /// The time between the end of the faults and the final reads.
 const RECOVERY: Duration = Duration::from_secs(10);
 
-/// The time after the faults within which a write should succeed again.
+/// How long to wait, in virtual time, for a write to succeed after the faults have ended.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The minimum number of consecutive failed writes to report. Fewer may fail by chance.
+/// The number of consecutive writes that must fail before the nodes are reported as no longer
+/// accepting writes. Fewer may fail by chance.
 const MIN_FAILED_WRITES: usize = 10;
 
 /// Returns the story of the test in this store, named `maelstrom/WORKLOAD`.
@@ -109,8 +110,8 @@ impl Test {
         self.network.journal.borrow_mut().is_complete = true;
     }
 
-    /// Continues the operations until a write succeeds, if the latest ones have failed. Final reads
-    /// alone would not notice nodes that stay read-only.
+    /// If the most recent writes have failed, keeps the workload running until a write succeeds or
+    /// `WRITE_TIMEOUT` passes. This detects nodes that stay read-only after the faults.
     async fn wait_for_write(&self, generator: &Rc<RefCell<Generator>>) {
         let world = self.stage.world();
         let writes = || {
@@ -148,7 +149,8 @@ impl Test {
         }
     }
 
-    /// Sends a setup request that must succeed. A failure is reported with `identity`.
+    /// Sends an `init` or `topology` request to `node`. An error or timeout ends the run with a
+    /// violation, whose failure identity is `identity`, if given.
     async fn set_up(&self, node: &Node, body: Value, identity: Option<Identity>) {
         let (operator, name) = (self.operator.clone(), node.name.clone());
         let kind = body["type"].as_str().unwrap_or_default().to_owned();

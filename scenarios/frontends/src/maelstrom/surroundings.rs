@@ -19,7 +19,8 @@ pub(super) fn inherited() -> impl Iterator<Item = String> {
     INHERITED.split(' ').filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?)))
 }
 
-/// Returns the top folder of each path in `paths` and of each path in the values of `variables`.
+/// Returns the top-level folders, such as `/opt` for `/opt/jdk/bin`, of `paths` and of the paths in
+/// `variables`, which are environment entries such as `PATH=/a:/b`.
 pub(super) fn top_folders<'a>(
     paths: impl IntoIterator<Item = &'a Path>,
     variables: &'a [String],

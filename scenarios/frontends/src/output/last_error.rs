@@ -1,38 +1,42 @@
-//! Finds the reason for a program's end in its output: a panic, an exception or its last error.
+//! Scans a program's output for the reason why it exited: a panic, an exception or its last error
+//! message.
 
 use stormglass_harness::internal::{LogLevel, LogLine, Origin};
 use stormglass_sim::process::Stream;
 
-/// The number of unrelated lines after which a program is taken to have survived an error.
+/// If a program prints more than this many unrelated lines after an error, that error is not
+/// considered the cause of its exit.
 const SURVIVED_AFTER: usize = 20;
 
 /// Words that mark a line on the standard output as an error.
 const ERROR_WORDS: [&str; 6] = ["error", "fail", "fatal", "panic", "assert", "exception"];
 
-/// Functions of the Go runtime and of loggers, which are on the stack of many different panics.
+/// Name prefixes of Go runtime and logger functions. They are skipped when locating a panic,
+/// because they are on the stack of many unrelated panics.
 const GO_LIBRARIES: [&str; 7] = ["panic", "runtime.", "testing.", "sync.", "log.", "zap", "logrus."];
 
-/// The part of an error report that the next output line may belong to.
+/// The parser's state: which part of a panic or exception report it expects on the next line.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Expected {
     #[default]
     Nothing,
     /// The message of a Rust panic.
     Message,
-    /// The message of a Rust panic that follows another one.
+    /// The message of a Rust panic that directly follows another panic. It is ignored, because the
+    /// first panic is the likely cause.
     Consequence,
-    /// Python's frames, the outermost first, and then the exception.
+    /// The frames of a Python traceback, outermost first, followed by the exception message.
     Traceback,
     /// Java or JavaScript stack frames, innermost first, or the start of a Go stack dump.
     Frames,
-    /// Go's stacks.
+    /// The goroutine stack traces that Go prints after a panic.
     Goroutines,
 }
 
 /// Tracks the most recent error in the output of one program execution.
 #[derive(Default)]
 pub(super) struct LastError {
-    /// The latest report of a fatal error.
+    /// The message and code location of the most recent fatal error, such as a panic.
     report: Origin,
     expected: Expected,
     /// The number of unrelated lines printed since `report`.
@@ -112,7 +116,8 @@ impl LastError {
         true
     }
 
-    /// Returns the report of a fatal error, unless the program continued long after it.
+    /// Returns the most recent fatal error, unless the program printed more than `SURVIVED_AFTER`
+    /// unrelated lines after it.
     pub(super) fn report(&self) -> Option<Origin> {
         (self.report.message.is_some() && self.age <= SURVIVED_AFTER).then(|| self.report.clone())
     }
@@ -133,9 +138,11 @@ impl LastError {
     }
 }
 
-/// Returns the message of a line that begins the report of a fatal error.
+/// If the line `text` announces a fatal error, such as an uncaught exception or a failed assertion,
+/// returns the error message.
 fn fatal_message(text: &str) -> Option<String> {
-    // Java names the thread first, and a sanitizer sums its report up in the last line.
+    // Java prints `Exception in thread "NAME" MESSAGE`. Sanitizers end their reports with a line
+    // such as `SUMMARY: AddressSanitizer: MESSAGE`.
     let of_java = || Some(text.strip_prefix("Exception in thread \"")?.split_once("\" ")?.1);
     let of_sanitizer = || text.strip_prefix("SUMMARY: ").filter(|it| it.contains("Sanitizer"));
     let of_cpp = || text.strip_prefix("what():").map(str::trim);
@@ -154,7 +161,8 @@ fn fatal_message(text: &str) -> Option<String> {
     {
         return Some(text.to_owned());
     }
-    // Most lines are not worth parsing.
+    // To save time, parse the line as a log record only if it may have a fatal log level. "atal"
+    // and "anic" match with either case of the first letter.
     let may_be_fatal = ["atal", "FATAL", "anic", "PANIC", "CRIT"].iter().any(|part| text.contains(part));
     let line = may_be_fatal.then(|| LogLine::parse(text))?;
     (line.level == Some(LogLevel::Fatal)).then_some(line.message)

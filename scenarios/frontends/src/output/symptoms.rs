@@ -1,4 +1,5 @@
-//! Tells the failures of a program apart, by its failed tests, its last error and its stack.
+//! Collects the details that distinguish one failure of a program from another: its failed tests,
+//! its last error message and the stack of a crash.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -20,7 +21,7 @@ const CRASHES: [i32; 6] = [4, 5, SIGABRT, 7, 8, 11];
 /// The maximum number of bytes that are examined in each line.
 const MAX_LINE: usize = 2000;
 
-/// Collects the symptoms of a failure from one start of a program.
+/// Collects the failed tests, error messages and crash stack of one execution of a program.
 #[derive(Default)]
 pub(super) struct SymptomReader {
     tests: FailedTests,
@@ -36,7 +37,8 @@ struct Crash {
 }
 
 impl SymptomReader {
-    /// Connects a program to a reader. The caller takes the reader's contents whenever the program ends.
+    /// Makes `program` pass its output lines and crashes to `reader`. The caller must reset the
+    /// reader each time the program exits, so that a restart begins with no symptoms.
     pub(super) fn attach(reader: &Rc<RefCell<SymptomReader>>, program: Program) -> Program {
         let of_lines = reader.clone();
         let of_signals = reader.clone();
@@ -50,12 +52,13 @@ impl SymptomReader {
     }
 
     fn read(&mut self, stream: Stream, line: &[u8]) {
-        // Many programs probe for unsupported features, so this note does not identify a failure.
+        // Skip the simulator's own note about an unsupported Linux feature. Many programs probe for
+        // such features and carry on, so the note does not identify a failure.
         if line.starts_with(UNSUPPORTED_NOTE.as_bytes()) {
             return;
         }
-        // Skip JSON lines without a log level. They are operations or messages, which make up most of the
-        // output of some programs.
+        // Skip JSON lines on stdout that have no log level. They are client operations or protocol
+        // messages rather than errors, and some programs print very many of them.
         if stream == Stream::Stdout
             && line.starts_with(b"{")
             && memchr::memmem::find(line, b"level\"").is_none()
@@ -74,7 +77,8 @@ impl SymptomReader {
     }
 
     fn origin(&self, exit: Exit) -> Origin {
-        // A shell passes on the signal of its child as an exit code.
+        // Use the recorded crash only if its signal caused the exit. A shell whose child is killed
+        // by a signal exits with 128 plus the signal number.
         let is_cause = |it: &&Crash| exit == Exit::Signal(it.signal) || exit == Exit::Code(128 + it.signal);
         let crash = self.crash.as_ref().filter(is_cause);
         let frames = crash.map(|crash| crash.frames.clone()).unwrap_or_default();
@@ -82,7 +86,8 @@ impl SymptomReader {
             Some(crash) => crash.signal == SIGABRT,
             None => matches!(exit, Exit::Code(1..) | Exit::Signal(SIGABRT)),
         };
-        // The output explains the end only if the program ended deliberately.
+        // Look for an error message only if the program aborted or exited with an error code. After
+        // a signal such as SIGSEGV or SIGKILL, its last output is unrelated to the cause.
         if !is_deliberate {
             return Origin { message: None, frames };
         }

@@ -9,7 +9,7 @@ const MAX_SECTIONS: usize = 300;
 /// The maximum number of lines that are kept per section.
 const MAX_LINES: usize = 200;
 
-/// The maximum number of lines of an assertion.
+/// The maximum number of lines that are kept of a failed assertion's message.
 const MAX_ASSERTION: usize = 12;
 
 /// The title of the section in which `pytest --tb=line` prints one line for each failed test.
@@ -18,7 +18,8 @@ const ONE_LINE_EACH: &str = "FAILURES";
 /// The beginnings of the lines with which Go and GoogleTest announce the output of a test.
 const STARTS: [&str; 4] = ["=== RUN ", "=== CONT ", "=== NAME ", "[ RUN      ] "];
 
-/// The beginnings of lines that end an assertion: stack frames, rulers, and the fields of TAP.
+/// Prefixes of the lines that mark the end of an assertion message, such as stack frames, separator
+/// lines and TAP (Test Anything Protocol) fields.
 const ENDS: [&str; 13] = [
     "at ",
     "❯ ",
@@ -39,7 +40,7 @@ const ENDS: [&str; 13] = [
 const ADVICE: [&str; 7] =
     ["Use -v", "? ", "+  where ", "+  and ", "+ actual - expected", "Omitting ", "...Full output"];
 
-/// The output of a program, divided at the lines that name a test.
+/// A test runner's output, split into sections. Each line that names a test starts a new section.
 #[derive(Default)]
 pub(super) struct TestReports {
     sections: VecDeque<Section>,
@@ -50,7 +51,8 @@ struct Section {
     /// Whether the test is known to have failed.
     has_failed: bool,
     lines: Vec<String>,
-    /// The message in pytest's summary, which is cut to the width of a terminal.
+    /// The message from pytest's `FAILED test - message` summary line. It is only a fallback,
+    /// because pytest truncates it to the terminal width.
     summary: Option<String>,
 }
 
@@ -61,7 +63,8 @@ impl TestReports {
         let failed = name_in(line).or_else(|| between_rulers(line));
         let Some(title) = failed.or_else(started) else {
             if let Some(Section { lines, .. }) = self.sections.back_mut() {
-                // pytest may print pages of source code before the error.
+                // Allow extra room for pytest's error lines, which start with `E`, because pages of
+                // source code may have filled the section before them.
                 let room = if line.starts_with("E  ") { 2 * MAX_LINES } else { MAX_LINES };
                 lines.extend((lines.len() < room).then(|| line.to_owned()));
             }
@@ -82,13 +85,15 @@ impl TestReports {
         });
     }
 
-    /// Returns the assertions of these failed tests, as far as they were printed.
+    /// Maps each failed test in `names` to its assertion message. Omits a test if no message is
+    /// found in the output.
     pub(super) fn assertions(&self, names: &[String]) -> BTreeMap<String, String> {
         let one_line_each = Vec::from_iter(
             self.titled(ONE_LINE_EACH).flat_map(|it| &it.lines).filter_map(|line| after_place(line, ".py:")),
         );
         let assertion = |(index, name): (usize, &String)| {
-            // pytest's headings omit the file name, so several tests may share a heading.
+            // pytest's headings omit the file name, so several tests may share a heading. Match
+            // such tests to their sections by order.
             let heading = |name: &str| name.split_once(".py::").map(|(_, test)| test.replace("::", "."));
             let found = heading(name).map_or_else(
                 || self.titled(name).find_map(Section::assertion),
@@ -112,7 +117,8 @@ impl TestReports {
 
 impl Section {
     fn assertion(&self) -> Option<String> {
-        // In a chain of exceptions, the last one that pytest prints is the one that ended the test.
+        // Take the last block of pytest's `E` lines. With chained exceptions, that block is the
+        // exception that ended the test.
         let of_pytest = self.lines.rsplit(|it| it != "E" && !it.starts_with("E  ")).find(|it| !it.is_empty());
         let lines = match of_pytest {
             Some(lines) => Vec::from_iter(lines.iter().map(|line| line[1..].trim())),
@@ -120,7 +126,8 @@ impl Section {
         };
         let lines = lines.into_iter().take_while(|line| !is_end(line));
         let mut lines = Vec::from_iter(lines.filter(|line| !line.is_empty() && !starts_with(line, &ADVICE)));
-        // The unchanged lines of a diff have nothing to do with the failure.
+        // If the message contains a diff, drop its context lines, which are unrelated to the
+        // failure.
         let is_change = |line: &str| starts_with(line, &["+ ", "- "]);
         if lines.iter().any(|line| is_change(line)) {
             lines.retain(|line| is_change(line) || line.starts_with(char::is_alphabetic));
@@ -129,11 +136,12 @@ impl Section {
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
 
-    /// Returns the first line of the message, and all lines after it.
+    /// Finds where the failure message starts in this section, and returns the lines from there on.
     fn lines_from_message(&self) -> Option<Vec<&str>> {
         let lines = Vec::from_iter(self.lines.iter().map(|line| line.trim()));
         let traceback = lines.iter().rposition(|line| line.starts_with("Traceback (")).unwrap_or(0);
-        // Go prints logs and failures alike, and a failure usually comes last.
+        // Go prints log messages and failures in the same `x_test.go:LINE: TEXT` format. Take the
+        // last such line, which is usually the failure.
         let of_go = (0..lines.len()).rev().find_map(|at| Some((at, after_place(lines[at], "_test.go:")?)));
         let (at, first) = of_go
             .filter(|(_, message)| !message.is_empty())
@@ -155,7 +163,7 @@ fn message_start(line: &str) -> Option<&str> {
 }
 
 fn is_end(line: &str) -> bool {
-    // Jest quotes the source code with line numbers.
+    // Jest follows the message with a source excerpt, whose lines look like `> 12 | code`.
     let is_number = |text: &str| text.trim_start_matches(['>', ' ']).parse::<u32>().is_ok();
     starts_with(line, &ENDS) || line.split_once(" |").is_some_and(|(before, _)| is_number(before))
 }
@@ -164,8 +172,8 @@ fn starts_with(line: &str, beginnings: &[&str]) -> bool {
     beginnings.iter().any(|beginning| line.starts_with(beginning))
 }
 
-/// Returns the message of `FILE:LINE: MESSAGE`. `file` is the suffix of the file name, including
-/// the colon.
+/// Extracts `MESSAGE` from a line of the form `FILE:LINE: MESSAGE`. `file` is the end of the file
+/// name with the colon, such as `.py:`.
 fn after_place<'a>(line: &'a str, file: &str) -> Option<&'a str> {
     let (number, message) = line.split_once(file)?.1.split_once(':')?;
     number.parse::<u32>().ok().map(|_| message.trim())

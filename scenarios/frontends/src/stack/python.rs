@@ -1,4 +1,5 @@
-//! The stacks of Python programs. The interpreter prints them when it gets a signal, and then ends.
+//! Gets the stack traces of a Python program by sending it a signal that makes the interpreter
+//! print them and exit, and parses that output.
 
 use std::collections::BTreeSet;
 
@@ -16,14 +17,16 @@ const MAX_STACKS: usize = 4;
 /// The maximum number of frames that are shown per stack.
 const MAX_FRAMES: usize = 8;
 
-/// Whether a program may get SIGINT, which runs its exception handlers.
+/// Whether SIGINT may be sent to get a traceback. It raises `KeyboardInterrupt`, so the program's
+/// exception handlers run and may have side effects.
 #[derive(Clone, Copy)]
 pub(crate) enum Interrupt {
     Allowed,
     Forbidden,
 }
 
-/// Makes the Python processes among these threads print their stacks, and returns their ids.
+/// Signals each Python process whose main thread is in `threads` to print its stack traces. Returns
+/// the IDs of the processes that were signalled.
 pub(crate) fn ask_for_stacks(
     world: World,
     node: NodeId,
@@ -33,7 +36,9 @@ pub(crate) fn ask_for_stacks(
     let ask = |main: &&ThreadState| {
         let signals: &[i32] = match interrupt {
             Interrupt::Forbidden => &[SIGABRT],
-            // A waiting coroutine is on no thread's stack, but asyncio prints it when it is cancelled.
+            // Try SIGINT first if the process waits in an event loop. A suspended coroutine is on
+            // no thread's stack, but it appears in the traceback when SIGINT makes asyncio cancel
+            // it.
             _ if main.call.is_some_and(|call| call.starts_with("epoll_")) => &[SIGINT, SIGABRT],
             Interrupt::Allowed => &[SIGABRT, SIGINT],
         };
@@ -49,13 +54,14 @@ fn is_python(thread: &ThreadState) -> bool {
 
 #[derive(PartialEq)]
 struct Frame {
-    /// The function with its file and line.
+    /// The frame's location, formatted as `function (file.py:line)`.
     place: String,
     is_own: bool,
 }
 
 impl Frame {
-    /// Reads `File "PATH", line N in FUNCTION`. A traceback has a comma after the number.
+    /// Parses a line of the form `File "PATH", line N in FUNCTION`, as `faulthandler` prints it.
+    /// Also accepts a comma after `N`, as in an exception's traceback.
     fn parse(line: &str) -> Option<Frame> {
         let (path, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
         let (number, function) = rest.split_once(" in ")?;
@@ -93,8 +99,8 @@ pub(crate) fn describe(name: &str, output: &[String]) -> String {
             text += &format!("\n{name} was in {place} when it was stopped to get its Python stack");
         }
         text += &format!("\n| thread of {name}, innermost call first:");
-        // Of the frames in libraries, only two matter: the one that waits, and the one that the program
-        // called.
+        // Show the program's own frames and at most two library frames: the innermost one, where
+        // the thread waits, and the one that the program called.
         let shown = frames.iter().enumerate().filter(|(at, it)| it.is_own || *at == 0 || at + 1 == own);
         text.extend(shown.take(MAX_FRAMES).map(|(_, frame)| format!("\n|     {}", frame.place)));
     }

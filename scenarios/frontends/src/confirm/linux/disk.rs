@@ -21,7 +21,7 @@ use stormglass_sim::process::{Launch, REPORTS};
 use super::Attempt;
 
 const SYSTEM: [&str; 7] = ["/usr", "/etc", "/lib", "/lib64", "/bin", "/sbin", "/nix/store"];
-/// The directories of the host that no node sees, whatever its story says.
+/// The host directories that are never exposed to a node, even if the story lists them as readable.
 const KERNEL: [&str; 3] = ["/dev", "/proc", "/sys"];
 const DIRECTORIES: [&str; 6] = ["/home", "/var/cache", "/var/lib", "/var/log", "/proc", "/dev/pts"];
 const SHARED_DIRECTORIES: [&str; 4] = ["/tmp", "/var/tmp", "/run/lock", "/dev/shm"];
@@ -47,7 +47,8 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    /// Creates a disk in `folder` for a node and its first program.
+    /// Mounts a tmpfs at `folder`, and builds the root file system of the node `name` in it.
+    /// `launch` describes the node's main program and the files that it needs.
     pub(super) fn new(
         folder: PathBuf,
         name: &str,
@@ -95,7 +96,8 @@ impl Disk {
 
     /// Returns the bytes that programs have appended to the assertions file since the last call.
     pub(super) fn take_reports(&mut self) -> io::Result<Vec<u8>> {
-        // An SDK may truncate the file when it starts, which also leaves holes for other writers.
+        // An Antithesis SDK may truncate the file when it starts, so read from the beginning if the
+        // file has shrunk. Other writers then leave holes, whose zero bytes are dropped below.
         if self.reports.metadata()?.len() < self.reports.stream_position()? {
             self.reports.rewind()?;
         }
@@ -115,7 +117,8 @@ impl Disk {
     }
 }
 
-/// The directory of a disk, with its `root` and the `work` directories of its overlays.
+/// The folder that holds a node's disk. Its `root` subfolder is the node's root directory, and
+/// `work` holds the work directories that overlayfs requires.
 struct Layout {
     folder: PathBuf,
     /// The content of `/proc/self/mounts`.
@@ -170,7 +173,8 @@ impl Layout {
     /// Makes a host directory, regular file or symbolic link visible to the node. The node's own
     /// files take precedence. The parent of `path` must not contain symbolic links.
     fn show(&self, path: &Path) -> io::Result<()> {
-        // Mounting by descriptor needs no escaping, and mounts exactly what was examined.
+        // Open the path once and mount it through `/proc/self/fd`. That name needs no escaping in
+        // mount options, and the file cannot be swapped between the checks and the mount.
         let Ok(source) = open_path(path) else { return Ok(()) };
         let found = source.metadata()?;
         let target = self.path(path);
@@ -219,8 +223,8 @@ fn name_of(file: &File) -> String {
     format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 
-/// Follows the host's symbolic links in an absolute path, which need not exist, and adds them to
-/// `links`. A cycle leads to the root directory.
+/// Resolves the symbolic links in an absolute host path, which need not exist. Adds each link that
+/// it follows to `links`. Returns `/` if the links form a cycle.
 fn resolve(path: &Path, links: &mut BTreeSet<PathBuf>) -> PathBuf {
     let mut path = path.to_owned();
     'restart: for _ in 0..MAX_LINKS {
@@ -242,7 +246,8 @@ fn resolve(path: &Path, links: &mut BTreeSet<PathBuf>) -> PathBuf {
     PathBuf::from("/")
 }
 
-/// Returns the directory with the libraries and data of a program, or else the program itself.
+/// Guesses the directory in which `program` is installed with its libraries and data, such as
+/// `/opt/jdk` for `/opt/jdk/bin/java`. Returns `program` itself if there is no good guess.
 fn installation(program: &Path) -> PathBuf {
     let directory = program.parent().unwrap_or(program);
     let searched = std::env::var_os("PATH").unwrap_or_default();

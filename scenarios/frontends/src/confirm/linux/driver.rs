@@ -1,5 +1,5 @@
-//! The task that keeps a world in step with the real clock, and applies the state of its nodes to their real
-//! processes.
+//! Advances the simulated world at the pace of the real clock. When a simulated node starts, pauses
+//! or stops, this module does the same to the node's real processes.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::convert::Infallible;
@@ -30,14 +30,15 @@ use super::{Attempt, probes};
 /// The amount of virtual time by which the world advances in each step.
 const TICK: Duration = Duration::from_millis(1);
 
-/// The interval at which the listeners and the assertions of the nodes are read.
+/// How often each node is polled for listening TCP ports and newly reported assertions.
 const SURVEY: Duration = Duration::from_millis(50);
 
-/// The maximum delay that virtual time makes up after falling behind the real clock. There is a
-/// limit because catching up shortens timeouts and faults.
+/// How far virtual time may fall behind the real clock and still catch up. Any further lag is
+/// skipped, because catching up shortens the real duration of timeouts and faults.
 const MAX_LAG: Duration = Duration::from_millis(50);
 
-/// Runs until the world ends, or until something cannot be set up.
+/// Keeps the real processes in step with `world` for as long as it runs. Returns only with an
+/// error, for example if a node's sandbox cannot be created.
 pub(super) async fn drive(world: World, run: RealRun) -> io::Result<Infallible> {
     let mut driver = guard::suspend(|| Driver::new(world, run))?;
     loop {
@@ -74,19 +75,20 @@ impl Poller {
     }
 }
 
-/// The state of a node from the time it starts until it stops.
+/// The sandbox and real processes of a running node. Each restart creates a new value.
 struct Start {
     first: External,
     sandbox: Sandbox,
     processes: Vec<Process>,
     is_paused: bool,
     was_terminated: bool,
-    /// A simulated listener for each real one, by its port.
+    /// For each TCP port on which the real node listens, the task that listens on the same port in
+    /// the simulated network.
     listeners: BTreeMap<u16, JoinHandle<io::Result<()>>>,
 }
 
 impl Start {
-    /// Applies the state of a simulated node to its real processes.
+    /// Pauses, resumes, starts or terminates the real processes to match the simulated `node`.
     fn follow(&mut self, world: World, node: NodeId, poller: &mut Poller) -> io::Result<()> {
         if self.is_paused != world.is_paused(node) {
             self.is_paused = !self.is_paused;

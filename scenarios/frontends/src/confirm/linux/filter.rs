@@ -30,7 +30,8 @@ const UNAVAILABLE: [i64; 12] = [
     libc::SYS_mount,
 ];
 
-/// The address families that a network namespace confines. Others, such as VSOCK, may leave it.
+/// The socket address families that programs may use, because a network namespace isolates them.
+/// Other families, such as VSOCK, could reach outside the namespace.
 const FAMILIES: [i32; 4] = [libc::AF_UNIX, libc::AF_INET, libc::AF_INET6, libc::AF_NETLINK];
 
 fn load(offset: u32) -> sock_filter {
@@ -45,7 +46,8 @@ fn fail(errno: i32) -> sock_filter {
     answer(libc::SECCOMP_RET_ERRNO | errno as u32)
 }
 
-/// Returns code that runs `body` only if the loaded word passes a comparison with `value`.
+/// Returns BPF instructions that run `body` only if comparing the accumulator with `value` yields
+/// true. `comparison` is a jump condition such as `BPF_JEQ`.
 fn when(comparison: u32, value: u32, body: &[sock_filter]) -> Vec<sock_filter> {
     let jump = sock_filter { code: (BPF_JMP | comparison) as u16, jt: 0, jf: body.len() as u8, k: value };
     [&[jump], body].concat()

@@ -6,7 +6,7 @@
 //!                     └─► each program: its own user namespace and session, and a seccomp filter
 //! ```
 //! Every process and mount of a run is inside the supervisor's namespaces, so Linux removes them all
-//! when the supervisor ends. It ends with the command, however that is killed.
+//! when the supervisor exits. The supervisor exits when `confirm` does, even if that is killed.
 
 mod disk;
 mod driver;
@@ -48,7 +48,8 @@ impl<T, E: Into<io::Error>> Attempt<T> for Result<T, E> {
     }
 }
 
-/// Makes one run in a new supervisor.
+/// Starts a supervisor process in new namespaces, has it run `request` once, and returns the
+/// outcome.
 pub(super) fn run(request: &Request) -> Result<Outcome, CommandError> {
     let refuse = |why: String| refusal(&format!("{why}\n{REQUIREMENTS}"));
     let (channel, other_end) = UnixStream::pair()?;

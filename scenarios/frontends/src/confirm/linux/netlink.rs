@@ -20,7 +20,7 @@ pub(super) const LOOPBACK: u32 = 1;
 /// The index of `eth0`. It is high because tunnel modules add interfaces starting at index 2.
 pub(super) const ETH0: u32 = 99;
 
-/// A socket for the network namespace in which it was opened.
+/// A netlink socket. Its requests apply to the network namespace in which it was opened.
 pub(super) struct Netlink(OwnedFd);
 
 fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
@@ -29,7 +29,7 @@ fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Returns a `struct ifinfomsg` that sets these flags.
+/// Encodes a `struct ifinfomsg` that turns on `flags` for the network interface `index`.
 fn interface(index: u32, flags: u32) -> Vec<u8> {
     [0, index, flags, flags].map(u32::to_ne_bytes).concat()
 }
@@ -79,7 +79,8 @@ impl Netlink {
         }
     }
 
-    /// Creates `eth0` as a veth whose other end has the index `peer` in another namespace.
+    /// Creates a veth pair. One end is `eth0` in this socket's network namespace, and the other end
+    /// gets the interface index `peer` in `namespace`.
     pub(super) fn add_eth0(&self, mac: [u8; 6], peer: u32, namespace: &File) -> io::Result<()> {
         let peer =
             [interface(peer, 0), attribute(libc::IFLA_NET_NS_FD, &namespace.as_raw_fd().to_ne_bytes())];

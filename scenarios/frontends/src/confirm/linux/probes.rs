@@ -18,7 +18,8 @@ use super::sandbox::in_network;
 
 const POLL: Duration = Duration::from_millis(5);
 
-/// Accepts the probes for a real listener in the network namespace of a node.
+/// Accepts simulated connections on the port of `address`, and relays each to the real server at
+/// `address` in the network namespace `network`.
 pub(super) async fn listen(address: SocketAddr, network: Rc<File>) -> io::Result<()> {
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, address.port()))).await?;
     loop {
@@ -26,12 +27,13 @@ pub(super) async fn listen(address: SocketAddr, network: Rc<File>) -> io::Result
     }
 }
 
-/// Copies bytes between a probe and the real server, until one of them closes the connection.
+/// Copies bytes in both directions between the simulated connection `probe` and the real server at
+/// `address`, until either side closes.
 async fn relay(mut probe: TcpStream, address: SocketAddr, network: Rc<File>) -> io::Result<()> {
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     let open = || Ok(net::socket_with(AddressFamily::INET, SocketType::STREAM, flags, None)?);
     let server = guard::suspend(|| in_network(&network, open))?;
-    // If the connection fails, the next read or write says so.
+    // Ignore the result: the socket is non-blocking, and the next read or write reports a failure.
     _ = guard::suspend(|| net::connect(&server, &address));
     let mut buffer = [0; 4096];
     loop {

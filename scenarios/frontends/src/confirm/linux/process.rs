@@ -1,4 +1,4 @@
-//! A real program, and the pipes of its standard streams.
+//! Runs a program as a real process, and connects its standard streams to the story through pipes.
 
 use std::ffi::OsStr;
 use std::io;
@@ -18,11 +18,12 @@ use super::sandbox::Sandbox;
 /// The maximum length of an output line, in bytes. Longer lines are split.
 const MAX_LINE: usize = 32 << 20;
 
-/// The standard output or error of a program.
+/// A pipe that captures a program's standard output or error.
 ///
-/// A history needs the lines of all clients in the order in which they were written: a call that is
-/// read late could make a correct system look wrong. So the pipe holds a single write, and is read
-/// once for each edge-triggered event of epoll, which lists pipes in the order in which they filled.
+/// The output of all clients must be read in the order in which it was written: an operation whose
+/// start is recorded late could make a correct system look wrong. The pipe therefore holds only one
+/// write, and is read once per edge-triggered epoll event. Epoll reports pipes in the order in
+/// which they became readable.
 struct Output {
     pipe: OwnedFd,
     stream: Stream,
@@ -30,7 +31,7 @@ struct Output {
 }
 
 impl Output {
-    /// Creates the pipe, and gives its other end to a command.
+    /// Creates a pipe, and redirects the given output stream of `command` into it.
     fn of(command: &mut Command, stream: Stream) -> io::Result<Output> {
         let (pipe, writer) = pipe_with(PipeFlags::CLOEXEC | PipeFlags::DIRECT)?;
         fcntl_setpipe_size(&pipe, PIPE_BUF)?;
@@ -58,13 +59,13 @@ impl Output {
         }
     }
 
-    /// Returns whether no process can write to the pipe any more. Discards a waiting write.
+    /// Returns whether all writers have closed the pipe. The check discards any unread data.
     fn is_closed(&self) -> bool {
         rustix::io::read(&self.pipe, &mut [0; PIPE_BUF]) == Ok(0)
     }
 }
 
-/// What has happened to a process.
+/// An event that epoll reports for a process: it has written output, or it has exited.
 #[derive(Clone, Copy)]
 pub(super) enum Event {
     Output(Stream),

@@ -20,8 +20,8 @@ use rustix::thread::{self, ThreadNameSpaceType as Namespace, UnshareFlags};
 
 use super::{Attempt, filter};
 
-/// The directory in which the supervisor keeps the disks. Nodes may not read the host's `/sys`, so
-/// mounting a tmpfs over it hides nothing that they need.
+/// The mount point of the tmpfs that holds the nodes' disks. Nodes may not read the host's `/sys`,
+/// so mounting over it hides nothing that they need.
 pub(super) const SCRATCH: &str = "/sys";
 
 const INERT: MountFlags = MountFlags::NOSUID.union(MountFlags::NODEV).union(MountFlags::NOEXEC);
@@ -31,7 +31,8 @@ pub(super) fn check(result: impl Into<i64>) -> io::Result<()> {
 }
 
 fn unshare(namespaces: UnshareFlags) -> io::Result<()> {
-    // SAFETY: only unsharing the table of file descriptors could invalidate anything.
+    // SAFETY: the only unsafe flag is `FILES`, which unshares the file descriptor table. It is
+    // masked out here.
     Ok(unsafe { thread::unshare_unsafe(namespaces - UnshareFlags::FILES) }?)
 }
 
@@ -56,18 +57,20 @@ pub(super) fn in_network<T: Send>(
     })
 }
 
-/// Closes all file descriptors from `first` on, now or at the next exec.
+/// Closes all file descriptors numbered `first` or higher. With `CLOSE_RANGE_CLOEXEC` in `flags`,
+/// they stay open until the next exec.
 ///
 /// # Safety
-/// Unless `flags` postpones it, the process must not use or drop any of them again.
+/// Without that flag, the process must not use or drop any of these descriptors again.
 unsafe fn close_from(first: u32, flags: u32) -> io::Result<()> {
     // SAFETY: the call takes no pointers.
     check(unsafe { libc::syscall(libc::SYS_close_range, first, u32::MAX, flags) })
 }
 
-/// A user namespace to be created, whose only user and group are those of the caller.
+/// The settings for a new user namespace that maps only the caller's user and group.
 struct UserNamespace {
-    /// A writable procfs, which a node does not have.
+    /// The caller's `/proc`, through which the ID maps are written. It is opened in advance because
+    /// a node's own `/proc` is read-only.
     procfs: File,
     users: String,
     groups: String,
@@ -100,18 +103,20 @@ impl UserNamespace {
 pub(super) fn spawn_supervisor(mut command: Command) -> io::Result<Child> {
     let user = UserNamespace::with_id(0)?;
     let enter = move || {
-        // SAFETY: the descriptors stay open until exec. A kernel without the call is refused here.
+        // SAFETY: the descriptors stay open until exec.
+        // This call also rejects kernels that are too old to support `CLOSE_RANGE_CLOEXEC`.
         unsafe { close_from(3, libc::CLOSE_RANGE_CLOEXEC) }?;
         user.enter()?;
         unshare(UnshareFlags::NEWNS | UnshareFlags::NEWNET | UnshareFlags::NEWPID)?;
-        // SAFETY: this process has one thread, and both copies only make system calls.
+        // SAFETY: this process has one thread, and after the fork both parent and child only make
+        // system calls.
         let child = unsafe { libc::syscall(libc::SYS_fork) };
         check(child)?;
         process::set_parent_process_death_signal(Some(Signal::KILL))?;
         if child == 0 {
             return Ok(());
         }
-        // SAFETY: this copy only waits and exits.
+        // SAFETY: the parent only waits for the child and exits, so it uses no closed descriptor.
         unsafe {
             _ = close_from(0, 0);
             _ = rustix::io::retry_on_intr(|| process::wait(WaitOptions::empty()));
@@ -128,11 +133,12 @@ pub(super) fn is_supervisor() -> bool {
     process::getpid().is_init() && matches!(Vec::from_iter(users.split_whitespace())[..], ["0", _, "1"])
 }
 
-/// Makes all files of the host read-only for the supervisor, and mounts its own directories.
+/// Makes all host files read-only in the supervisor's mount namespace. Also mounts a private
+/// `/proc` and the tmpfs for the nodes' disks, and sets resource limits.
 pub(super) fn protect_host() -> io::Result<()> {
     mount::mount_change("/", MountPropagationFlags::PRIVATE | MountPropagationFlags::REC)
         .attempt("make the mounts private")?;
-    // The fields of `struct mount_attr`, of which the first has the attributes to set.
+    // This array is a `struct mount_attr`, in which only the first field, `attr_set`, is used.
     let attributes = [libc::MOUNT_ATTR_RDONLY | libc::MOUNT_ATTR_NOSUID, 0, 0, 0];
     // SAFETY: the path and the attributes are valid during the call, which only reads them.
     let result = unsafe {
@@ -148,7 +154,8 @@ pub(super) fn protect_host() -> io::Result<()> {
     check(result).attempt("make the host's files read-only")?;
     mount::mount("proc", "/proc", "proc", INERT, None).attempt("mount /proc")?;
     mount::mount("tmpfs", SCRATCH, "tmpfs", INERT, None).attempt("mount a tmpfs")?;
-    // With a limit of 1, Linux does not pass core dumps to the host's crash handler either.
+    // Disable core dumps. Unlike 0, a limit of 1 also stops Linux from piping them to the host's
+    // crash handler.
     _ = process::setrlimit(Resource::Core, Rlimit { current: Some(1), maximum: Some(1) });
     let maximum = process::getrlimit(Resource::Nofile).maximum;
     Ok(process::setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })?)
@@ -170,14 +177,16 @@ impl Sandbox {
             rustix::system::sethostname(name.as_bytes())?;
             mount::mount_bind_recursive(&*root, &*root)?;
             process::chdir(&*root)?;
-            // If root runs the command, a writable procfs would expose the host's kernel settings.
+            // Mount procfs read-only. Otherwise, if root runs `confirm`, programs could change the
+            // host's kernel settings.
             mount::mount(c"proc", c"proc", c"proc", INERT | MountFlags::RDONLY, None)?;
             process::pivot_root(c".", c".")?;
             mount::unmount(c".", UnmountFlags::DETACH)?;
             process::setsid()?;
             relay_signals()
         };
-        // The program is never executed: `spawn` returns when the fork closes its descriptors.
+        // "/" is a placeholder: the child stays in `become_init` and never calls exec. `spawn`
+        // still returns, because the child closes the descriptor on which `spawn` waits.
         let mut command = Command::new("/");
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         // SAFETY: the closure only makes system calls.
@@ -199,9 +208,10 @@ impl Sandbox {
                 | Namespace::HOST_NAME_AND_NIS_DOMAIN_NAME;
             thread::move_into_thread_name_spaces(init.as_fd(), shared)?;
             process::chdir(&*folder)?;
-            // This gives up the user's terminal.
+            // Start a new session to detach the program from the user's terminal.
             process::setsid()?;
-            // This gives up all capabilities over the mounts and the network, even for root.
+            // Entering a nested user namespace drops all capabilities over the node's mounts and
+            // network, even if the program runs as root.
             user.enter()?;
             thread::set_no_new_privs(true)?;
             let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut() };
@@ -232,8 +242,8 @@ impl Sandbox {
     }
 }
 
-/// Acts as the init of a node: reaps orphans, and sends each byte of its input as a signal to all
-/// other processes of the node. Returns only with an error.
+/// Runs as pid 1 of a node, and reaps orphans. Each byte read from stdin is a signal number, which
+/// is sent to all other processes of the node. Returns only with an error.
 fn relay_signals() -> io::Result<()> {
     if !process::getpid().is_init() {
         return Err(io::ErrorKind::PermissionDenied.into());

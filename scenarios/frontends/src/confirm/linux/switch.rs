@@ -86,7 +86,8 @@ impl Switch {
         Ok(self.ports.entry(node).or_insert(port))
     }
 
-    /// Takes the frames that a node has sent.
+    /// Reads the frames that the node `from` has sent, and queues them on the links to their
+    /// receivers.
     pub(super) fn receive(&mut self, from: NodeId) {
         let world = self.world;
         for _ in 0..MAX_BURST {
@@ -99,7 +100,9 @@ impl Switch {
             let is_for =
                 |port: &Port| frame[DESTINATION] & 1 == 1 || frame[DESTINATION..].starts_with(&port.mac);
             for (&to, port) in self.ports.iter().filter(|(to, port)| **to != from && is_for(port)) {
-                // ARP frames cross partitions, so that a partition drops packets silently and can be one-way.
+                // Forward ARP frames at once, even across a partition. Otherwise senders would get
+                // "host unreachable" errors instead of silent loss, and no partition could be
+                // one-way.
                 if protocol == libc::ETH_P_ARP {
                     _ = rustix::io::write(&port.socket, frame);
                 }
@@ -131,7 +134,8 @@ impl Switch {
             }
             let is_due = |frame: &&Frame| frame.due <= world.now() && !world.is_held(from, to);
             for frame in queue.drain(..queue.iter().take_while(is_due).count()) {
-                // A switch drops what the receiver cannot take.
+                // If the write fails, drop the frame, as a real switch does when its buffer is
+                // full.
                 _ = rustix::io::write(&self.ports[&to].socket, &frame.bytes);
             }
             !queue.is_empty()
@@ -139,7 +143,7 @@ impl Switch {
     }
 }
 
-/// Returns the number of bytes that an IPv4 packet carries for TCP or UDP.
+/// Returns the length of the TCP or UDP payload in an IPv4 packet, or `None` for other protocols.
 fn payload_length(packet: &[u8]) -> Option<usize> {
     let segment = packet.get(4 * usize::from(packet.first()? & 15)..)?;
     match i32::from(*packet.get(9)?) {
@@ -149,7 +153,7 @@ fn payload_length(packet: &[u8]) -> Option<usize> {
     }
 }
 
-/// Makes a packet socket send and receive the frames of an interface.
+/// Binds a packet socket to the network interface `index`, to send and receive raw frames on it.
 #[expect(unsafe_code, reason = "rustix has neither the addresses nor the options of packet sockets")]
 fn attach(socket: &OwnedFd, index: u32) -> io::Result<()> {
     net::sockopt::set_socket_recv_buffer_size(socket, 8 << 20)?;

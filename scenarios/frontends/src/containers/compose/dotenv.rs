@@ -13,7 +13,7 @@ pub(super) struct DotEnv {
 }
 
 impl DotEnv {
-    /// Reads the file in a folder, if there is one.
+    /// Reads the `.env` file in `folder`. Returns `None` if there is no such file.
     pub(super) fn read(folder: &Path) -> Result<Option<DotEnv>, String> {
         let path = folder.join(".env");
         if !inputs::metadata(&path).is_ok_and(|found| found.is_file()) {
@@ -21,7 +21,8 @@ impl DotEnv {
         }
         let mut values = BTreeMap::new();
         let read = inputs::without_journal(|| super::read_variables(&path, &super::variable, &mut values));
-        // A replay does not read the file, because the recording has the values that were looked up.
+        // Ignore read errors when replaying recorded inputs: `get` then takes its values from the
+        // recording, which does not contain the file.
         if !inputs::has_recording() {
             read?;
         }

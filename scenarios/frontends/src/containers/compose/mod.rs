@@ -28,17 +28,18 @@ use yaml::{Node, Result};
 
 const MAX_SERVICES: usize = 200;
 
-/// The maximum number of parsing passes. This limits how many errors are found in one setting, such
-/// as a list of volumes.
+/// The maximum number of times that a Compose file is parsed to collect errors. Each pass finds
+/// only one more error per setting, such as one invalid item in a list of volumes.
 const MAX_PASSES: usize = 50;
 
-/// A project, or all its mistakes, sorted by line.
+/// The result of parsing a Compose file: the project, or all errors in the file, sorted by line.
 type Parsed = std::result::Result<Project, Vec<Mistake>>;
 
 #[derive(Serialize)]
 pub(super) struct Project {
     pub(super) name: String,
-    /// The services of the active profiles.
+    /// The services that will run, by name. Excluded services and those disabled by Compose
+    /// profiles are absent.
     pub(super) services: BTreeMap<String, Service>,
     /// The first address of each network that has a subnet.
     pub(super) subnets: BTreeMap<String, Ipv4Addr>,
@@ -74,7 +75,8 @@ fn read_variables(
 }
 
 impl Project {
-    /// Reads a file, with the environment variables of the shell and of `.env`.
+    /// Reads the Compose file at `path`, substituting environment variables from this process and
+    /// from the `.env` file.
     pub(super) fn read(path: &Path, selection: &Selection) -> std::result::Result<Project, String> {
         Project::try_read(path, selection)?.map_err(|mistakes| obstacles::report(path, &mistakes))
     }
@@ -98,7 +100,8 @@ impl Project {
         document.assign_paths();
         let mut all = Vec::new();
         let excluded = selection.exclude.iter().map(|name| format!("services.{name}"));
-        // Inner paths come first, so that a setting of an excluded service is still found.
+        // Remove paths in reverse order, so that `services.db.pid` goes before `services.db`.
+        // Otherwise an ignored setting of an excluded service would be reported as missing.
         for path in BTreeSet::from_iter(excluded.chain(selection.ignore.clone())).iter().rev() {
             if !document.remove(path) {
                 let text = format!("the story leaves out `{path}`, which this file does not have");
@@ -209,8 +212,9 @@ fn check_dependencies(services: &mut BTreeMap<String, Service>) -> std::result::
     Ok(())
 }
 
-/// Drops inactive services and keys without an effect. Their environment variables are then never looked up,
-/// which keeps values such as the tokens in `build.args` out of findings.
+/// Removes inactive services, and clears the settings that have no effect in a simulation. The
+/// environment variables that they refer to are then never looked up, which keeps secrets such as
+/// tokens in `build.args` out of findings.
 fn drop_unused(
     services: &mut Node,
     lookup: text::Lookup<'_>,
@@ -231,7 +235,8 @@ fn drop_unused(
     services.retain(|service| {
         service.retain(|setting| {
             if service::NO_EFFECT.contains(&setting.key.as_str()) && !setting.is_null() {
-                // Keep the key `build` without its value, since it shows that the image is built locally.
+                // Clear the value but keep the key, because the presence of `build` shows that the
+                // image is built locally.
                 setting.value = yaml::Value::Text(String::new());
             }
             !setting.key.starts_with("x-") && setting.key != "profiles"
@@ -252,7 +257,8 @@ impl Context<'_> {
         })
     }
 
-    /// Returns the absolute path of a file of the host.
+    /// Makes a host path from the Compose file absolute. Expands `~`, and resolves a relative path
+    /// against the file's folder.
     fn path(&self, given: &str) -> PathBuf {
         let in_home = given.strip_prefix('~').and_then(|rest| Some((self.lookup)("HOME")? + "/" + rest));
         let mut path = PathBuf::new();

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::base::toml_list;
 
-/// What is wrong with a file, and where.
+/// An error in a Compose file, with its location and a suggested remedy.
 #[derive(Debug)]
 pub(super) struct Mistake {
     pub(super) line: usize,
@@ -23,19 +23,21 @@ pub(super) enum Remedy {
     UpdateStory,
     SetVariable,
     CreateFile,
-    /// The file refers to definitions that Compose can resolve.
+    /// The file uses a feature such as `include` or `extends`, which the user can expand with
+    /// `docker compose config`.
     Flatten,
     /// The service can run without the setting. The text describes the effect of ignoring the
     /// setting.
     Ignore(&'static str),
-    /// The service needs access to the host itself, as a monitoring agent or a Docker proxy does.
+    /// The user should exclude the service, because it needs access to the host itself, as a
+    /// monitoring agent or a Docker proxy does.
     Exclude,
 }
 
 impl Remedy {
     pub(super) const IGNORE: Remedy = Remedy::Ignore("the default applies");
 
-    /// Returns the remedy for a key, or a value of a key, that is not supported.
+    /// Returns the remedy to suggest when the Compose key `key` or its value is not supported.
     pub(super) fn for_key(key: &str) -> Remedy {
         Remedy::Ignore(match key {
             "include" | "extends" => return Remedy::Flatten,

@@ -130,7 +130,8 @@ pub(crate) struct Healthcheck {
 }
 
 impl Service {
-    /// Reads as much as possible, and adds what is wrong to `mistakes`.
+    /// Parses a service definition. Continues after an invalid setting, and adds each error to
+    /// `mistakes`.
     pub(super) fn read(node: &Node, context: &Context<'_>, mistakes: &mut Vec<Mistake>) -> Service {
         let mut service = Service { line: node.line, ..Service::default() };
         mistakes.extend(host_name(&node.key, node).err());

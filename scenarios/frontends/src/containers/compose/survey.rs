@@ -1,4 +1,4 @@
-//! What `stormglass init` needs to know about a Compose file. It reads no images.
+//! Summarises a Compose file for `stormglass init`, without reading any images.
 
 use std::path::Path;
 
@@ -13,8 +13,8 @@ pub(crate) fn survey(path: &Path) -> Result<Survey, String> {
     let mut survey = Survey::default();
     let mut selection = Selection::default();
 
-    // A service that the project builds is part of the application, so it is not excluded even if it mounts
-    // parts of the host.
+    // Exclude the services that mount host sockets or devices, such as monitoring agents. Keep
+    // those that have a `build` key, because they are part of the application.
     let mistakes = Project::try_read(path, &selection)?.err().unwrap_or_default();
     let is_host_tool = |service: &&&Node| {
         service.get("build").is_none()

@@ -46,7 +46,8 @@ pub(in crate::containers) enum VolumeKind {
 pub(in crate::containers) struct Volume {
     #[serde(rename = "type")]
     pub(in crate::containers) kind: VolumeKind,
-    /// An absolute path of the host, or the name of a volume. Empty for an anonymous one.
+    /// The absolute host path of a bind mount, or the name of a volume. Empty for an anonymous
+    /// volume or a tmpfs.
     pub(in crate::containers) source: String,
     pub(in crate::containers) target: String,
     pub(in crate::containers) read_only: bool,

@@ -8,9 +8,11 @@ use yaml_rust2::scanner::TScalarStyle;
 use super::obstacles::{Mistake, Remedy};
 
 const MAX_DEPTH: usize = 64;
-/// The length to which a path is cut when it becomes the prefix of its children's paths.
+/// The maximum number of characters of a YAML node's path that are copied into its children's
+/// paths. This bounds memory use if keys are very long.
 const MAX_PATH: usize = 300;
-/// The maximum number of bytes that YAML aliases may copy. Each value adds 64 bytes to the count.
+/// The maximum total size, in bytes, of the values copied to expand YAML aliases. Each value counts
+/// as its text plus 64 bytes of overhead.
 const MAX_COPIED: usize = 32 << 20;
 /// About the most bytes that [`parse`] reads in its further attempts.
 const MAX_PARSED_AGAIN: usize = 2 << 20;
@@ -72,7 +74,7 @@ impl Node {
         }
     }
 
-    /// Removes the value with this path, and returns whether there was one.
+    /// Removes the descendant of this node that has the given `path`. Returns whether it existed.
     pub(super) fn remove(&mut self, path: &str) -> bool {
         let mut is_found = false;
         let mut keep = |node: &mut Node| {
@@ -159,7 +161,7 @@ impl Node {
         Ok(others.filter_map(|it| it.unsupported::<()>().err()).collect())
     }
 
-    /// Keeps the values of a mapping that `keep` accepts.
+    /// If this node is a mapping, removes the entries for which `keep` returns false.
     pub(super) fn retain(&mut self, mut keep: impl FnMut(&mut Node) -> bool) {
         if let Value::Map(map) = &mut self.value {
             map.retain(|_, node| keep(node));

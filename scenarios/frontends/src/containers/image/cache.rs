@@ -33,7 +33,8 @@ pub(super) fn provide(
         if lock.try_lock().is_ok() {
             remove_unfinished(&folder)?;
         }
-        // Ignore errors: on a file system without locks, no process removes unfinished folders.
+        // It is safe to continue if the file system does not support locks: `try_lock` then fails
+        // in every process, so none of them removes this writer's folder.
         _ = lock.lock_shared();
         let temporary = tempfile::TempDir::with_prefix_in(UNFINISHED, &folder)?;
         let new = temporary.path().join("new");

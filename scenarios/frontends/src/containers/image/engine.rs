@@ -9,7 +9,7 @@ use stormglass_harness::internal::printable;
 use super::bytes::sha256;
 use super::cache;
 
-/// Where an image may come from.
+/// Whether an image may be pulled from a registry, or must have been built locally.
 #[derive(Clone, Copy, PartialEq)]
 pub(in crate::containers) enum Origin {
     Anywhere,

@@ -99,7 +99,8 @@ fn unpack(reference: &str, folder: &Path, origin: Origin) -> io::Result<Unpacked
     let (store, tag) = match (transport, path) {
         (Some("oci"), Some(path)) => (Store::Folder(path), tag),
         (Some("oci-archive" | "docker-archive"), Some(path)) => (Store::archive(&path)?, tag),
-        // A finding may come from anyone, so it must not make this host download anything.
+        // Refuse to fetch an image while replaying recorded inputs. A finding may be untrusted, so
+        // it must not be able to trigger a download.
         _ if inputs::has_recording() => {
             return Err(io::Error::other("the recorded inputs lack it; try `--inputs current`"));
         }

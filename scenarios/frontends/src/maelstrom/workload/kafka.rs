@@ -74,8 +74,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Polls all keys from their beginning, up to the highest offsets that sends have returned.
-    /// Returns false if the node has stopped delivering messages before that.
+    /// Polls each key's log from its beginning up to the highest offset that a `send` has returned.
+    /// Returns false if time ran out and the last request made no progress.
     pub(super) async fn poll_everything(&self) -> bool {
         let mut is_stuck = false;
         let (ends, start) = (self.highest_sent(), Instant::now());

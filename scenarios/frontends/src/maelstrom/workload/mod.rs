@@ -73,8 +73,8 @@ impl Workload {
 }
 
 impl Settings {
-    /// Returns how many clients make final reads. If the workload has many keys, only one client per node
-    /// does.
+    /// Returns how many clients make final reads: at most one per node for `lin-kv` and the
+    /// transaction workloads, which have many keys to read, and otherwise all clients.
     pub(super) fn final_readers(&self) -> usize {
         if self.workload.has_extra_final_reads() { self.clients.min(self.nodes.len()) } else { self.clients }
     }

@@ -80,11 +80,13 @@ impl Worker {
         is_known
     }
 
-    /// Makes the final reads, after the faults have ended.
+    /// Reads back the node's data after the faults have ended. If this client gives up, that is
+    /// counted in the history's `abandoned_reads`.
     pub(in crate::maelstrom) async fn read_finally(&self, reads: Vec<Op>) {
         let workload = self.settings.workload;
         if workload == Workload::Kafka {
-            // Maelstrom allows messages that are never delivered, so they only count with `--strict`.
+            // Incomplete polling counts as an abandoned read only with `--strict`, because
+            // Maelstrom tolerates messages that are never delivered.
             if !self.poll_everything().await && self.settings.strict {
                 self.client.network.journal.borrow_mut().history.abandoned_reads += 1;
             }
@@ -104,7 +106,8 @@ impl Worker {
                     journal.borrow_mut().history.abandoned_reads += 1;
                     return;
                 }
-                // Clients whose transactions have conflicted try again at different times.
+                // Vary the retry delay by client, so that conflicting transactions do not collide
+                // again.
                 sleep(RETRY + RETRY / 10 * (self.client.number % 10) as u32).await;
             }
         }
