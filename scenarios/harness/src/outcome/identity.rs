@@ -1,7 +1,7 @@
-//! The identity of a failure, which decides whether two runs failed in the same way.
+//! Defines the identity of a failure, which decides whether two runs failed in the same way.
 //!
-//! A front end that knows the symptom attaches identities to its violation. Any other violation
-//! has one identity, which consists of its check and its claim.
+//! A front end that knows the details, such as the names of the failed tests, attaches identities
+//! to the violation. Otherwise the identity is the name of the failed check plus its claim.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,8 +12,8 @@ use super::mask::without_values;
 use super::{EventCounts, Outcome, Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
 
-/// The prefix of the keys under which [`Outcome::seen`] holds identities; the values are their positions. A
-/// new field in `Outcome` would break programs that construct one.
+/// Identities are stored in [`Outcome::seen`], because a new field would break code that constructs
+/// an `Outcome`. Each key is this prefix plus the identity as JSON; its value gives the order.
 const PREFIX: &str = "stormglass/identity/";
 
 /// The number of hexadecimal digits of [`Identity::id`].
@@ -40,17 +40,18 @@ pub enum Identity {
         #[serde(flatten)]
         origin: Origin,
     },
-    /// A node did not complete the handshake with which it is started.
+    /// A node did not complete its initialisation handshake.
     NotInitialized,
     /// A test runner reported a failed test.
     Test {
         role: String,
         name: String,
-        /// The lines of its failed assertion. They are not part of the key.
+        /// The text of the test's failed assertion. It is ignored when identities are compared.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         assertion: Option<String>,
     },
-    /// An assertion of a program was false. Its message is a constant, so numbers in it are not masked.
+    /// An assertion in a program failed. The message is a constant, so it is compared exactly,
+    /// including any numbers in it.
     Assertion { message: String },
     /// The history has an anomaly of this class.
     Anomaly { class: String },
@@ -58,7 +59,7 @@ pub enum Identity {
     Check { verdict: Verdict, violation: Violation },
 }
 
-/// What is known about the cause of a program's end.
+/// The error message and stack frames that show why a program exited or crashed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Origin {
@@ -90,7 +91,8 @@ pub struct Symptoms {
 }
 
 impl Symptoms {
-    /// Returns the ways in which a program failed, given that its exit is a failure.
+    /// Returns the identities for a program whose exit counts as a failure: one for each failed
+    /// test, plus one for the exit itself unless the failed tests explain it.
     pub fn identities(self, role: &str, exit: Exit) -> Vec<Identity> {
         let Symptoms { tests, mut assertions, origin } = self;
         let role = role.to_owned();
@@ -109,14 +111,16 @@ impl Symptoms {
 }
 
 impl Identity {
-    /// Returns the text that all occurrences of this failure in one build have in common.
+    /// Returns the string by which identities are compared. Within one build, it is the same for
+    /// every occurrence of this failure.
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
         match self {
             Identity::Exit { role, code, origin } => format!("exit {code}: {role}{}", origin.key()),
             Identity::Signal { role, signal, origin } => format!("signal {signal}: {role}{}", origin.key()),
-            // A script may print `FAIL: order 17 is lost`, which looks like the report of a test.
+            // Mask the values in a test name that looks like a sentence. It may really be a
+            // script's error message, such as `FAIL: order 17 is lost`.
             Identity::Test { role, name, .. }
                 if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
             {
@@ -127,7 +131,8 @@ impl Identity {
             Identity::NotInitialized => "not initialized".to_owned(),
             Identity::Anomaly { class } => format!("anomaly: {class}"),
             Identity::Check { verdict, violation } => match (verdict, violation.kind()) {
-                // These checks have the same claim whether they fail or run out of their budget.
+                // Add a suffix so that a history check that ran out of budget never has the same
+                // key as one that failed.
                 (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
                     format!("{} (undecided)", violation.signature())
                 }
@@ -150,7 +155,8 @@ impl Identity {
         let portable = match self {
             Identity::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
-                // The folder of a dependency differs from host to host.
+                // Strip an absolute path up to `/src/`, since dependencies are in different folders
+                // on different hosts.
                 let file = path.rsplit_once("/src/").filter(|_| path.starts_with('/'));
                 format!("{} at {}", violation.portable_signature(), file.map_or(path, |(_, file)| file))
             }
@@ -178,7 +184,7 @@ impl Outcome {
         self.identities().iter().any(|identity| identity.key() == key)
     }
 
-    /// Forgets the attached identities that have none of these keys.
+    /// Keeps only the stored identities whose key is in `keys`.
     pub(crate) fn retain_identities(&mut self, keys: &[String]) {
         let mut identities = take(&mut self.seen);
         identities.retain(|identity| keys.contains(&identity.key()));

@@ -1,4 +1,4 @@
-//! The checks that can fail, as a type.
+//! Defines `ViolationKind`, an enum of the built-in checks that can fail.
 
 use super::{Outcome, Violation};
 
@@ -38,7 +38,7 @@ macro_rules! kinds {
 kinds! {
     /// A history is not linearizable, or the search for an order ran out of its budget.
     Linearizable = "linearizable",
-    /// Another check of a history failed or was undecided.
+    /// A history check other than linearizability failed or was undecided.
     History = "history",
     /// An `always!` assertion was false.
     Always = "always",
@@ -52,21 +52,21 @@ kinds! {
     Assertions = "assertions",
     /// A task or thread panicked.
     Panic = "panic",
-    /// The process of the run ended abnormally.
+    /// The host process that executed the run ended abnormally.
     Abort = "abort",
-    /// The process of the run was killed from outside.
+    /// The host process that executed the run was killed from outside.
     Killed = "killed",
     /// The system did not recover by its deadline.
     Converges = "converges",
-    /// Everything waits, and nothing can happen any more.
+    /// All tasks and threads are blocked, and nothing can wake them.
     Deadlock = "deadlock",
     /// Tasks keep running while simulated time stands still.
     Livelock = "livelock",
-    /// A step did not return.
+    /// The code under test did not return control to the simulator in time.
     Hang = "hang",
     /// The run reached its limit of events or simulated time.
     Limit = "limit",
-    /// Executables used up the CPU time of the run.
+    /// Executables exceeded the run's CPU time budget.
     OutOfTime = "out of time",
     /// A node used up its memory.
     OutOfMemory = "out of memory",

@@ -3,8 +3,8 @@
 /// The number of characters of a message that are compared.
 const MAX_LENGTH: usize = 160;
 
-/// Returns a message with `#` in place of its values: words with a digit, temporary paths, quoted
-/// words, and whatever is in square or curly brackets. A list of values becomes a single `#`.
+/// Replaces the variable parts of a message with `#`: words with a digit, temporary paths, quoted
+/// words, and text in square or curly brackets. For example, `db2 lost 3, 4` becomes `# lost #`.
 pub(super) fn without_values(message: &str) -> String {
     let mut masked = String::new();
     let mut rest = message.trim();
@@ -33,10 +33,10 @@ fn word(text: &str) -> &str {
     text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_' && c != '-').next().unwrap_or_default()
 }
 
-/// Returns the length in bytes of the value with which a text begins, if it begins with one.
+/// If `text` begins with a value that should be masked, returns that value's length in bytes.
 fn value_length(text: &str) -> Option<usize> {
     match text.chars().next()? {
-        // A quoted sentence is usually the message of an inner error.
+        // Mask quoted text only if it is one word. A sentence is usually a nested error message.
         quote @ ('"' | '\'') => {
             let (quoted, _) = text[1..].split_once(quote)?;
             (!quoted.contains(' ')).then_some(quoted.len() + 2)

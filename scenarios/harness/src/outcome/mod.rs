@@ -108,9 +108,9 @@ impl Violation {
         Violation { oracle: oracle.into(), claim, witness, node: None, place: None }
     }
 
-    /// Returns the text that tells violations of one build apart: the [portable
-    /// signature](Self::portable_signature) and the location of a panic, since two assertions may have the
-    /// same message.
+    /// Returns a string that identifies this violation within one build. It is the [portable
+    /// signature](Self::portable_signature) plus, for a panic, the source location, since two
+    /// assertions may have the same message.
     pub fn signature(&self) -> String {
         match &self.place {
             Some(place) => format!("{} at {place}", self.portable_signature()),

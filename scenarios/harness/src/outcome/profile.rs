@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{EXEC, EventCounts, Outcome};
 
-/// What a story runs. The front end that loads a story sets it, and every outcome carries it.
+/// The kind of story, by what it runs. The front end sets it when it loads the story, and it is
+/// stored in every outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Profile {
@@ -17,14 +18,14 @@ pub enum Profile {
     Executables,
     /// A story file or a Compose file.
     Cluster,
-    /// A command of `stormglass exec`.
+    /// A command that is run by `stormglass exec`.
     Command,
-    /// A test of `stormglass maelstrom`.
+    /// A test that is run by `stormglass maelstrom`.
     Maelstrom,
 }
 
-/// The keys that mark the profile in [`Outcome::seen`]. A new field in `Outcome` would break programs that
-/// construct one.
+/// The key that represents each profile in [`Outcome::seen`]. The profile is stored there because a
+/// new field would break code that constructs an `Outcome`.
 const KEYS: [(Profile, &str); 4] = [
     (Profile::Executables, "stormglass/profile/executables"),
     (Profile::Cluster, "stormglass/profile/cluster"),
@@ -35,16 +36,16 @@ const KEYS: [(Profile, &str); 4] = [
 /// The suffix of a file in which `stormglass exec` has saved a command.
 pub const COMMAND_SUFFIX: &str = ".exec.toml";
 
-/// Returns whether an argument or a stored story name is the path of a file to load. Once the story
-/// is loaded, use its [`Profile`].
+/// Returns whether a story name is the path of a TOML or YAML file, judging by its extension. For a
+/// story that is already loaded, check its [`Profile`] instead.
 pub fn names_story_file(name: &str) -> bool {
     let extension = Path::new(name).extension().unwrap_or_default();
     ["toml", "yaml", "yml"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 impl Profile {
-    /// Infers the profile from a record that has only the story's name: a file of an earlier
-    /// version, or the outcome of a worker that crashed.
+    /// Infers the profile from the story's name. This is the fallback when no profile was stored,
+    /// as in files written by an earlier version or the outcome of a crashed worker.
     pub(crate) fn of_stored_name(name: &str) -> Profile {
         if name == EXEC || name.ends_with(COMMAND_SUFFIX) {
             Profile::Command
@@ -57,12 +58,14 @@ impl Profile {
         }
     }
 
-    /// Returns the profile of one run of a story with this profile.
+    /// Returns the profile to record for a run: `Linked` becomes `Executables` if the run started
+    /// any executables, and other profiles are unchanged.
     pub(crate) fn of_run(self, has_executables: bool) -> Profile {
         if self == Profile::Linked && has_executables { Profile::Executables } else { self }
     }
 
-    /// Returns whether a file defines the story, so that findings record what it reads from the host.
+    /// Returns whether the story is defined by a file rather than in Rust. The findings of such a
+    /// story record the inputs that it reads from the host.
     pub fn is_loaded_from_file(self) -> bool {
         matches!(self, Profile::Cluster | Profile::Command)
     }
@@ -77,13 +80,14 @@ impl Profile {
         matches!(self, Profile::Cluster | Profile::Command | Profile::Maelstrom)
     }
 
-    /// Returns whether the programs' logs explain a run better than their messages, which are bytes.
+    /// Returns whether a run is better explained by the programs' logs than by their network
+    /// messages, which for these profiles are just raw bytes.
     pub(crate) fn is_explained_by_logs(self) -> bool {
         matches!(self, Profile::Executables | Profile::Cluster | Profile::Command)
     }
 
-    /// Returns whether using up the CPU time or memory is a failure. A test must end, but a cluster
-    /// of servers may just be expensive to simulate.
+    /// Returns whether exceeding the CPU time or memory limit fails the run, rather than leaving it
+    /// undecided. A test must terminate, but a cluster may just be expensive to simulate.
     pub(crate) fn fails_at_resource_limit(self) -> bool {
         matches!(self, Profile::Linked | Profile::Command)
     }

@@ -40,23 +40,24 @@ pub struct Tested {
     /// failed sync, by the name of the file system model.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub file_systems: BTreeMap<String, u64>,
-    /// The exits that did not end their run, by process, status and reason.
+    /// The number of tolerated process exits, keyed by a description of the process, its exit
+    /// status and why the exit was tolerated.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub exits: BTreeMap<String, u64>,
-    /// The number of runs with each remark, such as an anomaly that the check allows.
+    /// The number of runs that produced each note, such as a warning about an allowed anomaly.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, u64>,
     /// The number of runs under each fault strategy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub strategies: BTreeMap<String, u64>,
-    /// The acknowledged writes whose key was not read afterwards.
+    /// The number of acknowledged writes whose key was not read afterwards.
     #[serde(skip_serializing_if = "is_zero")]
     pub unread_writes: u64,
     /// The longest stall of a thread under `stormglass exec`, in nanoseconds.
     #[serde(skip_serializing_if = "is_zero")]
     pub longest_stall_ns: u64,
-    /// The seeds of the starts that runs have shared; at most 64 of them. They are text because many
-    /// JSON readers round large numbers.
+    /// The seeds of the startup phases that several runs shared; at most 64 are listed. They are
+    /// strings because many JSON readers round large numbers.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_starts: BTreeSet<String>,
 }
@@ -78,7 +79,7 @@ pub struct Operations {
 }
 
 impl Tested {
-    /// The maximum number of shared starts that a result lists.
+    /// The maximum number of seeds in `shared_starts`.
     pub(crate) const MAX_STARTS: usize = 64;
 
     /// Returns the number of runs that tested nothing.
@@ -200,7 +201,8 @@ impl Operations {
     }
 }
 
-/// The JSON keys into which an outcome's event counts are split.
+/// The JSON form of `Outcome::seen`. The data that the map holds under special keys is split out
+/// into separate fields.
 #[derive(Serialize, Deserialize)]
 struct Keys {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -1,4 +1,4 @@
-//! The backtrace of a panic in a failure, as `RUST_BACKTRACE` asks for it.
+//! Adds a panic's backtrace to the failure report if the `RUST_BACKTRACE` variable is set.
 
 use stormglass_sim::{Finding, FindingKind};
 
@@ -29,7 +29,8 @@ pub(super) fn append(outcome: &mut Outcome, findings: &[Finding]) {
     if backtrace.is_empty() || !is_requested() {
         return;
     }
-    // std marks the frames of the panic machinery, and those that start a thread.
+    // Keep only the frames between std's two markers, which drops panic handling and thread
+    // startup.
     let frames = backtrace.split_once("__rust_end_short_backtrace").map_or(backtrace, |(_, rest)| rest);
     let lines = frames.lines().skip(1).skip_while(|line| line.trim_start().starts_with("at "));
     let lines = lines.take_while(|line| !line.contains("__rust_begin_short_backtrace"));

@@ -20,7 +20,7 @@ pub trait FrontEnd: Sync {
     /// Returns the keys of those hashes that are of programs of the system's packages.
     fn installed(&self, path: &str) -> Vec<String>;
 
-    /// Returns what the user must know before a run of this story is repeated.
+    /// Returns a warning to show the user before replaying the story at `path`, if there is one.
     fn advice(&self, path: &str) -> Option<String>;
 
     /// Unpacks a bundle into an empty folder, and returns the path of its finding.
@@ -55,7 +55,7 @@ impl Catalog {
         recording::claim_definition().map(|()| story)
     }
 
-    /// Returns the profile of a story, which is loaded if necessary.
+    /// Returns the profile of the named story, loading its file if necessary.
     pub(crate) fn profile(&self, name: &str) -> Profile {
         let story = self.stories.iter().find(|story| story.name() == name).or_else(|| self.file(name).ok());
         story.map_or_else(|| Profile::of_stored_name(name), Story::profile)

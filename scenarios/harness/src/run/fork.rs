@@ -127,8 +127,8 @@ pub(crate) fn redirect_output(file: &File) {
 /// The default limit on CPU time for a run, in seconds.
 const CPU_LIMIT: u64 = 60;
 
-/// Makes a run in a fork that is killed after `seconds` of CPU time, so that no statics or threads leak
-/// into the next run. `lost` returns the outcome of a run that does not end.
+/// Calls `run` in a forked process, so that no statics or threads leak into the next run. The fork
+/// is killed after `seconds` of CPU time. If it crashes or hangs, `lost` builds the outcome.
 pub(crate) fn run_alone(
     seconds: Option<u64>,
     run: impl FnOnce() -> Outcome,

@@ -1,4 +1,4 @@
-//! The result of a run that has reached a limit of the simulator.
+//! Decides the verdict for a run that reached a simulator limit, such as CPU time or memory.
 
 use stormglass_sim::process::{Report, Resource};
 use stormglass_sim::{Finding, FindingKind};
@@ -6,15 +6,15 @@ use stormglass_sim::{Finding, FindingKind};
 use super::MAX_EVENTS;
 use crate::outcome::{Profile, Verdict, Violation, ViolationKind};
 
-/// Returns the remark on a node that the timing model has slowed.
+/// Returns the note that tells the user that the simulator throttled a busy node.
 pub(super) fn throttle_note(node: &str) -> String {
     format!(
         "the simulator slowed {node} because it was busy, which can cause timeouts (see docs/reference/timing.md)"
     )
 }
 
-/// Removes the finding that reports a limit, and returns the verdict that it implies for a story of this
-/// profile.
+/// If the run reached a simulator limit, removes the corresponding entry from `findings` and
+/// returns the verdict and violation to report instead.
 pub(super) fn take_violation(
     profile: Profile,
     report: &Report,

@@ -81,8 +81,8 @@ pub struct Unit {
     /// The number of the mutant that is in effect, in a program that `stormglass mutants` has built.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<u32>,
-    /// The file for the run's CPU time, in milliseconds, and the mutants that it reaches. If set, no
-    /// mutant is active.
+    /// The file to which the run writes its CPU time, in milliseconds, and the mutants whose code
+    /// it reached. If this is set, no mutant is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reached: Option<PathBuf>,
     /// Whether a run that turns out to need threads ends there.
@@ -103,10 +103,11 @@ pub struct Unit {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// Whether the outcome's `weather` lists the run's faults as the entries of a `sequence`.
+    /// Whether to fill `Outcome::weather` with the injected faults in story file `sequence` syntax.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_sequence: bool,
-    /// Whether the `weather` of the outcome is the run's script for `confirm`, as JSON objects.
+    /// Whether to fill `Outcome::weather` with the injected faults as JSON objects, which the
+    /// `confirm` command replays on a real cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_script: bool,
     /// The run's maximum CPU time, set by the worker.
@@ -118,7 +119,8 @@ pub struct Unit {
     /// The endless loops that earlier attempts at this run have found.
     #[serde(skip)]
     pub loops: Vec<process::EndlessLoop>,
-    /// Whether this run must capture stacks, because a failure will not be repeated to explain it.
+    /// Whether this run must capture stack traces, because it will not be rerun to collect them if
+    /// it fails.
     #[serde(skip)]
     pub captures_stacks: bool,
     /// A number by which the sender recognizes the unit. It is not sent.
@@ -212,7 +214,7 @@ pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (Outcome, Ru
     })
 }
 
-/// Runs a seed of `check` on the calling thread.
+/// Runs one seed on the calling thread, on behalf of the `check` function.
 pub(crate) fn for_check(story: &Story, seed: Seed, way: &Way) -> Attempt {
     let unit =
         Unit { captures_stacks: true, max_events: Some(u64::MAX), ..Unit::new(story.name(), seed.0, None) };
@@ -289,7 +291,8 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let weather = take_weather(&mut record);
     let extent = match ran.value {
         Some(()) => Extent::Complete,
-        // An exhaustive search also cuts runs off, when they would repeat an order that it has seen.
+        // The run was stopped on purpose: at `until_ns`, or by an exhaustive search that had
+        // already seen this order of events.
         None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
         None => Extent::Aborted,
     };
@@ -325,7 +328,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     }
 }
 
-/// Returns the lines of an outcome about the faults of its run.
+/// Takes the descriptions of the injected faults out of `record`, for `Outcome::weather`.
 fn take_weather(record: &mut Record) -> Vec<String> {
     if let Some(entries) = record.storm.borrow_mut().sequence.take() {
         return entries;
@@ -391,7 +394,7 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Collects what the story, the world and the final checks have found.
+/// Collects the violations reported by the story and the simulator, and runs the final checks.
 ///
 /// The history is checked even if the run stalled, since a wrong answer is more severe.
 fn objections(record: &RefCell<Record>, findings: &[Finding]) -> Vec<Objection> {

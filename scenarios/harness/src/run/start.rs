@@ -1,8 +1,8 @@
-//! The start that several seeds of a story have in common.
+//! Lets several seeds of a story share the same startup phase, called a shared start.
 //!
-//! Such a world boots with the lowest of these seeds and without a scheduling strategy. The run's own seed
-//! and schedule take over when the story ends the shared start. This is the same whether or not the run is a
-//! [branch](super::branch).
+//! The world boots with the lowest of these seeds and without a scheduling strategy. The run's own
+//! seed and schedule take over when the story calls `end_shared_start`. The result is the same
+//! whether the run begins at time 0 or is a [branch](super::branch) of a snapshot.
 
 use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, guard};
@@ -15,7 +15,8 @@ use crate::story::stage::Stage;
 /// A run in which this stream is calm has a start of its own. Nothing is drawn from it.
 pub(crate) const SHARED_START: &str = "shared start";
 
-/// If this stream is calm, consecutive seeds share a start, as in findings of format 3.
+/// A marker for `Overrides::calm_streams`. If it is listed there, consecutive seeds share a startup
+/// phase instead of alternating between several, as finding files of format 3 expect.
 pub(crate) const INTERLEAVED_STARTS: &str = "interleaved starts";
 
 impl Course {

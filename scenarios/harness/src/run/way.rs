@@ -1,8 +1,9 @@
-//! Where the tasks of a run execute, and how a run shows that it needs another place.
+//! Selects whether a run's tasks share one thread or get a thread each, and detects when a run must
+//! be retried in a forked process.
 //!
-//! `#[stormglass::story]` knows the place beforehand. `check` and a plain `Story` do not: their tasks share memory with the
-//! caller and run on the thread of the world, unless they ask for something that is not there. Such an attempt ends as a
-//! refusal of the kind `NeedsFork` or `NeedsThreads`, and the seed runs in a [fork](crate::fork).
+//! `#[stormglass::story]` knows the mode in advance. `check` and a plain `Story` first run all
+//! tasks on the world's thread, sharing memory with the caller. If that is not enough, the attempt
+//! ends with `NeedsFork` or `NeedsThreads`, and the seed is retried in a [fork](crate::fork).
 
 use std::future::Future;
 
@@ -84,7 +85,7 @@ impl From<Outcome> for Attempt {
     }
 }
 
-/// Returns the refusal of a run that needs a fork.
+/// Returns the violation which signals that the run must be retried in a forked process.
 pub(crate) fn request_for_fork() -> Violation {
     Violation::new(ViolationKind::NeedsFork.name(), "the world has no processes", process::NEEDS_FORK)
 }

@@ -5,7 +5,8 @@ use stormglass_sim::fs::FileSystem;
 
 use super::Story;
 
-/// A set of rules. A rule that could fail a correct, existing test needs a new edition.
+/// A version of the rules by which Rust stories are checked. A new rule that could fail a correct,
+/// existing test needs a new edition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Edition {
     /// Caught panics, errors and unfinished client processes are warnings.
@@ -38,8 +39,8 @@ impl Rules {
         self.edition == Edition::Second
     }
 
-    /// Returns whether the harness waits for native nodes and records them. It does not for a plain `Story`
-    /// of edition 1, which manages them itself and whose short runs the recording would slow down.
+    /// Returns whether the harness waits for native nodes and records their state. This is off for
+    /// a plain `Story` in edition 1, which manages its own nodes and would only be slowed down.
     pub(crate) fn covers_native_nodes(&self) -> bool {
         self.is_test || self.is_strict()
     }

@@ -103,15 +103,16 @@ impl Stage {
         self.shared(|storm| storm.wants_reads)
     }
 
-    /// Injects strikes at named nodes now, for a front end that plans its own faults. Returns when all
-    /// have ended.
+    /// Injects faults into explicitly named nodes immediately, and returns when all the faults have
+    /// ended. This is for front ends that plan their own faults.
     #[doc(hidden)]
     pub async fn strike_now(&self, strikes: Vec<Strike>, servers: &[NodeId]) {
         let shared = self.record.borrow().storm.clone();
         strike_now(self.world(), &shared, strikes, servers).await;
     }
 
-    /// Completes when a strike next begins or ends.
+    /// Returns a future that completes the next time a fault begins or ends, or when the fault
+    /// injector wants a client to send a request.
     #[doc(hidden)]
     pub fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
         let (listener, changed) = futures::channel::oneshot::channel();

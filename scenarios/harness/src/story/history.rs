@@ -194,8 +194,8 @@ impl<M: Model> History<M> {
         })
     }
 
-    /// Returns how long the clients kept trying after `start`, if all their reads or all their
-    /// writes since then went unanswered.
+    /// If no read or no write has been answered since `start`, returns how long the clients kept
+    /// trying: the time from `start` to their last call of that kind.
     pub(crate) fn outage_since(&self, start: Duration) -> Option<Duration> {
         let start = nanos(start);
         self.with(|Shared { model, records, .. }| {
@@ -257,7 +257,7 @@ pub fn linearizable<M: Model>(
     violation(checker::check(model, history, Budget::default()))
 }
 
-/// Returns whether the answer to an operation says nothing about the state.
+/// Returns whether an operation is a write whose response reveals nothing about the stored data.
 fn is_blind_write(role: &Role<'_>) -> bool {
     matches!(
         role,

@@ -48,7 +48,8 @@ pub struct Story {
     threads: Threads,
     /// The maximum CPU time for a run, unless `--timeout` overrides it.
     pub(crate) timeout: Option<Duration>,
-    /// The seeds that share a start; `None` if the world cannot be branched.
+    /// How seeds are grouped to share a startup phase, or `None` if the story's runs cannot
+    /// continue from a snapshot.
     pub(crate) starts: Option<SharedStarts>,
     profile: Profile,
     pub(crate) rules: Rules,
@@ -150,13 +151,13 @@ impl Story {
         self
     }
 
-    /// Sets the CPU time after which a run is ended, unless `--timeout` gives another.
+    /// Sets the maximum CPU time for each run. The `--timeout` option overrides it.
     pub fn timeout(self, timeout: Duration) -> Story {
         Story { timeout: Some(timeout), ..self }
     }
 
-    /// Declares that all nodes are executables, so that runs may branch. Seeds that share a start have
-    /// the same run until [`Stage::end_shared_start`].
+    /// Declares that all nodes are executables, so that runs can continue from a snapshot. Seeds
+    /// that `starts` groups together run identically until [`Stage::end_shared_start`].
     #[doc(hidden)]
     pub fn branches(self, starts: SharedStarts) -> Story {
         Story { starts: Some(starts), ..self }
@@ -215,7 +216,7 @@ impl Story {
         Story { name, ..self }
     }
 
-    /// Declares which front end has made the story.
+    /// Sets the kind of story, such as a story file or a `stormglass exec` command.
     #[doc(hidden)]
     pub fn with_profile(self, profile: Profile) -> Story {
         Story { profile, ..self }

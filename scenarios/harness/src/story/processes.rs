@@ -1,4 +1,4 @@
-//! How a front end records its processes and other evidence.
+//! Lets a front end record process starts, exits and other evidence for the run's verdict.
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
@@ -8,7 +8,7 @@ use super::stage::Stage;
 use crate::outcome::Verdict;
 use crate::verdict::{self, End, Evidence, Expectation, Hang, Process, Subject, Touch};
 
-/// A handle to the record of one process. Clones share it.
+/// A handle for recording the starts and exits of one process. Clones update the same record.
 #[derive(Clone)]
 pub struct ProcessLog {
     stage: Stage,
@@ -16,7 +16,8 @@ pub struct ProcessLog {
 }
 
 impl Stage {
-    /// Gives access to the facts from which the verdict follows. Final checks may use it, too.
+    /// Calls `record` with the evidence from which the run's verdict is computed. This also works
+    /// from a final check, after the story has ended.
     #[doc(hidden)]
     pub fn evidence<R>(&self, record: impl FnOnce(&mut Evidence) -> R) -> R {
         record(&mut self.record.borrow_mut().evidence)
@@ -78,7 +79,7 @@ impl ProcessLog {
         });
     }
 
-    /// Records that the process has ended. If the exit is a failure, the run ends too.
+    /// Records that the process has exited, and ends the run if that exit counts as a failure.
     pub fn ended(&self, end: End) {
         self.observe();
         let now = self.stage.world().now();

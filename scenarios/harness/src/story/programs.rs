@@ -13,7 +13,8 @@ use super::history::History;
 use super::stage::{POLL_INTERVAL, Stage};
 use crate::verdict::{Answers, End, Expectation, NodeRecord, Panic, Process, Start, State, Subject, Touch};
 
-/// The virtual time that clients have to finish, and servers to recover, after the story's function.
+/// The timeout, in virtual time, for clients to finish and for servers to recover after the story's
+/// function has returned.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// How long programs keep running after the recovery, so that clients check the answers they got.
@@ -25,17 +26,18 @@ const SIGTERM: i32 = 15;
 #[derive(Default)]
 pub(crate) struct Roles {
     pub(crate) rules: Rules,
-    /// Whether a front end has made the story, and records the evidence itself.
+    /// Whether the story was built by a front end, such as the story file loader, which records the
+    /// evidence itself.
     pub(super) has_front_end: bool,
     servers: Vec<NodeId>,
     clients: Vec<NodeId>,
     pub(super) indefinite: Vec<NodeId>,
     supervised: Vec<NodeId>,
-    /// The nodes of [`Stage::client`] whose work has returned.
+    /// The nodes created by [`Stage::client`] whose client task has completed.
     finished: Vec<NodeId>,
     /// In edition 2, the number of answers that clients had received when the latest storm ended.
     answers_at_calm: Option<u64>,
-    /// In edition 2, when the latest storm ended.
+    /// The time at which the latest storm ended. It is only recorded in edition 2.
     calm_since: Option<Duration>,
 }
 
@@ -135,7 +137,7 @@ impl Stage {
         if has_ended || self.roles(|roles| roles.finished.contains(&node)) {
             State::Ended
         } else if !world.is_up(node) || self.has_client_task(node) && world.starts(node) > 1 {
-            // Restarting the node does not restart its client task.
+            // A restarted client counts as stopped, because its task is not started again.
             State::Stopped
         } else {
             State::Running
@@ -148,7 +150,8 @@ impl Stage {
             .filter(move |node| self.expectation(*node) == expectation && self.state(*node) == State::Running)
     }
 
-    /// Returns the clients with a main function of their own that the story must still wait for.
+    /// Returns the running clients that the story must wait for, other than those created by
+    /// `Stage::client`. The list is always empty in edition 1.
     pub(super) fn unfinished_programs(&self) -> Vec<NodeId> {
         if !self.is_strict() {
             return Vec::new();
@@ -201,7 +204,8 @@ impl Stage {
         }
     }
 
-    /// Adds the programs to the evidence, after the run and before its world is dropped.
+    /// Records each node's final state and the caught panics as evidence for the verdict. Call this
+    /// after the run, before the world is dropped.
     pub(crate) fn record_programs(&self, panics: Vec<CaughtPanic>) {
         if self.roles(|roles| roles.has_front_end) {
             return;
@@ -234,7 +238,8 @@ impl Stage {
         let answers = if self.roles(|roles| roles.rules.covers_native_nodes()) {
             history.answers()
         } else {
-            // Only the number of answers matters here, and an empty history is ignored.
+            // For a plain `Story` in edition 1, only count the answers, and ignore an empty
+            // history.
             if history.is_empty() {
                 return;
             }
@@ -278,7 +283,7 @@ impl Stage {
             true => Some(Touch::DiskError),
             false => None,
         };
-        // The error of a program that has called `exit` begins with the status.
+        // If the program called `exit`, its error text begins with the exit status. Strip that.
         let error = ending.error.unwrap_or_default();
         let error = error.trim_start_matches(&ending.exit.to_string()).trim();
         let mut end = End::new(ending.exit, error.lines().flat_map(|line| ["\n", line]).collect());

@@ -132,7 +132,7 @@ impl Stage {
         node
     }
 
-    /// Returns whether [`client`](Stage::client) has created a node.
+    /// Returns whether `node` was created by [`client`](Stage::client).
     pub(super) fn has_client_task(&self, node: NodeId) -> bool {
         self.record.borrow().clients.iter().any(|client| client.node == node)
     }
@@ -292,9 +292,9 @@ impl Stage {
         replaced
     }
 
-    /// Waits until every client has finished its work; after `within` the run is a liveness violation that
-    /// names the clients and the operation that each waits for. From [edition](crate::Story::edition) 2
-    /// on, this includes the clients that are processes.
+    /// Waits until every client has finished. If that takes longer than `within`, the run fails
+    /// with a liveness violation that lists the unfinished clients and their pending operations.
+    /// From [edition](crate::Story::edition) 2 on, it also waits for clients that are processes.
     pub async fn clients_finish(&self, within: Duration) {
         let finished = || {
             let have_returned = self.record.borrow().unfinished_clients().next().is_none();

@@ -1,17 +1,17 @@
 //! Groups the seeds whose runs share the same startup phase.
 
-/// Assigns seeds to the starts that they share.
+/// Divides seeds into groups whose runs share the same startup phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SharedStarts {
-    /// The number of seeds that share each start.
+    /// The number of seeds that share each startup phase.
     pub seeds: u64,
-    /// The number of starts among which consecutive seeds alternate, so that a short campaign has
-    /// several. With 1, consecutive seeds share a start.
+    /// The number of startup phases that consecutive seeds cycle through, so that even a short
+    /// campaign tests several. With 2, even seeds share one phase and odd seeds share another.
     pub interleaved: u64,
 }
 
 impl SharedStarts {
-    /// Returns the number of consecutive seeds after which new starts are used.
+    /// Returns the size of a block of consecutive seeds. Each block has its own startup phases.
     pub(crate) fn block(self) -> u64 {
         self.seeds * self.interleaved
     }

@@ -1,4 +1,4 @@
-//! The failures of a program that `stormglass exec` runs alone.
+//! Describes how a program run by `stormglass exec` failed: by hanging or by an unsuccessful exit.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::{End, Objection};
 use crate::outcome::{Verdict, Violation, ViolationKind};
 use crate::support::units::span;
 
-/// What `exec` expects of its program.
+/// The claim that `stormglass exec` checks, as shown in reports.
 pub const COMMAND_CLAIM: &str = "the program exits with 0";
 
 /// The state of a program that did not end.

@@ -1,4 +1,4 @@
-//! What a front end records about a run.
+//! Collects the facts that a front end records about a run, from which the verdict is computed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,18 +9,19 @@ use super::rust_story::RustStory;
 use super::{Gap, Process, exits};
 use crate::outcome::{Identity, Tested, Violation};
 
-/// How far a story has run.
+/// Whether a story ran to completion or was stopped early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
     /// The story has returned.
     Complete,
-    /// The caller has asked for a part of the run, as `shrink` does. Only that part is checked.
+    /// The run was stopped early on purpose, for example by `shrink`. Only the part that ran is
+    /// checked.
     CutOff,
-    /// Something has ended the run early.
+    /// The run ended before the story returned, for example because of a failure.
     Aborted,
 }
 
-/// The facts from which the verdict on a run follows.
+/// The recorded facts about a run, from which its verdict is computed.
 #[derive(Debug, Default)]
 pub struct Evidence {
     pub(crate) processes: Vec<Process>,
@@ -38,7 +39,7 @@ pub struct Evidence {
     pub longest_stall: Duration,
     /// Whether the story asks for faults.
     pub expects_faults: bool,
-    /// When the clients had finished their work, after which servers may shut down.
+    /// The time at which the clients finished their work. Servers may shut down after that.
     pub clients_finished_at: Option<Duration>,
     /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by
     /// a newline.
@@ -57,9 +58,9 @@ struct Identified {
 pub struct Answers {
     /// The number of operations that were answered.
     pub answered: u64,
-    /// The phase of the latest answer that observed the state.
+    /// The phase (before, during or after the storm) of the last answered operation that read data.
     pub last_read: Option<Phase>,
-    /// Whether a client has tried to change the state.
+    /// Whether any client has attempted a write, successfully or not.
     pub has_called_write: bool,
     /// The phase of the first acknowledged write.
     pub first_write: Option<Phase>,
@@ -80,7 +81,8 @@ impl Evidence {
         self.checks.insert(check.to_owned(), true);
     }
 
-    /// Says which failures a violation consists of, in case it becomes the verdict of the run.
+    /// Attaches failure identities to a violation. They are used if it is the one that the run
+    /// reports.
     pub fn identify(&mut self, violation: &Violation, identities: Vec<Identity>) {
         self.identified.push(Identified { violation: violation.clone(), identities });
     }
@@ -93,17 +95,18 @@ impl Evidence {
             .unwrap_or_default()
     }
 
-    /// Records a lack of evidence that only the front end can see.
+    /// Records that evidence is missing, for cases that only the front end can detect.
     pub fn add_gap(&mut self, gap: Gap) {
         self.gaps.push(gap);
     }
 
-    /// Adds a remark to the result. Campaigns count equal remarks, so leave out values and times.
+    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and
+    /// times.
     pub fn note(&mut self, text: impl Into<String>) {
         self.notes.insert(text.into());
     }
 
-    /// Adds the checks, tolerated exits and remarks to the counts of the run.
+    /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
     pub(super) fn summarize(&self, tested: &mut Tested) {
         for exit in self.processes.iter().flat_map(exits::tolerated) {
             *tested.exits.entry(exit).or_default() += 1;
@@ -117,8 +120,8 @@ impl Evidence {
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 
-    /// Returns the operations, checks and faults that a complete run is missing. Causes are listed before
-    /// their effects.
+    /// Returns the evidence that a completed run lacks, such as answered operations, requested
+    /// checks or injected faults. Causes are listed before their effects.
     pub(super) fn gaps(&self, activity: &Activity) -> Vec<Gap> {
         let has_faults = !activity.faults.is_empty();
         let mut gaps =

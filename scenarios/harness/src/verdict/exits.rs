@@ -6,14 +6,14 @@ use super::process::Start;
 use super::{End, Evidence, Expectation, Process, Subject, Touch, recovery};
 use crate::outcome::{Identity, Violation};
 
-/// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose and leave the rest to
-/// its supervisor, but these signals are bugs.
+/// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose so that its
+/// supervisor restarts it, but these signals indicate a bug.
 const CRASH_SIGNALS: [i32; 4] = [4, 7, 8, 11];
 
 /// Returns a failure if the latest exit of a process fails the run regardless of what happens later.
 pub(crate) fn failure_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Violation> {
     let start = process.starts.last()?;
-    // A client cannot succeed without its servers. Such a run is undecided.
+    // Ignore a failed client if faults destroyed its servers' data. Such a run is undecided.
     let lacks_servers =
         || process.subject == Subject::Client && recovery::role_lost_to_damage(evidence).is_some();
     let end = start.own_end().filter(|end| is_failure(process, start, end) && !lacks_servers())?;
@@ -29,16 +29,17 @@ pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
         Expectation::Resident => true,
         _ if end.exit.is_success() => false,
         _ if process.subject != Subject::Client && start.touch == Some(Touch::Damage) => false,
-        // A failed read of a mapped file raises SIGBUS.
+        // A supervised process fails only by crashing. Even a crash is allowed after an injected
+        // disk error, because a failed read of a memory-mapped file raises SIGBUS.
         _ if end.is_supervised => is_crash && start.touch != Some(Touch::DiskError),
-        // A non-zero exit code does not fail at once, since only the rest of the run shows whether it was a
-        // failed attempt or a failed server.
+        // A non-zero exit code is not an immediate failure. Only the rest of the run shows whether
+        // the process is a job that needs a retry or a server that died.
         Expectation::Companion => is_crash || matches!(end.exit, Exit::Signal(_)),
         _ => true,
     }
 }
 
-/// Describes an exit as a failure.
+/// Builds the violation that reports this exit as a failure.
 pub(super) fn violation(process: &Process, end: &End) -> Violation {
     let claim = match process.subject {
         _ if process.expectation == Expectation::Resident => "a node keeps running".to_owned(),
@@ -68,7 +69,7 @@ pub(super) fn identities(process: &Process, reported: &Violation) -> Option<Vec<
         .filter_map(Start::own_end)
         .find(|end| violation(process, end) == *reported)?;
     let mut symptoms = end.symptoms.clone();
-    // The log of a server may have lines that look like the report of a test.
+    // Ignore failed tests in a server's output: they may be log lines that resemble a test report.
     if matches!(process.expectation, Expectation::Server | Expectation::Resident) {
         symptoms.tests.clear();
     }

@@ -1,8 +1,8 @@
 //! Turns the record of a run into its verdict.
 //!
-//! Front ends say what they expect of each process and record what happened, as [`Evidence`]. They
-//! decide nothing. [`conclude`] is the only function that lets a run pass, and it does so only if no
-//! check objects and no evidence is missing.
+//! Front ends only record what they expect of each process and what happened, as [`Evidence`].
+//! [`conclude`] is the only function that lets a run pass, and it does so only if no check has
+//! failed and no required evidence is missing.
 
 mod caller;
 mod command;
@@ -51,7 +51,8 @@ pub(crate) struct RunRecord {
     pub(crate) activity: Activity,
     /// The failed assertions, exits and checks, in the order in which they were found.
     pub(crate) objections: Vec<Objection>,
-    /// Why the story has declared that the faults exceeded what its protocol tolerates.
+    /// The reason given by the story, if it declared that the faults exceeded what its protocol
+    /// tolerates.
     pub(crate) inconclusive: Option<String>,
 }
 

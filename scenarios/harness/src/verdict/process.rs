@@ -1,4 +1,4 @@
-//! The record of one process: what is expected of it, and how each of its starts ended.
+//! Records what a story expects of a process, and how each execution of that process ended.
 
 use std::time::Duration;
 
@@ -35,15 +35,15 @@ pub enum Subject {
     Node,
     /// The command that prepares a node.
     Setup,
-    /// The command that runs next to the main program of a node.
+    /// A node's `started` command, which runs alongside its main program.
     Started,
     /// A client.
     Client,
-    /// The program of `stormglass exec`.
+    /// The program that is run by `stormglass exec`.
     Command,
 }
 
-/// A fault that took effect on a node before its process ended.
+/// An injected fault that affected a node, and so may explain why its process exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Touch {
     /// A fault has destroyed data that the node had synced.
@@ -54,7 +54,7 @@ pub enum Touch {
     Command,
 }
 
-/// How one start of a process ended.
+/// How one execution of a process ended.
 #[derive(Clone, Debug)]
 pub struct End {
     /// The exit status.
@@ -65,17 +65,18 @@ pub struct End {
     pub is_supervised: bool,
     /// The last output lines of the process, each preceded by a newline.
     pub output: String,
-    /// The details that distinguish this end from others with the same exit status.
+    /// The failed tests, error message and stack, which tell apart exits with the same status.
     pub symptoms: Symptoms,
 }
 
 impl End {
-    /// Creates an end that was not requested and that no supervisor handles.
+    /// Creates the record of an exit that was not requested and that no supervisor handles.
     pub fn new(exit: Exit, output: String) -> End {
         End { exit, stop_signal: None, is_supervised: false, output, symptoms: Symptoms::default() }
     }
 
-    /// Returns whether a fault stopped the process, or it stopped properly when it was asked to.
+    /// Returns whether the simulator caused this exit: a fault killed the process, or the process
+    /// shut down cleanly on a stop signal.
     pub fn is_injected(&self) -> bool {
         // Shells and the JVM report a signal as 128 plus its number.
         let is_proper =
@@ -109,7 +110,7 @@ impl Start {
     }
 }
 
-/// The record of one process over all its starts.
+/// The record of one process across all its restarts.
 #[derive(Clone, Debug)]
 pub struct Process {
     pub(crate) name: String,

@@ -1,7 +1,7 @@
 //! Decides whether the servers are up and the jobs have finished at the end of a run.
 //!
-//! A process fails the run only if it breaks what the story has declared. If it merely looks like a
-//! server that has died, the run is undecided.
+//! A process fails the run only if it violates an expectation that the story declared. If it merely
+//! looks like a server that has died, the run is undecided.
 
 use std::time::Duration;
 
@@ -10,23 +10,25 @@ use super::{Evidence, Expectation, Gap, Objection, Process, Subject, Touch, exit
 use crate::outcome::{Verdict, Violation};
 use crate::support::units::span;
 
-/// A process that has run this long has stayed up, however it ends.
+/// The uptime after which a process counts as having started successfully, even if it fails later.
 const STAYED_UP: Duration = Duration::from_secs(5);
 
-/// A process that a fault stops this early may not have begun its work.
+/// If a fault stops a process with less uptime than this, that execution is not taken as evidence
+/// that the process can stay up.
 const BARELY_STARTED: Duration = Duration::from_millis(100);
 
 /// The lower and upper bounds on how long a process must run to count as out of a crash loop.
 const MIN_STABLE_UPTIME: Duration = Duration::from_secs(1);
 const MAX_STABLE_UPTIME: Duration = Duration::from_secs(30);
 
-/// A server that exits with 0 at most this long before its clients finish was shut down by them.
+/// If a server exits with 0 at most this long before its clients finish, they are assumed to have
+/// shut it down.
 const SHUTDOWN_WINDOW: Duration = Duration::from_secs(2);
 
 /// The uptime after which a [companion](Expectation::Companion) counts as a server.
 pub const COMPANION_STAYS: Duration = Duration::from_secs(2);
 
-/// What is wrong with a process.
+/// A problem with a process at the end of a run: a definite failure, or missing evidence.
 enum Trouble {
     Failure(Objection),
     Gap(Gap),
@@ -58,7 +60,8 @@ pub(crate) fn has_failed_node(evidence: &Evidence) -> bool {
     nodes.any(|process| matches!(trouble(evidence, process), Some(Trouble::Failure(_))))
 }
 
-/// Returns a role of which at least half the nodes refuse to run because faults destroyed their data.
+/// Returns the name of a group of replicas in which at least half the nodes are down because faults
+/// destroyed their data, if there is such a group.
 pub(super) fn role_lost_to_damage(evidence: &Evidence) -> Option<&str> {
     let is_lost = |node: &Process| is_down_by_damage(evidence, node);
     let mut lost = evidence.processes.iter().filter(|process| process.may_be_server() && is_lost(process));
@@ -73,7 +76,8 @@ fn replicas<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<I
     evidence.processes.iter().filter(|other| other.role == process.role && other.subject == process.subject)
 }
 
-/// Returns whether the node of a process, or its setup, has refused to run with damaged data.
+/// Returns whether this process's node is down because its program or setup command exited after a
+/// fault had damaged its data.
 fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
     let is_relevant =
         |other: &&Process| other.subject != Subject::Started || process.subject == Subject::Started;
@@ -85,11 +89,13 @@ fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
     })
 }
 
-/// Returns the latest execution that exited by itself, unless a later one ran clearly longer.
+/// Returns the latest execution that exited by itself, or `None` if there is none or the process
+/// has since recovered by staying up long enough.
 fn unsettled_start(process: &Process) -> Option<&Start> {
     let index = process.starts.iter().rposition(|start| start.own_end().is_some())?;
     let start = &process.starts[index];
-    // If a fault caused the exit, the uptime does not predict when the process will fail again.
+    // If a fault caused the exit, require only the minimum uptime afterwards, since the failed
+    // execution's uptime says nothing about when the process would fail again.
     let is_explained = start.touch == Some(Touch::DiskError) || start.own_end()?.stop_signal.is_some();
     let needed = if is_explained { MIN_STABLE_UPTIME } else { stable_uptime(start) };
     process.starts[index + 1..].iter().all(|later| later.lasted < needed).then_some(start)
@@ -132,8 +138,8 @@ fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
     Some(stalled(claim, format!("{name} has not finished{how}{}", evidence.last_output)))
 }
 
-/// Checks a companion that has never exited with 0, and so counts as a server. Its quick failures only count
-/// as attempts to start.
+/// Checks a node's `started` command. If it never exited with 0, it is treated as a server: an
+/// unsupervised exit after `COMPANION_STAYS` is a failure, while earlier exits count as retries.
 fn failed_companion(process: &Process) -> Option<Trouble> {
     let was_server = |start: &&Start| {
         start.lasted >= COMPANION_STAYS && start.touch != Some(Touch::Damage) && !process.has_succeeded()
@@ -150,7 +156,7 @@ fn was_shut_down(evidence: &Evidence, start: &Start) -> bool {
         && evidence.clients_finished_at.is_some_and(|at| start.at + start.lasted + SHUTDOWN_WINDOW >= at)
 }
 
-/// Finds a server that has exited with 0 without a reason. On a real host it would stay down.
+/// Reports a failure if a server exited with 0 unprompted. In production it would stay down.
 fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<Trouble> {
     let is_unexplained = |start: &&Start| start.touch.is_none() && !was_shut_down(evidence, start);
     let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Start::own_end);
@@ -179,7 +185,7 @@ fn crash_loop(process: &Process) -> Option<Trouble> {
     Some(stalled(format!("the node {} recovers", process.role), witness))
 }
 
-/// Finds a process that behaved like a server and no longer does.
+/// Checks whether a process that looks like a server is not running or has stopped listening.
 fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
     let name = process.name.clone();
     let Some(last) = process.starts.last().filter(|it| it.end.is_none() || it.own_end().is_some()) else {
@@ -211,7 +217,8 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
     (has_listened && !is_served && !is_excepted).then_some(Gap::StoppedListening { name })
 }
 
-/// Finds a story whose nodes have all exited at once, as a daemon or a wrong command line does.
+/// Detects a run in which every possible server exited soon after starting, as happens when a
+/// program daemonises or has a wrong command line.
 fn no_server(evidence: &Evidence) -> Option<Gap> {
     let has_stayed = |process: &Process| {
         let ends_by_itself = process.starts.iter().any(|start| start.own_end().is_some());

@@ -1,7 +1,7 @@
-//! The evidence of a story that is written in Rust, and what follows from it in each edition.
+//! Checks the recorded nodes and histories of a Rust story by the rules of its edition.
 //!
-//! Every correct test must keep passing in edition 1, so that edition only rejects runs that tested nothing.
-//! The other failures of edition 2 are warnings in edition 1.
+//! Every correct test must keep passing in edition 1, so that edition only rejects runs that tested
+//! nothing. Everything else that fails in edition 2 is a warning in edition 1.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use stormglass_sim::activity::{Activity, FailedAttempt, Traffic};
 use super::{Answers, End, Expectation, Extent, Gap, Objection, Process, Subject, Touch, exits};
 use crate::outcome::{Identity, Tested, Verdict, Violation, ViolationKind};
 
-/// A program that fails within this time has failed to start.
+/// A program that fails within this time of starting is reported as having failed to start.
 const STARTUP: Duration = Duration::from_secs(1);
 
 /// Client failures that last this long after the storm count as an outage. With shorter failures,
 /// the clients may just have given up too early.
 const LASTING_OUTAGE: Duration = Duration::from_secs(10);
 
-/// The maximum number of characters of a program's message in a warning or a gap.
+/// The maximum number of characters quoted from a program's error message.
 const MAX_MESSAGE: usize = 200;
 
 /// What a Rust story has recorded. It is empty for the other front ends.
@@ -26,7 +26,7 @@ pub(crate) struct RustStory {
     /// Whether the story has edition 2.
     pub(crate) is_strict: bool,
     pub(crate) nodes: Vec<NodeRecord>,
-    /// The panics that the programs caught and the story has not declared.
+    /// The panics that the programs caught, except those allowed by `Story::supervised_panics`.
     pub(crate) panics: Vec<Panic>,
     pub(crate) histories: Vec<Answers>,
     /// How long clients kept trying after the storm, if all reads or all writes went unanswered.
@@ -56,7 +56,7 @@ pub(crate) enum State {
 
 #[derive(Debug)]
 pub(crate) struct NodeRecord {
-    /// The record of the program. It only lists the starts that returned or exited.
+    /// The record of the node's program. It lists only the executions that returned or exited.
     pub(crate) process: Process,
     pub(crate) state: State,
     pub(crate) is_native: bool,
@@ -125,7 +125,8 @@ impl NodeRecord {
 }
 
 impl RustStory {
-    /// Adds the failures, gaps and warnings of the story's programs and histories.
+    /// Checks the story's programs and histories. Adds failures to `objections`, missing evidence
+    /// to `gaps` and warnings to `tested`.
     pub(super) fn check(
         &self,
         extent: Extent,
@@ -189,8 +190,8 @@ impl RustStory {
         Some(Objection { verdict: Verdict::Safety, violation })
     }
 
-    /// Finds a server that has quit. In a story without clients, a target of the storm might be a job
-    /// instead.
+    /// Returns the name of a server that exited with 0 unprompted. Returns `None` if the story has
+    /// no clients, because its "servers" may then be jobs that are meant to finish.
     fn quit_server(&self) -> Option<&str> {
         self.clients().next()?;
         self.servers().find(|server| server.has_quit()).map(|server| server.process.name.as_str())
@@ -220,7 +221,7 @@ impl RustStory {
         panics.chain(errors).chain(quit).map(|text| format!("{text}; with `edition = 2` this is a failure"))
     }
 
-    /// Returns why the run has tested nothing, in any edition.
+    /// Returns the reason why the run tested nothing, if any. These checks apply in every edition.
     fn untested(&self) -> Option<Gap> {
         let has_no_answer = !self.histories.is_empty() && self.histories.iter().all(|it| it.answered == 0);
         let failed_clients = || {
@@ -234,7 +235,7 @@ impl RustStory {
             .or(has_no_answer.then_some(Gap::NoAnswer))
     }
 
-    /// Finds clients that have tried to reach a server, and never did.
+    /// Detects a run in which clients tried to reach a server, but none ever succeeded.
     fn unreachable(&self) -> Option<Gap> {
         if self.clients().any(|client| client.traffic.accepted > 0) {
             return None;
@@ -243,7 +244,8 @@ impl RustStory {
             let attempt = client.failed_attempt.as_ref()?;
             let server = self.nodes.iter().find(|node| node.process.node == attempt.server);
             let failure = server.and_then(NodeRecord::failure_to_start);
-            // Outside a storm, the story may be testing a refused connection on purpose.
+            // Report the failed connection only if it looks unintended. Outside a storm, the story
+            // may be testing a refused connection on purpose.
             let is_still_trying = client.state == State::Running
                 && (failure.is_some() || server.is_some_and(|server| server.is_listening));
             let is_unintended = client.is_in_storm && self.servers().next().is_some()
@@ -253,7 +255,7 @@ impl RustStory {
         })
     }
 
-    /// Returns the further evidence that edition 2 needs and the run lacks.
+    /// Checks for missing evidence that only edition 2 requires, such as reading back a write.
     fn lacking(&self, activity: &Activity) -> Option<Gap> {
         if let Some(gap) = self.histories.iter().find_map(|answers| answers.gap(activity, false)) {
             return Some(gap);
@@ -268,7 +270,7 @@ impl RustStory {
         (has_sent && self.clients().all(|client| client.traffic.received == 0)).then_some(Gap::NoReply)
     }
 
-    /// Finds a system that does not serve again after the storm.
+    /// Detects a system that did not resume listening or answering clients after the storm.
     fn not_recovered(&self) -> Option<Gap> {
         // A server that the story itself has left down is not expected back.
         let is_expected = |server: &&NodeRecord| {
@@ -279,7 +281,7 @@ impl RustStory {
         let listening = self.servers().filter(|server| server.is_listening).count();
         let is_down = |server: &&NodeRecord| match listening {
             0 => server.has_listened,
-            // In some systems only the leader listens.
+            // A single listening server is accepted, since in some systems only the leader listens.
             1 => false,
             _ => server.is_stuck_in_restart(),
         };
@@ -301,7 +303,8 @@ impl RustStory {
     }
 }
 
-/// Describes a process that may not have reached its assertions.
+/// Returns a warning if the node's process was still running at the end of the run, and so may not
+/// have reached its assertions.
 fn unfinished(node: &NodeRecord) -> Option<String> {
     let advice = match node.process.expectation {
         _ if node.state != State::Running || node.is_native => return None,

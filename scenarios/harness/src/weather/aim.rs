@@ -48,7 +48,8 @@ impl<'a> Traffic<'a> {
         candidates.iter().copied().rev().max_by_key(self.recent_bytes())
     }
 
-    /// Returns the busiest candidate, unless another one has sent more than 70 % as much.
+    /// Returns the candidate that has recently sent the most bytes, or `None` if another one has
+    /// sent at least 70 % as many.
     pub(super) fn dominant(&self, candidates: &[NodeId]) -> Option<NodeId> {
         let bytes = self.recent_bytes();
         let stands_out = |top: &NodeId| {

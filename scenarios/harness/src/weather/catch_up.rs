@@ -33,7 +33,8 @@ pub(super) fn draw(
         is_aimed: dice.percent(25),
         prefers_connected: false,
     });
-    // Many servers keep old entries in memory, and send a snapshot only after they have restarted.
+    // Usually also restart the other servers one by one. Many systems keep old log entries in
+    // memory, and only send a snapshot to the lagging server once a restart has dropped them.
     let has_room = !away.is_outage() || weather.max_down > 1;
     let restart = dice
         .pick(&weather.allowed(&[Crashes, PowerLosses, Restarts]))

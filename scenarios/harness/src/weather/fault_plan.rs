@@ -44,11 +44,11 @@ pub struct FaultPlan {
     pub(crate) strikes: Vec<Strike>,
     /// The rules that inject faults in response to events.
     pub(crate) rules: Vec<Rule>,
-    /// The strategy that has made the plan, if the servers are executables.
+    /// The strategy that produced this plan, or `None` if no server is an executable.
     pub(crate) strategy: Option<Strategy>,
     /// Whether the workload should favour reads, to detect stale answers from an outdated server.
     pub(crate) wants_reads: bool,
-    /// A crash that follows all other faults.
+    /// A crash of a minority of the servers after all other faults, for `minority_stays_down`.
     pub(crate) final_outage: Option<Strike>,
     pub(crate) max_down: usize,
 }
@@ -83,7 +83,7 @@ impl FaultPlan {
         plan
     }
 
-    /// Draws a plan with either periodic faults or episodes.
+    /// Draws a plan with either periodic faults or episodes (small groups of related faults).
     fn draw_style(weather: &Weather, world: World, servers: &[NodeId]) -> FaultPlan {
         let mut plan = FaultPlan::draw(weather, world);
         let Some(style) = stream(world, STYLE).rarely_below(Ratio::ONE, 4) else { return plan };

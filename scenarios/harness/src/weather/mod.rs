@@ -1,16 +1,20 @@
-//! Weather: the random faults of a storm.
+//! Plans and injects the random faults of a storm, which are called its weather.
 //!
-//! A story states with [`Weather`] which kinds of faults it tolerates. Each seed draws a [`FaultPlan`] with some of these
-//! kinds: some bugs only show when the faults of one kind are not hidden by those of the others. A plan has one of two styles:
+//! A story states with [`Weather`] which kinds of faults it tolerates. Each seed draws a
+//! [`FaultPlan`] with only some of these kinds, because one kind can hide the bugs that another
+//! would expose. A plan has one of two styles:
 //!
-//! - *Episodes* are a few faults that belong together: they strike at once, overlap or follow one another, last for a good part
-//!   of the storm, and prefer the leader. Executables always get them, since each of their seeds costs seconds.
-//! - In *rhythms* each kind recurs by itself, at a rate that is drawn log-uniformly. Most seeds of other nodes have them.
+//! - *Episodes* are small groups of faults that coincide, overlap or follow one another. They last
+//!   for a good part of the storm and usually target the leader. Executables always get this style,
+//!   since each of their seeds takes seconds to run.
+//! - With *rhythms*, each kind of fault recurs independently, at a rate that is drawn
+//!   log-uniformly. Most seeds use this style if no server is an executable.
 //!
-//! Most seeds of executables add faults at events, such as a log line or a change of the disk. Some replace the episodes by a
-//! *rotation*, in which a changing minority is always away, or by one long absence. `strategy.rs` chooses.
+//! For executables, most seeds also inject faults in response to events, such as a log line or a
+//! disk write. Some replace the episodes with a *rotation*, in which a changing minority of the
+//! servers is always unavailable, or with one long outage of one server. See `strategy.rs`.
 //!
-//! A list of [`Strike`]s spells out the faults instead.
+//! To inject a fixed sequence of faults instead, use a list of [`Strike`]s.
 
 mod aim;
 mod catch_up;
@@ -78,13 +82,13 @@ impl Weather {
         }
     }
 
-    /// Says that the clients may finish long before the storm ends, so that faults should begin early.
+    /// Sets whether the clients may finish long before the storm ends. If so, faults begin early.
     #[doc(hidden)]
     pub fn may_outlast_clients(self, may_outlast_clients: bool) -> Weather {
         Weather { may_outlast_clients, ..self }
     }
 
-    /// Names the text that a server prints when it becomes the leader, so that faults can strike then.
+    /// Sets the text that a server logs when it becomes the leader, so that it can trigger faults.
     #[doc(hidden)]
     pub fn leader_line(self, leader_line: Option<&'static str>) -> Weather {
         Weather { leader_line, ..self }

@@ -1,9 +1,9 @@
-//! Plans faults that strike right after an event of a server.
+//! Plans faults that are triggered by a server's events: disk changes, log lines and messages.
 //!
-//! A rule selects a random share of the *shapes* of events, and gives each selected shape one
-//! response. A shape that occurs once, such as the rename of a received snapshot, is therefore as
-//! likely to be struck as the routine sync of a log. The choice depends only on the rule and the
-//! shape, so it also holds for another schedule or build.
+//! Similar events have the same hash, called their *shape*. A rule selects a random percentage of
+//! the shapes and assigns a fault to each. A rare event, such as renaming a received snapshot, is
+//! therefore as likely to be selected as a routine log sync. The choice depends only on the rule
+//! and the shape, so it stays the same under another schedule or build.
 
 use std::fmt;
 use std::time::Duration;
@@ -20,17 +20,17 @@ use crate::support::units::span;
 const MAX_DELAY: Duration = Duration::from_millis(64);
 const MAX_HOLD: Duration = Duration::from_millis(400);
 
-/// A message is large if it has this many times the mean size.
+/// A message counts as large if it is at least this many times the mean message size.
 const LARGE: usize = 4;
 
 /// The percentage of file renames that trigger a fault while a server catches up.
 const RENAME_SHARE: u64 = 70;
 
-/// A class of events.
+/// The class of events that can trigger a rule's faults.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Source {
     Disk,
-    /// The changes to its disk that a restarted server makes before it sends anything.
+    /// The disk changes that a restarted server makes before it sends its first message.
     Recovery,
     Log,
     /// The log line by which a server announces that it has become the leader.
@@ -40,17 +40,17 @@ enum Source {
     CatchUp,
 }
 
-/// Returns whether an event changes a PID file or a lock file. Many servers, such as PostgreSQL, need
-/// an operator if a crash leaves one empty. Aimed faults would cause that so often that it would hide
-/// all other failures, so only faults at random times and at syncs reach these files.
+/// Returns whether an event changes a PID file or a lock file. Rules ignore such events: many
+/// servers, such as PostgreSQL, need manual repair if a crash leaves the file empty, and that
+/// failure would hide all others. Faults at random times and at syncs can still hit these files.
 pub(super) fn is_of_lock_file(event: &Event) -> bool {
     matches!(&event.action, Action::Changes { path, .. } if path.ends_with(".pid") || path.ends_with(".lock"))
 }
 
-/// What a rule must know about earlier events.
+/// A summary of earlier events, which rules use to decide whether a new event triggers a fault.
 #[derive(Default)]
 pub(super) struct Past {
-    /// The servers that a strike has restarted, and that have sent nothing since.
+    /// The servers that were restarted by a fault and have sent nothing since.
     pub(super) recovering: Vec<NodeId>,
     /// The servers whose latest action, apart from printing, was a change to a lock file.
     pub(super) at_lock_file: Vec<NodeId>,
@@ -77,7 +77,8 @@ impl Past {
 }
 
 impl Source {
-    /// Returns the responses that a weather allows. Crash points allow crashes only at changes of the disk.
+    /// Returns the fault kinds that these events can trigger and that `weather` allows.
+    /// `Kind::CrashPoints` enables crashes for disk events only.
     fn allowed(self, weather: &Weather) -> Vec<Kind> {
         let is_crash_point =
             matches!(self, Source::Disk | Source::Recovery) && weather.has(Kind::CrashPoints);
@@ -141,32 +142,32 @@ impl Source {
 pub(crate) struct Rule {
     source: Source,
     salt: u64,
-    /// The percentage of event shapes that the rule selects.
+    /// The percentage of event shapes (groups of similar events) that trigger a fault.
     share: u64,
     /// When the rule becomes active, measured from the start of the storm.
     pub(super) from: Duration,
-    /// Whether the rule ignores event shapes that occurred before it became active.
+    /// Whether the rule ignores events similar to those seen before it became active.
     pub(super) only_new: bool,
-    /// If set, the rule targets only the server that these roles rank first, with one response at a
+    /// If set, the rule only reacts to the first server in this ordering, and to one event at a
     /// time.
     pub(super) subject: Option<Roles>,
-    /// The maximum number of times that the rule responds to one event shape.
+    /// The maximum number of times that the rule fires for each group of similar events.
     pub(super) repeats: u64,
     /// The base duration. Fault durations are drawn as fractions of this value.
     scale: Duration,
     weather: Weather,
 }
 
-/// The faults that follow one event. The times of the strikes are set when they begin.
+/// The faults to inject in response to one event. Their start times are filled in on injection.
 pub(super) struct Response {
-    /// The receiver of the message, if the strikes wait for its answer.
+    /// If set, the faults wait until this server has replied to the message that triggered them.
     pub(super) awaits: Option<NodeId>,
-    /// The time before the first strike, in which the server runs normally.
+    /// The delay before the first fault, during which the server runs normally.
     pub(super) delay: Duration,
-    /// A hold that must end before the other strikes begin.
+    /// A fault that suspends the thread that caused the event. `strikes` begin when it ends.
     pub(super) hold: Option<Strike>,
     pub(super) strikes: Vec<Strike>,
-    /// The time after the strikes in which this server's events of this shape are ignored.
+    /// The cooldown after the faults, during which similar events on this server are ignored.
     pub(super) rest: Duration,
 }
 
@@ -191,7 +192,8 @@ impl Rule {
                 source,
                 salt: dice.below(u64::MAX),
                 share: match source {
-                    // A single server needs no election, so it can take more crashes in one storm.
+                    // Select more events for a single server. It recovers without an election, so
+                    // more crashes fit into one storm.
                     Source::Disk if servers == 1 => 15 << dice.below(3),
                     Source::Disk => 6 << dice.below(3),
                     Source::Log | Source::Network => 10 << dice.below(3),
@@ -209,7 +211,7 @@ impl Rule {
         (0..count).filter_map(draw).collect()
     }
 
-    /// Draws a rule that strikes the winners of the next few elections.
+    /// Draws a rule that injects a fault into the winner of each of the next few elections.
     pub(super) fn for_new_leaders(
         weather: &Weather,
         dice: &mut Dice,
@@ -229,9 +231,11 @@ impl Rule {
         }
     }
 
-    /// Draws the rule for a server that must catch up when the strike `away` has ended.
+    /// Draws a rule that injects faults while a server catches up. `away` is the fault that made
+    /// the server fall behind.
     ///
-    /// An interrupted catch-up starts again, so one seed can crash the server at several of its steps.
+    /// An interrupted catch-up starts again, so one seed can crash the server at several of its
+    /// steps.
     pub(super) fn for_return(
         weather: &Weather,
         dice: &mut Dice,
@@ -270,9 +274,10 @@ impl Rule {
             }
             _ => false,
         };
-        // Crashes during its start would keep a returning server from ever beginning to catch up.
+        // Ignore the lagging server while it boots, or crashes would keep it from ever catching up.
         let is_starting = self.subject.is_some() && past.recovering.contains(&event.node);
-        // A rename usually commits a change of several files, so its order matters most.
+        // During a catch-up, select renames more often. A rename usually commits a change to
+        // several files, so it is where ordering bugs are most likely.
         let share = match event.action {
             Action::Changes { operation: DiskOperation::Rename, .. } if self.only_new => RENAME_SHARE,
             _ => self.share,
@@ -295,9 +300,11 @@ impl Rule {
         }
     }
 
-    /// Returns the response to the `nth` occurrence of a selected shape.
+    /// Chooses the faults to inject for `event`, the `nth` similar event that the rule has
+    /// selected.
     pub(super) fn respond(&self, event: &Event, nth: u64, servers: &[NodeId]) -> Option<Response> {
-        // All occurrences get the same kind of response with different times, except for elections.
+        // Similar events get the same kind of fault, with different timings. Only elections draw a
+        // new kind each time.
         let variant = if self.source == Source::Leader { nth } else { 0 };
         let choices = &mut Dice(!(self.salt ^ event.shape ^ variant));
         let times = &mut Dice(choices.below(u64::MAX) ^ nth);
@@ -333,7 +340,8 @@ impl Rule {
         ])?;
         let mut strikes = vec![strike(kind, lasts, &targets).drawn(Drawn { shape, ..plain })];
         if kind.restarts() && servers.len() > 2 && self.weather.has(Kind::Partitions) && choices.percent(20) {
-            // The leader would otherwise repair what the restarted server has lost.
+            // Also isolate the leader, which would otherwise resend the data that the restarted
+            // server has lost.
             let aimed = Drawn::plain(Roles { is_aimed: true, random: !roles.random, ..roles });
             strikes.push(
                 strike(Kind::Partitions, times.duration(self.scale / 3, 1), &[Target::Leader]).drawn(aimed),

@@ -1,9 +1,9 @@
 //! Plans a storm in which a changing minority of the servers is always unavailable.
 //!
 //! A full cluster repairs one member's mistake before a client notices it. Here every write reaches
-//! only a minimal quorum. At each turn the leader becomes unavailable and the servers that missed
-//! its writes return. The writes then survive only on the *pivot*, the server in both quorums, so
-//! further faults target that server.
+//! only a minimal quorum. In each round, or *turn*, the leader becomes unavailable and the servers
+//! that missed its writes return. The writes then survive only on the *pivot*, the server in both
+//! quorums, so further faults target that server.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -17,19 +17,19 @@ const PIVOT: Target = Target::Follower(0);
 const MAX_TURNS: usize = 30;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// The settings that stay the same for every turn of a rotation.
+/// The settings that stay the same while servers take turns at being unavailable.
 struct Rotation {
     /// The fault that makes the minority unavailable.
     away: Kind,
     /// The number of servers that become unavailable together with the leader.
     companions: usize,
-    /// Whether a paused leader is also cut off, until shortly after it has resumed.
+    /// Whether a paused leader is also isolated by a partition, until shortly after it resumes.
     cuts_off: bool,
     /// Whether the leader's disk stalls before it is cut off, which may keep it from stepping down.
     stalls: bool,
-    /// The fault that restarts the pivot.
+    /// The fault that restarts the pivot, which is the server in both the old and the new quorum.
     restart: Option<Kind>,
-    /// The fault of the pivot's disk that precedes its restart.
+    /// The disk fault to inject into the pivot server shortly before `restart`.
     prelude: Option<Kind>,
     scale: Duration,
 }
@@ -71,14 +71,15 @@ pub(super) fn draw(
     let mut strikes = Vec::new();
     let mut at = time.start;
     for turn in 0..MAX_TURNS {
-        // A short turn interrupts the election or the catch-up that the previous one has caused.
+        // Make some rounds short, so that the next fault interrupts an election or a catch-up.
         let lasts = if turn > 0 && dice.percent(20) {
             dice.duration(pace / 2, 4)
         } else {
             dice.duration(pace * 4 / 3, 1)
         };
         strikes.extend(rotation.turn(dice, at, lasts));
-        // A paused leader must resume before it can do harm, and its successor must then be running.
+        // Wait between pauses, so that the old leader resumes while its successor is running. Only
+        // then can the two conflict.
         at += lasts + if away == Pauses { dice.duration(pace / 2, 2) } else { Duration::ZERO };
         if at >= time.end {
             break;

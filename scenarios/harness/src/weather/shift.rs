@@ -1,4 +1,4 @@
-//! Shifts a storm's episodes in time, to generate runs that are similar to a finding.
+//! Shifts a storm's faults in time, to generate runs that are similar to a saved failure.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use super::FaultPlan;
 use super::storm::stream;
 use crate::support::streams::SHIFT;
 
-/// The number of different shifts.
+/// The number of distinct time offsets by which a fault plan can be shifted.
 pub(crate) const SHIFTS: u64 = 2000;
 
 impl FaultPlan {
-    /// Moves all strikes by the same time, at most a tenth of the storm. Small shifts are more
-    /// likely than large ones, and the calm value is none. Strikes stay within the storm and keep
-    /// their distances, so the plan stays within the limits of its weather.
+    /// Moves all faults earlier or later by one random offset of at most a tenth of the storm.
+    /// Small offsets are more likely, and a decision of 0 means no shift. Faults keep their spacing
+    /// and are clipped to the storm, so the plan still respects the limits of its `Weather`.
     pub(crate) fn shift(&mut self, world: World) {
         let choice = stream(world, SHIFT).below(SHIFTS);
         let share = choice as f64 / SHIFTS as f64;

@@ -16,12 +16,12 @@ use crate::support::streams::STRATEGY;
 /// Fault timings grow with the length of the storm, up to this length.
 const MAX_SCALE: Duration = Duration::from_secs(40);
 
-/// A way to plan the faults of a seed.
+/// The method by which a run's faults are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Strategy {
-    /// Episodes, with random faults of messages, disks and clocks.
+    /// Groups of related faults at planned times, plus random message, disk and clock faults.
     Episodes,
-    /// Episodes, and faults right after events.
+    /// Like `Episodes`, plus faults that are triggered by log lines, disk changes or messages.
     Events,
     /// A changing minority of the servers is always unavailable, and events trigger more faults.
     Rotation,
@@ -45,8 +45,8 @@ impl Strategy {
 }
 
 impl FaultPlan {
-    /// Replaces the episodes with `strikes`, unless that list is empty. Keeps the faults whose
-    /// kinds only episodes can schedule.
+    /// Replaces the planned faults with `strikes`, unless that list is empty. Keeps upgrades,
+    /// commands, client pauses and data-destroying faults, which other strategies do not plan.
     fn replace_episodes(&mut self, strategy: Strategy, strikes: Vec<Strike>) {
         if strikes.is_empty() {
             return;
@@ -59,7 +59,7 @@ impl FaultPlan {
         self.strikes.order_by_key(|strike| strike.at);
     }
 
-    /// Draws a strategy, and adapts this plan of episodes to it.
+    /// Picks a random strategy, and adds to or replaces the already planned faults accordingly.
     pub(super) fn apply_strategy(&mut self, weather: &Weather, world: World, servers: usize) {
         if world.is_before_format_5() {
             return;
@@ -121,7 +121,8 @@ impl FaultPlan {
         for strike in self.strikes.iter_mut().filter(|strike| strike.at < healed) {
             strike.lasts = strike.lasts.min(healed - strike.at);
         }
-        // A cluster that makes little progress has few events.
+        // Remove most background faults. They slow the cluster down, which leaves few events to
+        // trigger the rules.
         let is_plain =
             self.strategy == Some(Strategy::Events) && weather.has(Kind::CrashPoints) && servers > 1;
         self.crash_points.retain(|it| is_plain && it.prefers_rare_from.is_some());

@@ -17,10 +17,11 @@ pub enum Target {
     Leader,
     /// The server with this number, from 0, among the others. Those that are up come first.
     Follower(usize),
-    /// The most recent leader other than the current one. Leaders are observed at the beginning and
-    /// at earlier faults.
+    /// The most recent leader other than the current one. Only servers that were leader at the
+    /// start of the sequence or at an earlier fault are considered.
     FormerLeader,
-    /// The server that printed the latest line that a strike has [waited for](Strike::after_line).
+    /// The server that most recently printed a log line that [triggered a
+    /// fault](Strike::after_line).
     Printer,
 }
 
@@ -40,11 +41,11 @@ pub struct Strike {
     pub(super) drawn: Option<Drawn>,
 }
 
-/// A log line for which a strike waits.
+/// A log line that must be printed before a fault is injected.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Trigger {
     pub(super) text: String,
-    /// The time from the line to the strike.
+    /// The delay between the log line and the fault.
     pub(super) delay: Duration,
 }
 
@@ -52,11 +53,11 @@ pub(super) struct Trigger {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Moment {
     Sync,
-    /// A message to another server, which is then in flight.
+    /// The server sends a message to another server, so the fault begins with a message in flight.
     Send,
 }
 
-/// The details of a random strike.
+/// The extra parameters of a fault that was drawn at random rather than listed in a sequence.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Drawn {
     pub(super) roles: Roles,
@@ -110,8 +111,8 @@ impl Strike {
         }
     }
 
-    /// Makes a partition separate the targets from these nodes only, or a delay affect only the
-    /// messages that the targets get from them.
+    /// Sets the other side of a network fault. A partition then separates the targets only from
+    /// `others`, and a delay affects only the messages from `others` to the targets.
     pub fn from(self, others: impl IntoIterator<Item = Target>) -> Strike {
         Strike { others: others.into_iter().collect(), ..self }
     }
@@ -121,9 +122,9 @@ impl Strike {
         Strike { command: Some(name.to_owned()), ..self }
     }
 
-    /// Makes the fault wait, from its time on, until an executable prints a line that contains `text`,
-    /// and then for `delay`. Later strikes are postponed by the wait. If no such line comes within a
-    /// minute of virtual time, the fault is left out and the run is undecided.
+    /// Makes the fault wait, from its scheduled time, until an executable prints a line containing
+    /// `text`, and then for `delay`. Later faults are postponed by the wait. If no such line comes
+    /// within a minute of virtual time, the fault is skipped and the run is undecided.
     pub fn after_line(self, text: &str, delay: Duration) -> Strike {
         Strike { trigger: Some(Trigger { text: text.to_owned(), delay }), ..self }
     }

@@ -85,7 +85,7 @@ impl Trunks {
         retry_with.map_or(Some(*attempt), |loops| self.run(story, &Unit { loops, ..unit.clone() }))
     }
 
-    /// Returns the CPU time of the processes that wait in the trunks.
+    /// Returns the total CPU time used by the suspended processes in all retained snapshots.
     pub(crate) fn held_time(&self) -> Duration {
         self.0.values().flat_map(|slot| &slot.trunk).map(|trunk| trunk.held_time).sum()
     }

@@ -17,7 +17,8 @@ use crate::run::way::Way;
 use crate::run::{Completed, STACK, Unit, perform};
 use crate::story::Story;
 
-/// The least CPU time between the snapshots of a run that is being reduced. It grows with the length of the run.
+/// The minimum CPU time between snapshots of a run that is being shrunk. The actual interval grows
+/// with the length of the run.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// A snapshot is taken this many decisions before a redraw, if that saves [`LEAST_SAVING`]. One turn makes several.
 const NEAR_REDRAW: u64 = 100;

@@ -245,8 +245,8 @@ impl Injector<'_> {
         self.shared.borrow_mut().slow.clear();
     }
 
-    /// Delays the messages to `node`. A fault from a sequence affects all the senders that it
-    /// names; any other fault affects one sender.
+    /// Delays messages to `node`. A fault from a fixed sequence affects all the senders that it
+    /// names, while a random fault picks one sender.
     async fn delay(&self, due: &Due, node: NodeId) {
         let mut senders = match &due.strike.others[..] {
             [] if due.ranking.len() > 1 => due.ranking.clone(),
@@ -287,7 +287,8 @@ impl Injector<'_> {
         let _occurrence = if is_held {
             None
         } else {
-            // The next change is nearly always a write, so half of the random holds wait for a sync.
+            // The next disk change is nearly always a write. To cover syncs too, half of the random
+            // faults wait specifically for a sync.
             let takes_any = due.strike.drawn.is_none() || due.random.is_multiple_of(2);
             let change = next_event(Box::new(move |event| {
                 event.node == node

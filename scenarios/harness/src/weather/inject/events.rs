@@ -29,11 +29,12 @@ const TRIGGER_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of times that one rule injects faults.
 const MAX_RESPONSES: usize = 20;
 
-/// Tracks how a rule has responded so far to events of one shape.
+/// Tracks the faults that a rule has injected for one group of similar events (`Event::shape`).
 #[derive(Default)]
 struct Responses {
     count: u64,
-    /// The servers that are still affected by the latest response or are in the cooldown after it.
+    /// The servers on which such an event has triggered a fault that is still active or cooling
+    /// down.
     busy: Vec<NodeId>,
 }
 
@@ -72,7 +73,8 @@ impl Injector<'_> {
         Some(Cause::Event { event, at })
     }
 
-    /// Waits for the log line of a sequence, and postpones the rest of the sequence by the wait.
+    /// Waits for the log line that triggers a fault in a fixed sequence, and postpones the later
+    /// faults by the time spent waiting. Returns `None` on timeout.
     pub(super) async fn wait_for_trigger(&self, strike: &Strike, trigger: &Trigger) -> Option<Cause> {
         let began = self.now();
         let text = trigger.text.clone();
@@ -90,7 +92,7 @@ impl Injector<'_> {
         cause
     }
 
-    /// Responds to the events that a rule selects, until `end`.
+    /// Watches the servers' events until `end`, and injects faults for those that `rule` selects.
     pub(super) async fn follow(&self, rule: &Rule, end: Duration) {
         let is_enabled = storm::stream(self.world, REACTIONS).chance(Ratio::ONE);
         let history = Rc::new(RefCell::new(BTreeMap::<u64, Responses>::new()));
@@ -117,7 +119,8 @@ impl Injector<'_> {
                     return false;
                 }
                 past.borrow_mut().add(event, &servers);
-                // A second hold would stop the threads that are meant to run during the first.
+                // A rule that targets one server handles one event at a time. Otherwise it could
+                // suspend the very threads that are meant to run while the first is suspended.
                 let is_free =
                     |node| node == event.node && history.borrow().values().all(|it| it.busy.is_empty());
                 rule.selects(event, &past.borrow(), &servers)
@@ -158,7 +161,8 @@ impl Injector<'_> {
             if strike.kind.restarts() && self.past.borrow().at_lock_file.iter().any(is_target) {
                 return None;
             }
-            // Each shape has its own decisions, so that `shrink` can remove one without shifting the others.
+            // Use a separate random stream for each group of similar events, so that `shrink` can
+            // remove one group's faults without changing the decisions for the others.
             let decisions =
                 self.world.stream(&format!("{}/{:08x}", RandomStream::Happens(fault), event.shape as u32));
             if decisions.chance(if is_enabled { Ratio::ONE } else { Ratio::ZERO }) {
@@ -179,14 +183,15 @@ impl Injector<'_> {
         let (holds, others): (Vec<_>, Vec<_>) =
             response.hold.iter().chain(&response.strikes).partition(|it| it.kind == Kind::Holds);
         join_all(holds.into_iter().map(&inject)).await;
-        // The held thread continues only after the strikes have begun.
+        // Dropping `occurrence` resumes the thread that caused the event, so start the faults
+        // first.
         join(join_all(others.into_iter().map(&inject)), async { drop(occurrence) }).await;
         if rule.subject.is_none() {
             self.until(end.min(self.now() + response.rest)).await;
         }
     }
 
-    /// Returns the phrase that relates a strike to its event.
+    /// Describes the event that triggered a fault, such as ", right after db1 connected to db2".
     pub(super) fn describe(&self, cause: &Cause) -> String {
         let (event, at) = match cause {
             Cause::Sync => return ", as it began a sync".to_owned(),

@@ -53,25 +53,25 @@ pub(crate) struct Shared {
     pub(crate) sequence: Option<Vec<String>>,
     pub(crate) script: Option<script::Script>,
     pub(crate) has_run_command: bool,
-    /// The strikes of a sequence that could not take place.
+    /// The reasons why faults in a fixed sequence were skipped.
     pub(crate) missed: Vec<Missed>,
     /// The channels to notify when the next fault begins or ends.
     pub(crate) listeners: Vec<oneshot::Sender<()>>,
     /// Whether generated workloads should mostly read during this storm.
     pub(crate) wants_reads: bool,
-    /// Resolves when the story wants the storm to end before its time.
+    /// Resolves when the story wants to end the storm early.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
 }
 
-/// The reason why a strike of a sequence was left out.
+/// The reason why a fault in a fixed sequence was skipped.
 pub(crate) enum Missed {
-    /// No node printed this text.
+    /// No node printed this text, which was to trigger the fault.
     Line(String),
-    /// No server had this role.
+    /// No server had the role that the fault targets, such as the former leader.
     Role(Target),
 }
 
-/// Sleeps, unless the storm ends early.
+/// Sleeps for `duration`, or until the story ends the storm early.
 pub(super) async fn sleep_in_storm(shared: &RefCell<Shared>, duration: Duration) {
     let early_end = shared.borrow().early_end.clone();
     match early_end {
@@ -90,7 +90,7 @@ struct Due {
     cause: Option<Cause>,
 }
 
-/// The event that a strike has waited for.
+/// The event that triggered a fault.
 enum Cause {
     /// The fault's target has begun a sync.
     Sync,
@@ -98,7 +98,7 @@ enum Cause {
         event: Event,
         at: Duration,
     },
-    /// A thread has printed a line, and is held until this value is dropped.
+    /// A thread has printed a log line, and stays suspended until this value is dropped.
     HeldAtLine(Occurrence),
 }
 
@@ -110,13 +110,14 @@ struct Injector<'a> {
     began: Duration,
     /// The ranking of each [`Roles`] so far, by its random number.
     rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
-    /// The latest leader that the story has named. A guess from the traffic is not reported.
+    /// The leader that the story reported when last asked. A leader that was only guessed from
+    /// network traffic is not stored here.
     leader: Cell<Option<Leader>>,
     /// The leaders found so far while choosing fault targets, oldest first.
     leaders: RefCell<Vec<NodeId>>,
     /// The node that most recently printed a log line that triggered a fault.
     printer: Cell<Option<NodeId>>,
-    /// The total time for which the sequence has waited for lines.
+    /// The total time spent waiting for trigger log lines. Later faults are postponed by this much.
     postponed: Cell<Duration>,
     past: Rc<RefCell<Past>>,
     /// The number of partitions that cut each link.
@@ -146,8 +147,8 @@ pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &Faul
         .await;
 }
 
-/// Injects strikes at named nodes at once, and returns when all have ended. The caller has planned
-/// them and decided that they happen, so this draws nothing.
+/// Injects faults into explicitly named nodes immediately, and returns when all the faults have
+/// ended. The caller has already chosen them, so this makes no random decisions.
 pub(crate) async fn strike_now(
     world: World,
     shared: &RefCell<Shared>,
@@ -272,7 +273,8 @@ impl<'a> Injector<'a> {
 
     fn announce_change(&self) {
         if self.shared.borrow().wants_reads {
-            // All clients would otherwise wait for the outdated server, and none would write to the others.
+            // Do not wake the clients. They would all block on the outdated server, and none would
+            // write to the other servers.
             return;
         }
         let listeners = std::mem::take(&mut self.shared.borrow_mut().listeners);

@@ -1,4 +1,4 @@
-//! Decides which servers have the roles that strikes name.
+//! Resolves fault targets such as "the leader" or "the first follower" to actual servers.
 
 use std::time::Duration;
 
@@ -18,7 +18,8 @@ pub(super) struct Leader {
 }
 
 impl Injector<'_> {
-    /// Returns the servers in the order of these roles.
+    /// Returns the servers in the order in which faults target them: shuffled, with unavailable
+    /// ones last and, if `roles.is_aimed`, the leader first. The order is cached by `roles.random`.
     pub(super) async fn ranking(&self, roles: Roles) -> Vec<NodeId> {
         if let Some(known) = self.rankings.borrow().get(&roles.random) {
             return known.clone();

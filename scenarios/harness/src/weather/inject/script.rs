@@ -1,8 +1,8 @@
-//! Records the random strikes of a simulated run, and repeats them by role in a real one.
+//! Records the random faults of a simulated run as a script, and replays them on a real cluster.
 //!
-//! A real cluster may elect another leader, and its disk operations and messages are not announced.
-//! So a script has the time of each strike and the leader at that time. Fixed sequences need no
-//! script, because they work in both kinds of runs.
+//! A real cluster may elect a different leader, and its disk operations and messages cannot trigger
+//! faults. So the script stores the time of each fault and which server was leader then. Fixed
+//! sequences need no script, because they work in both kinds of runs.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ use crate::weather::{Kind, Strike, Target};
 /// How much earlier or later than in the recorded run a log line may come.
 const LINE_TOLERANCE: Duration = Duration::from_millis(300);
 
-/// The words in which the dates of a real run may differ from the simulated ones.
+/// The date and time words to ignore when comparing a real log line with a simulated one.
 const DATE_WORDS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun AM PM";
 
 /// Whether a storm records its faults in a script or replays them from one.
@@ -59,16 +59,16 @@ pub(crate) struct Entry {
     divides_clients: bool,
 }
 
-/// The log line that has triggered a strike.
+/// A log line that triggered a fault.
 #[derive(Clone, Serialize, Deserialize)]
 struct Line {
     text: String,
     printer: usize,
-    /// The time from the line to the strike.
+    /// The delay between the log line and the fault.
     delay: Duration,
 }
 
-/// Returns the first words of a log line that are the same in every run.
+/// Returns the first 12 words of a log line, skipping numbers and dates, which vary between runs.
 fn constant_words(line: &str) -> impl Iterator<Item = &str> {
     let varies = |word: &str| word.contains(char::is_numeric) || DATE_WORDS.split(' ').any(|it| it == word);
     line.split(|c: char| !c.is_alphanumeric()).filter(move |word| !word.is_empty() && !varies(word)).take(12)
@@ -79,7 +79,7 @@ struct Mapping {
     servers: Vec<NodeId>,
     /// The indices of the servers that faults have already targeted.
     struck: BTreeSet<usize>,
-    /// The episodes that have begun.
+    /// The `Entry::episode` values of the faults replayed so far.
     episodes: BTreeSet<u64>,
 }
 
@@ -121,12 +121,12 @@ impl Mapping {
 }
 
 impl Injector<'_> {
-    /// Returns whether a script takes the place of this planned strike.
+    /// Returns whether to skip this fault because it is random and a script is being replayed.
     pub(super) fn is_scripted(&self, strike: &Strike) -> bool {
         strike.drawn.is_some() && matches!(self.shared.borrow().script, Some(Script::Follow { .. }))
     }
 
-    /// Adds a strike to the script, if one is being recorded. That has no effect on the run.
+    /// Adds a random fault to the script, if one is being recorded. This does not affect the run.
     pub(super) fn add_to_script(&self, due: &Due) {
         let is_recording = matches!(self.shared.borrow().script, Some(Script::Record(_)));
         let Some(drawn) = due.strike.drawn.filter(|_| is_recording) else { return };
@@ -166,7 +166,7 @@ impl Injector<'_> {
         self.targets.servers.iter().copied().filter(can_lead).collect()
     }
 
-    /// Injects the strikes of the script, if the storm follows one.
+    /// Injects the recorded faults, if a script is being replayed.
     pub(super) async fn follow_script(&self) {
         let Some(Script::Follow { entries, tables }) = self.shared.borrow().script.clone() else { return };
         let servers = self.targets.servers.to_vec();

@@ -1,4 +1,4 @@
-//! Writes the strikes that have taken place as entries of a story file's `sequence`.
+//! Formats the injected faults as entries for a story file's `sequence`.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::weather::partition::Cut;
 const LINE_LEAD: Duration = Duration::from_millis(1);
 
 impl Injector<'_> {
-    /// Adds a fault of one node.
+    /// Adds a `sequence` entry for a fault that affects one node.
     pub(super) fn list_fault(&self, due: &Due, node: NodeId, command: Option<&str>) {
         self.list(due, || {
             let name = if self.is_leader(node) { "leader".into() } else { self.world.name(node) };
@@ -28,12 +28,13 @@ impl Injector<'_> {
         self.list_before(LINE_LEAD, due, || format!("on = {}, nodes = [\"printer\"]", json!(text)));
     }
 
-    /// Adds a delay of the messages from `senders` to `node`.
+    /// Adds a `sequence` entry that delays the messages from `senders` to `node`.
     pub(super) fn list_delay(&self, due: &Due, node: NodeId, senders: &[String]) {
         self.list(due, || format!("nodes = [{}], from = {}", json!(self.world.name(node)), json!(senders)));
     }
 
-    /// Adds a partition. A sequence always cuts both directions.
+    /// Adds a `sequence` entry for a partition. The entry cuts both directions even if `cut` is
+    /// one-way, because a sequence cannot express that.
     pub(super) fn list_cut(&self, due: &Due, cut: &Cut) {
         let names = |nodes: &[NodeId]| json!(Vec::from_iter(nodes.iter().map(|node| self.world.name(*node))));
         let servers = &self.targets.servers;
@@ -52,7 +53,7 @@ impl Injector<'_> {
         }
     }
 
-    /// Returns whether the story has named this node as the leader at this very moment.
+    /// Returns whether the story reported this node as the leader at the current virtual time.
     fn is_leader(&self, node: NodeId) -> bool {
         self.leader.get().is_some_and(|leader| leader.node == node && leader.at == self.world.now())
     }
