@@ -1,5 +1,5 @@
-//! The command in each of its builds: without systems, as the README installs it, with only `kv`,
-//! with the core systems, and with all. `cargo xtask ci` runs these tests in all four.
+//! Tests the `stormglass` command in four builds: with no built-in systems (as the README installs
+//! it), only `kv`, the core systems, and all systems. `cargo xtask ci` runs all four.
 
 use std::process::Command;
 

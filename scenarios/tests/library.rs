@@ -160,7 +160,8 @@ mod forks {
         });
     }
 
-    /// Returns an input that is different in a second start of the test, as a random one would be.
+    /// Returns `value` in the original test process and `!value` if `check` has re-executed the
+    /// test. This imitates a random input, which would differ between the two processes.
     fn only_here(value: bool) -> bool {
         value == std::env::var_os("STORMGLASS_CHECK_CALL").is_none()
     }

@@ -35,7 +35,7 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// Starts a browser; `None`, with a note, if there is none on the host.
+    /// Starts a browser. If none is installed, prints a note and returns `None`.
     pub(crate) fn start() -> Option<Browser> {
         let Some(program) = installed() else {
             eprintln!("no Chromium is installed: nothing was tested");

@@ -1,4 +1,4 @@
-//! The HTML reports that `--html` writes, in a headless Chromium. Without one, nothing is tested.
+//! Tests the `--html` reports in headless Chromium. The tests are skipped if it is not installed.
 
 mod chromium;
 
@@ -47,7 +47,7 @@ fn a_page_opens_without_errors_and_explains_a_failure() {
     let causes = browser.evaluate(causes);
     assert!(causes.as_str().is_some_and(|causes| causes.contains("Put")), "{causes}");
 
-    // A fold opens, and the HTML report says how much is shown.
+    // Expanding a collapsed group of steps shows more rows.
     let rows = "document.querySelectorAll('.steps li:not(.fold)').length";
     let before = browser.evaluate(rows).as_u64();
     browser.evaluate("document.querySelector('.steps .fold button').click()");
@@ -130,7 +130,7 @@ fn hostile_text_stays_text() {
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 }
 
-/// A history has the same HTML report: its operations with what contradicts what.
+/// The HTML report for a checked history shows the operations and the conflicts between them.
 #[test]
 fn a_cycle_of_transactions_is_drawn() {
     let Some(mut browser) = Browser::start() else { return };
@@ -166,7 +166,7 @@ fn a_campaign_has_a_page_that_links_to_its_failures() {
     assert!(needed.as_str().is_some_and(|facts| facts.contains("All it takes")), "{needed}");
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 
-    // One shard of a campaign has the same HTML report, which says what is missing.
+    // A single shard of a campaign also gets an HTML report, which names the missing shards.
     let part =
         "fuzz kv/lost_reply --bug err-version-after-resend --seeds 3 --from 1 --shard 1/2 --json part.json";
     let merge = "merge part.json --html merged";

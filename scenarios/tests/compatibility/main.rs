@@ -50,7 +50,7 @@ const MENDED: &str = "raft.figure_7-1-conflict-hint-off-by-one.min.json";
 fn released_findings_repeat_their_failures() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     let folders = ["findings", "reworded"].map(|name| std::fs::read_dir(released.join(name)).unwrap());
-    // A replay that searches for a similar failure saves it below the current folder.
+    // Use a temporary working directory, because a replay may save a new finding there.
     let scratch = tempfile::tempdir().unwrap();
     let mut replayed = 0;
     for file in folders.into_iter().flatten() {

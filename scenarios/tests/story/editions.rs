@@ -1,4 +1,4 @@
-//! What fails a story in each edition, and what is only a warning.
+//! Tests which problems fail a story in each edition, and which only cause a warning.
 #![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
 
 use std::future::pending;
@@ -30,7 +30,8 @@ async fn visitor(address: &str) {
     }
 }
 
-/// Runs a server and a client that never finishes through a storm with a restart.
+/// Starts `server` and a client that runs forever, crashes the server, and then runs a storm, which
+/// restarts it.
 async fn visit<F: Future<Output = io::Result<()>> + 'static>(
     stage: Stage,
     server: fn() -> F,

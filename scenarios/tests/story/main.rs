@@ -21,7 +21,8 @@ struct Ran {
     text: String,
 }
 
-/// Runs this program in a folder, with environment variables that are written `NAME=value` before the arguments.
+/// Runs this test executable in `folder`. As in a shell, leading `words` of the form `NAME=value`
+/// set environment variables, and the rest are arguments.
 fn run(folder: &Path, words: &[&str]) -> Ran {
     let variables: Vec<_> = words.iter().map_while(|word| word.split_once('=')).collect();
     let mut command = Command::new(std::env::current_exe().unwrap());

@@ -1,5 +1,5 @@
-//! The rows of the sabotage matrix for Rust stories. Those of the other front ends are in
-//! `scenarios/frontends/tests/cli/sabotage`.
+//! Tests that Rust stories detect each sabotage (deliberate bug) of a small store. The same tests
+//! for the other front ends are in `scenarios/frontends/tests/cli/sabotage`.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ fn servers(stage: &Stage) -> [NodeId; 2] {
     let sabotage = SABOTAGES.into_iter().find(|name| stage.bug() == Some(name)).unwrap_or_default();
     let start = |name| stage.world().process(name, move || serve(sabotage, name == "primary"));
     let servers = ["primary", "replica"].map(start);
-    // Allowing exits must not hide a server that stays down.
+    // These sabotages must be detected even if the story allows the servers to exit.
     if ["never-starts", "crash-loops", "aborts-once"].contains(&sabotage) {
         servers.iter().for_each(|server| stage.allow_exits(*server));
     }
@@ -119,7 +119,7 @@ async fn under_one_kind(stage: Stage) {
     let client = recording_client(&stage);
     stage.on_upgrade(|_| {});
     stage.add_command("nothing", |_| {});
-    // The primary has the only copy of the data.
+    // Keep faults that destroy data away from the primary, which has the only copy.
     let spares_primary = matches!(kind, Kind::BitRot | Kind::Truncations | Kind::Wipes);
     let weather = Weather::lasting(2 * SECOND, 3 * SECOND).with(kind).every_kind();
     stage.storm(weather, &servers[spares_primary.into()..], &[client]).await;
@@ -128,7 +128,7 @@ async fn under_one_kind(stage: Stage) {
 #[test]
 fn the_correct_store_passes_under_every_fault() {
     let folder = tempfile::tempdir().unwrap();
-    // serde lists all kinds when it meets an unknown one.
+    // Get the names of all fault kinds from serde's error message for an unknown variant.
     let error = serde_json::from_str::<Kind>("\"?\"").unwrap_err().to_string();
     let kinds = Vec::from_iter(error.split('`').skip(3).step_by(2));
     assert!(kinds.len() >= 22, "{error}");

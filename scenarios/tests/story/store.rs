@@ -1,4 +1,4 @@
-//! A small store for the sabotage matrix. It is correct unless it is given a way to break.
+//! A small key/value store for the sabotage tests. It is correct unless a sabotage is selected.
 //!
 //! A request is a line with a key, followed by a value if it is a write. The primary keeps all
 //! writes in a file, and the replica forwards its requests to the primary.
@@ -75,7 +75,7 @@ impl Store {
             "corrupts-values" => writes.iter_mut().for_each(|write| write.push('!')),
             _ => {}
         }
-        // The file is never empty, so that faults can damage it.
+        // Add a dummy entry, so that the file always has content that disk faults can damage.
         writes.push("started".to_owned());
         let store = Store { sabotage, is_primary, has_restarted: saved.is_some(), writes };
         store.save()?;
@@ -89,7 +89,7 @@ impl Store {
         File::open(".")?.sync_all()
     }
 
-    /// Returns `=` and the value, `refused`, or no answer.
+    /// Handles a request. Returns the reply (`=VALUE` or `refused`), or `None` to send no reply.
     async fn answer(&mut self, request: &str) -> io::Result<Option<String>> {
         let is_write = request.contains(' ');
         let answer = match self.sabotage {

@@ -1,4 +1,4 @@
-//! Addresses on the command line, and free ports of this host.
+//! Parses the addresses given on the command line, and finds free ports on the host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,8 +1,9 @@
-//! What the stories and commands of the built-in systems share. It is not a stable interface.
+//! Code shared by the stories and commands of the built-in systems. It is not a stable interface.
 //!
-//! Each system has a crate in `scenarios/builtin/stories` whose function `system()` returns a [`System`]. A story is named by
-//! what happens in it. Those called `lab_…` are the tests of MIT 6.5840: same clients, same network, and limits that
-//! can be broken. Those called `swarm…` draw everything from the seed.
+//! Each system has a crate in `scenarios/builtin/stories` whose `system()` function returns a
+//! [`System`]. A story is named after what happens in it. The `lab_…` stories are the tests of MIT
+//! 6.5840: they have the same clients and network, and fail if a limit is exceeded. The `swarm…`
+//! stories draw their whole configuration from the seed.
 
 #![expect(async_fn_in_trait, reason = "no future of a story is sent to another thread")]
 

@@ -96,7 +96,7 @@ impl LoadCommand {
     }
 }
 
-/// Returns a probe that records a history by this host's clock.
+/// Returns a probe that records a history with timestamps from the host's real clock.
 pub fn recorder<G: Ghost>() -> Probe<G> {
     let clock = Stopwatch::start();
     Probe::new(move || clock.elapsed())

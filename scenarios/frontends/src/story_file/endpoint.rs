@@ -1,4 +1,4 @@
-//! An address or a URL in `ready` or `leader`.
+//! Parses and probes an address or URL given as a node's `ready` or `leader` condition.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use stormglass_sim::net::TcpStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// A port of a node, and what to request there.
+/// A TCP port to probe, with an optional HTTP path to request from it.
 pub(super) struct Endpoint<'a> {
     pub(super) host: &'a str,
     pub(super) port: u16,
@@ -15,8 +15,9 @@ pub(super) struct Endpoint<'a> {
 }
 
 impl<'a> Endpoint<'a> {
-    /// Parses a text such as `http://localhost:8000/health`, `:8000` or `8000/tcp`. Without a scheme,
-    /// the host must be a name for `node`, so that a log text such as `main.go:80` is no address.
+    /// Parses a text such as `http://localhost:8000/health`, `:8000` or `8000/tcp`. Without a
+    /// scheme, the host must be `node` or a local address, so that a log text such as `main.go:80`
+    /// is not mistaken for an address.
     pub(super) fn parse(text: &'a str, node: &str) -> Option<Endpoint<'a>> {
         let text = text.trim();
         if text.contains(char::is_whitespace) {
@@ -41,7 +42,7 @@ impl<'a> Endpoint<'a> {
         (is_local || !scheme.is_empty()).then_some(Endpoint { host, port, path: is_http.then_some(path) })
     }
 
-    /// Connects to the port. For an HTTP URL, the status of a GET request must also show success.
+    /// Connects to the port. For an HTTP URL, also sends a GET request and checks the status code.
     pub(super) async fn probe(&self, address: IpAddr) -> io::Result<()> {
         let mut stream = TcpStream::connect(SocketAddr::new(address, self.port)).await?;
         let Some(path) = self.path else { return Ok(()) };
@@ -54,7 +55,8 @@ impl<'a> Endpoint<'a> {
         stream.write_all(request.as_bytes()).await?;
         let mut start = [0; "HTTP/1.1 200".len()];
         stream.read_exact(&mut start).await?;
-        // Closing with unread data would reset the connection, which some servers do not survive.
+        // Drain the response in the background. Closing the socket with unread data would reset the
+        // connection, which crashes some servers.
         drop(stormglass_sim::task::spawn(async move {
             _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
         }));

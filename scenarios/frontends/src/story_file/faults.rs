@@ -101,8 +101,8 @@ impl Storm {
         Ok(Some(storm))
     }
 
-    /// Fails if a fault targets the role `printer` before any fault has waited for a log line, since no node
-    /// has that role yet.
+    /// Rejects a sequence that targets `printer` before any fault has waited for a log line.
+    /// `printer` means the node that printed the awaited line, so there is no such node yet.
     fn check_printers(&self, steps: &[Step]) -> Result<(), Mistake> {
         let mut ordered = Vec::from_iter(self.sequence.iter().zip(steps));
         ordered.sort_by_key(|(fault, _)| fault.at);

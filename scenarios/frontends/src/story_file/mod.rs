@@ -55,7 +55,7 @@ fn load(name: &str) -> Result<&'static Loaded, String> {
     Ok(loaded)
 }
 
-/// Returns the story of a file.
+/// Loads the story file `name` and returns the story that it defines.
 ///
 /// # Errors
 /// If the file is not valid, one of its programs is missing, or the host cannot run executables.

@@ -1,4 +1,4 @@
-//! The placeholders in arguments, environment variables and paths.
+//! Expands the placeholders in arguments, environment variables and paths.
 //!
 //! Every placeholder except `{name}` and `{index}` contains a space, so that variables in scripts
 //! are not mistaken for placeholders.

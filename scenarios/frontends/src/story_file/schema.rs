@@ -1,4 +1,5 @@
-//! The keys of a story file. Their comments are the descriptions in its JSON Schema.
+//! The types into which a story file is parsed. The doc comments on their fields become the
+//! descriptions in the JSON Schema.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -26,19 +27,19 @@ pub(super) struct File {
     format: Option<u32>,
     /// The virtual time for each phase in which the story waits.
     pub(super) deadline: Option<Time>,
-    /// The CPU time after which a run is ended.
+    /// The maximum CPU time for one run.
     #[serde(rename = "cpu-limit", alias = "timeout")]
     pub(super) timeout: Option<Time>,
     /// The number of consecutive seeds that have the same run until the cluster is ready.
     pub(super) seeds_per_start: Option<std::num::NonZeroU16>,
-    /// The switches of the timing model.
+    /// Settings for how programs consume virtual time.
     #[serde(default)]
     pub(super) timing: super::timing::TimingTable,
     /// The date at which the clocks start, such as "2026-01-31".
     pub(super) date: Option<Spanned<toml::Value>>,
     /// The file system model of all nodes: `ext4` (the default) or `posix`.
     pub(super) file_system: Option<FileSystem>,
-    /// Whether a power loss can take what a container wrote before it first became healthy.
+    /// Whether a power loss can discard what a container wrote before it first became healthy.
     #[serde(default)]
     pub(super) test_first_start: bool,
     /// Whether a feature of Linux that is not simulated ends the run.
@@ -54,10 +55,10 @@ pub(super) struct File {
     pub(super) ignore: Option<Spanned<Vec<String>>>,
     /// The Antithesis test templates to run. By default all, unless the story has its own clients.
     pub(super) templates: Option<Spanned<Vec<String>>>,
-    /// The locations of images, such as "docker-archive:FILE", by their names.
+    /// A table from image names to their locations, such as "docker-archive:FILE".
     #[serde(default)]
     pub(super) images: BTreeMap<String, Spanned<String>>,
-    /// The servers, which get the faults.
+    /// The servers under test, into which faults are injected.
     #[serde(default)]
     pub(super) node: Vec<Group>,
     /// The programs that use and check the servers.
@@ -65,10 +66,10 @@ pub(super) struct File {
     pub(super) client: Vec<Group>,
     /// The faults to inject. Without this table there are none.
     pub(super) faults: Option<Faults>,
-    /// Rules over the log lines of all nodes.
+    /// Rules that the log lines of all nodes must obey.
     #[serde(default)]
     pub(super) invariant: Vec<InvariantTable>,
-    /// The mix of operations that adapters get.
+    /// The mix of operations that are generated for adapters.
     pub(super) workload: Option<Spanned<WorkloadTable>>,
     /// The options of `stormglass check`, and `progress`.
     pub(super) check: Option<Spanned<BTreeMap<String, Spanned<toml::Value>>>>,
@@ -84,33 +85,33 @@ pub(super) struct Group {
     pub(super) count: Option<Spanned<u32>>,
     /// The command, which must stay in the foreground.
     pub(super) run: Option<Words>,
-    /// The container image that is its root file system.
+    /// The container image to use as the root file system.
     pub(super) image: Option<Spanned<String>>,
     /// The files and folders to copy: a list, or a table from paths on the node to paths on the host.
     #[serde(default)]
     pub(super) files: BTreeMap<String, Spanned<String>>,
-    /// Its environment variables.
+    /// The environment variables of this node or client.
     #[serde(default)]
     pub(super) env: BTreeMap<String, Spanned<String>>,
-    /// The paths on the host that it may read without a copy.
+    /// The host paths that this node or client may read directly, without copying them.
     #[serde(default)]
     pub(super) readable: Vec<Spanned<String>>,
-    /// The number of CPUs that it sees.
+    /// The number of CPUs that this node or client sees.
     pub(super) processors: Option<Spanned<u32>>,
-    /// Its memory limit, such as "512M".
+    /// The memory limit of this node or client, such as "512M".
     pub(super) memory: Option<Spanned<String>>,
-    /// Its user id, or "root".
+    /// The user id under which the commands run, or "root".
     pub(super) user: Option<Spanned<toml::Value>>,
-    /// The keys that differ in the first copy.
+    /// Overrides for the first of the `count` copies, such as a different `run` command.
     #[serde(default)]
     pub(super) first: First,
 
-    // Of nodes.
+    // Keys that only `[[node]]` tables accept.
     /// The delay after which a node is restarted if it exits.
     pub(super) restart: Option<Spanned<Time>>,
     /// Whether this node must finish with exit code 0.
     pub(super) job: Option<Spanned<bool>>,
-    /// The exit code with which this server ends a graceful stop, if that is not 0.
+    /// The exit code of this server after a graceful shutdown, if it is not 0.
     pub(super) stop_code: Option<Spanned<u32>>,
     /// A command that runs before a node's first start.
     pub(super) setup: Option<Words>,
@@ -120,22 +121,22 @@ pub(super) struct Group {
     pub(super) ready: Option<Spanned<Condition>>,
     /// The port, URL, log text or command that shows that a node is the leader.
     pub(super) leader: Option<Spanned<Condition>>,
-    /// The command that replaces `run` in the fault `upgrades`.
+    /// The command that replaces `run` after an `upgrades` fault.
     pub(super) upgrade: Option<Words>,
-    /// The commands of the fault `commands`, by name.
+    /// The named commands that a `commands` fault can run on this node.
     #[serde(default)]
     pub(super) commands: BTreeMap<String, Words>,
 
-    // Of clients.
-    /// When a client runs.
+    // Keys that only `[[client]]` tables accept.
+    /// The phase in which a client runs: "setup", "storm" (the default) or "final".
     pub(super) phase: Option<Spanned<Phase>>,
     /// The node on which a client runs.
     pub(super) on: Option<Spanned<String>>,
     /// A command that performs generated operations, in place of `run`.
     pub(super) adapter: Option<Words>,
-    /// An adapter's operations per second.
+    /// The number of operations per second that an adapter is asked to perform.
     pub(super) rate: Option<Spanned<f64>>,
-    /// The virtual time that an adapter has for each operation.
+    /// The timeout for each operation of an adapter, in virtual time.
     #[serde(rename = "op-timeout", alias = "timeout")]
     pub(super) timeout: Option<Spanned<Time>>,
     /// A client of an earlier phase, whose standard output this client reads as its input.
@@ -179,7 +180,7 @@ pub(super) enum Condition<C = Vec<String>> {
     Command(C),
 }
 
-/// When a client runs.
+/// The phase in which a client runs: "setup", "storm" (the default) or "final".
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Phase {
@@ -193,11 +194,11 @@ pub(super) enum Phase {
 pub(super) struct Faults {
     /// The kinds of faults from which each seed chooses.
     pub(super) kinds: Option<Spanned<Vec<Kind>>>,
-    /// How long the faults last.
+    /// The duration of the storm, the phase in which faults are injected.
     pub(super) storm: Option<Spanned<Time>>,
-    /// The time from the start of the clients to the storm.
+    /// The delay between the start of the clients and the start of the storm.
     pub(super) after: Option<Time>,
-    /// The time between the storm and the final reads and clients.
+    /// The time that nodes get to recover after the storm, before final reads and final clients.
     pub(super) recovery: Option<Time>,
     /// The number of nodes that may be down at once.
     pub(super) max_down: Option<Spanned<usize>>,
@@ -205,9 +206,9 @@ pub(super) struct Faults {
     pub(super) nodes: Option<Spanned<Vec<String>>>,
     /// The nodes that get no faults, such as mocks.
     pub(super) exempt: Option<Spanned<Vec<String>>>,
-    /// Fixed faults, in place of random ones.
+    /// A fixed list of faults to inject instead of random ones.
     pub(super) sequence: Option<Spanned<Vec<Step>>>,
-    /// How long a minority stays down after the other faults, while `progress` is checked.
+    /// How long a minority of nodes stays down after the other faults, while `progress` is checked.
     pub(super) minority_stays_down: Option<Spanned<Time>>,
 }
 
@@ -215,55 +216,55 @@ pub(super) struct Faults {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table with `at`, `kind` and `nodes`")]
 pub(super) struct Step {
-    /// The time since the storm began.
+    /// When to inject the fault, measured from the start of the storm.
     pub(super) at: Time,
     /// The kind of the fault.
     pub(super) kind: Spanned<Kind>,
-    /// The names of its targets, or "leader" or "follower".
+    /// The nodes that get the fault: their names, or "leader" or "follower".
     pub(super) nodes: Spanned<Vec<String>>,
-    /// How long it lasts.
+    /// How long the fault lasts.
     #[serde(rename = "for")]
     pub(super) lasts: Option<Time>,
-    /// The other side of a partition.
+    /// The nodes or clients on the other side of a partition, or whose messages are delayed.
     pub(super) from: Option<Spanned<Vec<String>>>,
-    /// The name of one of the node's `commands`.
+    /// For a `commands` fault, the name of the entry in the node's `commands` to run.
     pub(super) command: Option<Spanned<String>>,
-    /// A text that a node must print before this fault strikes.
+    /// A text that a node must print before this fault is injected.
     pub(super) on: Option<Spanned<String>>,
-    /// The time from that line to the fault.
+    /// The delay between the log line that matches `on` and the fault.
     pub(super) delay: Option<Spanned<Time>>,
 }
 
-/// A rule over log lines.
+/// An `[[invariant]]` table: a rule that the nodes' log lines must obey.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table with `line` and a rule")]
 pub(super) struct InvariantTable {
-    /// The name in reports.
+    /// The name under which reports show this invariant.
     pub(super) name: Option<String>,
-    /// A regular expression. Its named groups are values, as are `node` and `start`.
+    /// A regular expression for log lines. Rules can use its named groups, `node` and `start`.
     pub(super) line: Spanned<String>,
-    /// The rule holds separately for each combination of these values.
+    /// The capture groups by whose values lines are grouped. The rule applies within each group.
     #[serde(default)]
     pub(super) per: Vec<Spanned<String>>,
-    /// The value that all lines must share.
+    /// The name of a capture group that must have the same value in all matching lines.
     pub(super) one: Option<Spanned<String>>,
-    /// The number that must never decrease.
+    /// The name of a capture group whose numeric value must never decrease.
     pub(super) never_decreases: Option<Spanned<String>>,
-    /// The most lines that may match.
+    /// The maximum number of lines that may match.
     pub(super) at_most: Option<usize>,
-    /// The window of virtual time for `at-most`.
+    /// Applies `at-most` to every window of this much virtual time, instead of the whole run.
     pub(super) within: Option<Spanned<Time>>,
-    /// Whether no line may match.
+    /// Whether any matching line is a violation.
     #[serde(default)]
     pub(super) never: bool,
-    /// Whether a line is forgotten if its node stops before it sends another message.
+    /// Whether to ignore a matching line if its node stops before sending another message.
     pub(super) once_sent: Option<Spanned<bool>>,
-    /// Whether a match in one run of a campaign is enough.
+    /// Whether a line only has to match in one run of a campaign, instead of in every run.
     #[serde(default)]
     pub(super) rare: bool,
 }
 
-/// The mix of operations that adapters get.
+/// The `[workload]` table: the mix of operations that are generated for adapters.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table, written [workload]")]
 pub(super) struct WorkloadTable {
@@ -271,10 +272,10 @@ pub(super) struct WorkloadTable {
     pub(super) reads: Option<u32>,
     /// The weight of generated writes; 10 by default.
     pub(super) writes: Option<std::num::NonZeroU32>,
-    /// The weights of further operations, which must not change the checked data.
+    /// The weights of custom operations, by name. They must not change the data that is checked.
     #[serde(default)]
     pub(super) operations: BTreeMap<String, Spanned<u32>>,
-    /// Whether all seeds have the same rate and mix throughout.
+    /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     #[serde(default)]
     pub(super) steady: bool,
 }
@@ -301,7 +302,8 @@ pub(super) fn forbid<T>(key: Option<&Spanned<T>>, why: &str) -> Result<(), Mista
     key.map_or(Ok(()), |place| Err(Mistake::at(place, why)))
 }
 
-/// Returns the line of an offset in the parsed text, in which each CRLF has become one byte.
+/// Returns the line number for a byte offset. The offset refers to the text after each CRLF was
+/// replaced with LF.
 fn line(bytes: &[u8], offset: usize) -> usize {
     1 + String::from_utf8_lossy(bytes)
         .replace("\r\n", "\n")
@@ -327,7 +329,8 @@ impl<'de> Deserialize<'de> for Time {
         if ["0", "0s", "0ms"].contains(&text.replace(' ', "").as_str()) {
             return Ok(Time(Duration::ZERO));
         }
-        // This reads "1m30s" and "10 seconds". In lower case, "1M" is a minute and not a month.
+        // Also accept "1m30s" and "10 seconds". Convert to lower case first, because `humantime`
+        // would read "1M" as one month.
         let spelled_out = |error| humantime::parse_duration(text.to_lowercase().trim()).or(Err(error));
         match duration(&text).or_else(spelled_out).map_err(D::Error::custom)? {
             time if time > Time::MAX => Err(D::Error::custom(format!("'{text}' is more than a year"))),

@@ -34,7 +34,8 @@ pub(super) fn parse(name: &str, text: &[u8], folder: &Path) -> Result<File, Stri
         .transpose()?;
     let mut bases = services.iter().flat_map(Services::values).flatten();
     if is_compose && bases.any(|base| templates::names_in(base).next().is_some()) {
-        // A setup with test templates announces when it is ready, so the storm needs no fixed delay.
+        // Drop the fixed delay before the storm: a system with test templates reports when it is
+        // ready by sending `antithesis_setup`.
         file.faults.iter_mut().for_each(|faults| faults.after = None);
     }
     match complete(&mut file, services, &mut images) {

@@ -183,7 +183,8 @@ fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
     Ok(Some(check))
 }
 
-/// Fails if the story comes from a finding and would run a command on the host without consent.
+/// Fails if the story was loaded from a finding and has a `model-program`, which runs on the host,
+/// unless the user has allowed that.
 fn refuse_host_command(file: &File, text: &[u8], folder: &Path) -> Result<(), Mistake> {
     let program = file.check.as_ref().and_then(|table| table.get_ref().get("model-program"));
     forbid(program.filter(|_| recording::is_of_bundle()), NOT_IN_BUNDLE)?;

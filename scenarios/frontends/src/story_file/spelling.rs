@@ -8,7 +8,7 @@ use toml::de::{DeArray, DeTable, DeValue};
 
 use super::schema::Mistake;
 
-/// The special characters of a shell. A line without them can simply be split at its spaces.
+/// The shell's metacharacters. A command line without any of them can simply be split at spaces.
 const SHELL_CHARACTERS: &str = "\"'\\$`|&;<>()*?~#\n";
 
 /// Programs that are commonly used as health checks.
@@ -29,7 +29,7 @@ const PROBES: [&str; 12] = [
 
 type Value<'a> = Spanned<DeValue<'a>>;
 
-/// Normalizes the document that was parsed from `text`, or one of its tables.
+/// Rewrites the alternative spellings in `table`, which is all or part of the TOML document `text`.
 pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<(), Mistake> {
     hyphenate_keys(table)?;
     for (key, value) in table.iter_mut() {

@@ -50,7 +50,8 @@ pub(super) struct TestCommand {
     pub(super) nodes: Vec<usize>,
 }
 
-/// A test template: the commands in all folders with the same name, on all nodes.
+/// An Antithesis test template. It merges the commands from the same subfolder of `FOLDER` on all
+/// nodes.
 #[derive(Default)]
 pub(super) struct Template {
     pub(super) commands: Vec<TestCommand>,
@@ -60,7 +61,8 @@ pub(super) struct Template {
 pub(super) struct Templates {
     /// The templates to run. Each run uses one of them.
     pub(super) selected: Vec<Template>,
-    /// Whether there are templates that do not run, although the story has not turned them off.
+    /// Whether templates were found but are skipped, because the story has its own clients and no
+    /// `templates` key.
     pub(super) are_skipped: bool,
     /// Whether the story names the nodes that get faults.
     pub(super) has_explicit_targets: bool,

@@ -1,4 +1,4 @@
-//! The table `[timing]` of a story file.
+//! Parses the `[timing]` table of a story file.
 
 use serde::Deserialize;
 use stormglass_sim::process::Timing;
@@ -6,9 +6,9 @@ use stormglass_sim::process::Timing;
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table with `throttle` or `workarounds`")]
 pub(super) struct TimingTable {
-    /// Whether a node that polls or never rests is slowed.
+    /// Whether system calls take more virtual time on a node that polls or is never idle.
     throttle: Option<bool>,
-    /// Whether language runtimes get their workarounds, or which of them do.
+    /// Whether to apply the timing workarounds for language runtimes, or a list such as `["go"]`.
     workarounds: Option<Workarounds>,
 }
 

@@ -1,4 +1,4 @@
-//! What the terminal and the HTML report say about the failure of an application.
+//! Tests how the terminal output and the HTML report describe an application's failure.
 
 use std::fs;
 use std::path::Path;
@@ -33,7 +33,7 @@ fn report(folder: &Path) -> Value {
     serde_json::from_str(data.split_once("</script>").unwrap().0).unwrap()
 }
 
-/// Returns one field of each object of a list.
+/// Returns the string value of `field` from each object in a JSON array.
 fn column<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
     list.as_array().unwrap().iter().filter_map(|item| item[field].as_str()).collect()
 }

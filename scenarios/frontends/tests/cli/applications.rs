@@ -1,4 +1,4 @@
-//! `stormglass init`, and the keys with which a story adapts a Compose file.
+//! Tests `stormglass init`, and the story file keys that adapt a Compose file.
 
 use std::fs;
 use std::path::Path;
@@ -125,7 +125,7 @@ fn init_reads_packages() {
     }
 }
 
-/// A server that keeps all orders except the one that its argument names.
+/// An HTTP server in Perl that stores orders, but loses the order named by its first argument.
 const SERVER: &str = r#"socket S, 2, 1, 0; bind S, pack q(Snx12), 2, 81; listen S, 9;
     while (accept C, S) {
         $_ = ''; 1 while !/^GET.*\r\n\r\n|}$/s and sysread C, $_, 999, length;

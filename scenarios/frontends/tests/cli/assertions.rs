@@ -110,8 +110,8 @@ fn the_story_waits_for_the_setup() {
     let never = format!("touch done; sleep 999; {done}");
     let declared = toml.replace("[[client]]", "ready = 'antithesis_setup'\n[[client]]");
     run(&declared, &never).unwrap().code(2).stdout("n has not sent `antithesis_setup`");
-    // An announcement that is only guessed does not fail the run, and one in a comment does not even delay
-    // it.
+    // Without `ready`, a script that mentions `antithesis_setup` but never sends it still passes.
+    // If the mention is in a comment, the run does not even wait for the message.
     run(&toml, &never).unwrap().code(0).stdout("did not send it before the deadline");
     run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("holds after 10");
 }
@@ -143,7 +143,8 @@ fn details_may_be_any_json() {
     }
 }
 
-/// The C++ SDK needs `fchmod`, and never flushes.
+/// The program imitates the Antithesis C++ SDK, which calls `fchmod` on its output file and never
+/// flushes it.
 fn stdio_is_heard_without_a_flush() {
     let source = format!(
         r#"#include <stdio.h>

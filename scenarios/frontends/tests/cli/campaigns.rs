@@ -31,7 +31,7 @@ pub(crate) fn read(folder: &Path, file: &str) -> String {
     fs::read_to_string(folder.join(file)).unwrap()
 }
 
-/// Reads a result, without its CPU time, which differs from run to run.
+/// Reads a campaign's JSON result and removes the CPU time, which differs from run to run.
 pub(crate) fn result(folder: &Path, file: &str) -> Value {
     let mut result: Value = serde_json::from_str(&read(folder, file)).unwrap();
     assert!(result.as_object_mut().unwrap().remove("cpu_ms").unwrap().is_u64());

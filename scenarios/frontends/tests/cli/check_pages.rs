@@ -1,4 +1,4 @@
-//! `check --html`: an HTML report for every model and level.
+//! Tests that `check --html` writes a report for every model and consistency level.
 
 use std::fs;
 

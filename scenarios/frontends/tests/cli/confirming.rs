@@ -1,4 +1,4 @@
-//! `stormglass confirm`. The tests are reported as skipped on a host without the namespaces.
+//! Tests `stormglass confirm`. The tests are skipped on a host without user namespaces.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -30,8 +30,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("confirming::it_refuses_without_namespaces", || if_possible(it_refuses_without_namespaces)),
 ];
 
-/// Runs a test if the host supports it. Other programs check for that support, so that a bug in the command
-/// cannot turn its own tests off.
+/// Runs `test` if the host supports `confirm`. Namespace support is detected with `unshare` rather
+/// than `confirm` itself, so that a bug in `confirm` cannot disable its own tests.
 fn if_possible(test: fn()) {
     let script = "mount -t tmpfs none /sys; cd /sys; mkdir a b c; mount -t overlay -o lowerdir=a:b none c; /usr/bin/python3 -V";
     let probe = Command::new("unshare").args(["-Urnmpf", "--mount-proc", "sh", "-ec", script]).output();
@@ -57,7 +57,7 @@ fn finding(toml: &str, script: &str) -> TempDir {
     folder
 }
 
-/// Confirms the finding after its script has changed.
+/// Replaces the story's script with `script`, then runs `confirm` on the saved finding.
 fn confirm_with(folder: &TempDir, script: &str) -> Finished {
     fs::write(folder.path().join("c.sh"), script).unwrap();
     call(folder.path(), CONFIRM)
@@ -122,7 +122,8 @@ fn faults_reach_the_processes() {
     assert_eq!(result.err.matches("n5: starts x.").count(), 2, "{}", result.err);
 }
 
-/// The leader fails when it is cut off from both followers. On the real kernel another node leads.
+/// The leader exits when it is cut off from both followers. `n1` leads in the simulation, but
+/// another node leads under `confirm`, which must redirect the partition to that node.
 fn faults_follow_the_leader() {
     let toml = format!(
         "[[node]]\nname = 'n'\ncount = 3\nrun = [{PYTHON}]\nready = 'up'\n\
@@ -147,14 +148,15 @@ while (silence := silence + 1) < 16:
         pass
 sys.exit('isolated')";
     let folder = finding(&toml, script);
-    // On a busy host the loop may be slower.
+    // Give up after fewer silent iterations, because the loop may run slower on a busy host.
     let script = script.replace("< 16", "< 4");
     for leader in ["n2", "n3"] {
         confirm_with(&folder, &script.replace("n1", leader)).code(1).stderr(&format!("{leader}: isolated"));
     }
 }
 
-/// Clients share a file, which is linearizable, and print faster than the world takes its steps.
+/// The clients use a symlink as a linearizable register, and print operations faster than `confirm`
+/// polls for them. The check passes only if their real order is preserved.
 fn a_history_keeps_its_order() {
     let toml = format!(
         "[[node]]\nname = 'n'\nrun = ['sleep', '1000']\n[check]\nmodel = 'kv'\n\
@@ -180,7 +182,7 @@ fn crashes_and_assertions_are_recognized() {
     }
 }
 
-/// Runs the command in namespaces of the test, after a shell command has changed them.
+/// Runs the shell command `preparation` and then `confirm`, in new user and mount namespaces.
 fn confirm_after(folder: &Path, preparation: &str) -> Finished {
     let mut command = Command::new("unshare");
     command.args(["-Urm", "sh", "-ec", &format!("{preparation}; exec \"$0\" {CONFIRM}")]);
@@ -224,7 +226,8 @@ assert os.statvfs('.').f_flag & os.ST_NODEV and os.getsid(0) == os.getpid() == 2
 assert sorted(os.listdir('/dev')) == 'fd full null ptmx pts random shm stderr stdin stdout urandom zero'.split()";
     let folder = finding(&toml, "1 / 0");
     confirm_with(&folder, script).code(3).stdout("): passed");
-    // A directory with a mount in it is shown entry by entry. The command also inherits a descriptor.
+    // Repeat with a mount point inside the readable directory, whose entries must then be exposed
+    // one by one, and with an inherited file descriptor, which must not leak to the program.
     let preparation = format!("mount -t tmpfs none {shown:?}/mount; exec 7<.");
     confirm_after(folder.path(), &preparation).code(3).stdout("): passed");
     assert_eq!(fs::read(shown.join("small")).unwrap(), b"old");
@@ -232,7 +235,7 @@ assert sorted(os.listdir('/dev')) == 'fd full null ptmx pts random shm stderr st
     assert!(!shown.join("new").exists());
 }
 
-/// Returns the processes that have not ended and have this text in their environment.
+/// Counts the running host processes whose environment contains `mark`.
 fn processes_with(mark: &str) -> usize {
     let all = fs::read_dir("/proc").unwrap().flatten().flat_map(|it| fs::read(it.path().join("environ")));
     all.filter(|environment| String::from_utf8_lossy(environment).contains(mark)).count()
@@ -244,7 +247,8 @@ fn nothing_outlives_the_command() {
     let script = "trap '' INT TERM HUP; setsid sleep 1000 & echo running; kill -STOP $$";
     fs::write(folder.path().join("c.sh"), script).unwrap();
     for signal in [Signal::INT, Signal::KILL] {
-        // A shell makes its background jobs ignore SIGINT, and the tests may be such a job.
+        // Restore the default SIGINT action. A shell makes its background jobs ignore the signal,
+        // and the tests may run as such a job.
         let mut command = Command::new("env");
         command.arg("--default-signal=INT").arg(std::env::current_exe().unwrap()).args(CONFIRM.split(' '));
         command.env(AS_COMMAND, "1").env("MARK", &mark).current_dir(&folder);
@@ -263,7 +267,8 @@ fn nothing_outlives_the_command() {
 
 fn it_refuses_without_namespaces() {
     let folder = finding(CLIENT, "echo running; exit 1");
-    // The limits are those of the test's own user namespace. With 1, only the supervisor gets one.
+    // Limit the number of namespaces, only within the test's own user namespace. With a limit of 1,
+    // the supervisor process of `confirm` gets a namespace but the nodes do not.
     for kind in ["user", "net", "mnt", "pid"] {
         for limit in [0, 1] {
             let preparation = format!("echo {limit} >/proc/sys/user/max_{kind}_namespaces");

@@ -60,7 +60,7 @@ fn crawls() {
         .stdout("--timeout gives more");
 }
 
-/// The run takes no CPU time, so the limit on real time ends it, which is ten times as high.
+/// A blocked run uses no CPU time, so the wall-clock limit (ten times `--timeout`) must end it.
 fn waits() {
     alone("fuzz rough/waits --from 0 --seeds 20 --jobs 2 --timeout 200ms")
         .code(2)

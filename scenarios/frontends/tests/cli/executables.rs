@@ -102,7 +102,7 @@ fn a_program_that_fails_is_a_failure() {
 fn a_node_with_restart_starts_again() {
     let toml = format!("{}restart = '3s'", CLIENT.replace("client", "node"));
     let Some(ran) = run(&toml, "echo x >>starts; wc -l <starts; exit 1") else { return };
-    // It gets 10 s, and then the deadline of 2 minutes, to stay up.
+    // The node restarts every 3 s for the 10 s of the run plus the 2-minute deadline: 44 starts.
     assert!(!ran.code(3).stderr("c: 44\n").err.contains("c: 45"));
 }
 
@@ -196,7 +196,8 @@ fn exec_finds_and_repeats_a_seed() {
     call(folder, "exec -- ./gone").code(64).stderr("cannot run");
 }
 
-/// A file of the host that changes stands for `rdrand`, which no shell has.
+/// A constantly changing host file serves as the source of nondeterminism, because a shell script
+/// cannot execute `rdrand`.
 fn a_second_run_names_what_differs() {
     let toml = format!("{CLIENT}readable = ['now']");
     let Some(folder) = story(&toml, "") else { return };

@@ -1,4 +1,4 @@
-//! File system models in story files and findings, and the accounts of a node.
+//! Tests the file system model in story files and findings, and the user accounts of a node.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +19,7 @@ pub(crate) const TESTS: &[Test] = &[
 const SCRIPT: &str =
     "if mkdir once 2>/dev/null; then sync; echo x >f; fi; grep -qs x f || exit 3; exec sleep 999";
 
-/// Returns the faults of a story in which `db` loses its power once.
+/// Returns a `[faults]` table in which the node `db` loses power once, at time `at`.
 fn power_loss(at: &str) -> String {
     format!("[faults]\nsequence = [{{ at = '{at}', kind = 'power-losses', nodes = ['db'], for = '1s' }}]\n")
 }
@@ -47,7 +47,8 @@ fn a_finding_names_the_model_that_it_needs() {
     call(folder, "run s.toml").code(64).stderr("did you mean `ext4`?");
 }
 
-/// Both samples are seed 1 of a story without the setting. Format 4 lost a file that was 50 s old.
+/// Both sample findings are seed 1 of a story without a `file-system` key. The one in format 4 must
+/// replay with the POSIX model, which can lose a file that was written 50 s earlier.
 fn a_stored_finding_keeps_its_model() {
     let Some(folder) = story("", SCRIPT) else { return };
     let folder = folder.path();

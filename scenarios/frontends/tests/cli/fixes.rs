@@ -1,4 +1,4 @@
-//! Whether a changed program still has the failure of a finding.
+//! Tests the verification of fixes: whether a finding still reproduces after the program changed.
 
 use std::fs;
 use std::path::Path;
@@ -24,7 +24,7 @@ pub(crate) const TESTS: &[Test] = &[
 const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
 const REPLAY: &str = "replay findings/f.json";
 
-/// Returns a script that fails if a random number is even, or if it is odd.
+/// Returns a script that exits with `code` if a random byte modulo 2 equals `remainder`.
 fn script(remainder: u8, code: u8) -> String {
     format!("[ $(($(od -An -N1 -tu1 /dev/urandom) % 2)) != {remainder} ] || exit {code}")
 }
@@ -39,7 +39,7 @@ fn find(folder: &Path, arguments: &str) {
     fs::write(folder.join("findings/f.json"), finding).unwrap();
 }
 
-/// Returns a folder with a finding, whose script has since been replaced.
+/// Saves a finding for a failing script, replaces the script with `new`, and returns the folder.
 fn edited_to(new: &str) -> Option<TempDir> {
     let folder = story(CLIENT, &script(0, 3))?;
     find(folder.path(), "s.toml");
@@ -140,7 +140,7 @@ fn a_rust_finding_has_its_rate() {
     fs::rename(folder.path().join("min.json"), folder.path().join("findings/f.json")).unwrap();
     edit_finding(folder.path(), |finding| {
         assert_eq!(finding["reproduction"]["failed"], 8);
-        // As if the failure came later in this build than in the one that wrote the file.
+        // Pretend that another build wrote the finding, and that the run failed earlier there.
         finding["stormglass"] = "0.2.0+0".into();
         finding["until_ns"] = 1.into();
     });

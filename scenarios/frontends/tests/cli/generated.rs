@@ -1,7 +1,8 @@
-//! `stormglass generate`, and the generator of the JSON Schema that it prints.
+//! Tests `stormglass generate`, and generates the JSON Schema that this command prints.
 //!
-//! The schema is derived from the source of the types that parse a story file, so the command needs
-//! no code for it. To update it: `UPDATE_GOLDENFILES=1 cargo test -p stormglass-tools --test cli generated`
+//! The schema is derived here from the Rust source of the story file types, so the command only has
+//! to print it. To update it:
+//! `UPDATE_GOLDENFILES=1 cargo test -p stormglass-tools --test cli generated`
 
 use std::collections::BTreeMap;
 use std::fs;

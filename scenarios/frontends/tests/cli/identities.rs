@@ -1,4 +1,4 @@
-//! Which runs count as the same failure, and known failures.
+//! Tests which runs are grouped as the same failure, and how known failures are handled.
 
 use std::fs;
 use std::path::Path;
@@ -30,11 +30,11 @@ const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
 const DRAW: &str = "n=$(($(od -An -N2 -tu2 /dev/urandom)))\n";
 const FUZZ: &str = "fuzz s.toml --from 1 --seeds 24 --jobs 1";
 
-/// One test always fails, and another one sometimes.
+/// A script that imitates pytest's output: `test_1` always fails, and `test_2` only sometimes.
 const TWO_TESTS: &str =
     "echo 'FAILED t.py::test_1'; [ $((n % 2)) = 0 ] && echo 'FAILED t.py::test_2'; exit 1";
 
-/// A file of format 1. Users commit these ids, so they must never change.
+/// A known-failures file in format 1. Users commit failure ids, so the ids must never change.
 const KNOWN: &str =
     "\u{feff}format 1\r\n# Open bugs\r\n\r\n33ef381070 ./s.toml: rounding: see the tracker\r\n";
 const ID_OF_TEST_2: &str = "e72ca1579f";
@@ -43,7 +43,7 @@ fn json(folder: &Path, file: &str) -> Value {
     serde_json::from_slice(&fs::read(folder.join(file)).unwrap()).unwrap()
 }
 
-/// Returns the best finding of the failure with this headline.
+/// Returns the path that a campaign printed as the "best finding" of the failure with `headline`.
 fn best_finding<'a>(ran: &'a Finished, headline: &str) -> &'a str {
     let (_, rest) = ran.out.split_once(&format!("× {headline}")).expect(&ran.out);
     rest.split_once("best finding ").unwrap().1.lines().next().unwrap()

@@ -1,4 +1,4 @@
-//! Invariants over log lines.
+//! Tests the `[[invariant]]` tables, which check rules against the nodes' log lines.
 
 use crate::Test;
 use crate::executables::{run, story};
@@ -14,7 +14,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("invariants::mistakes_name_their_line", mistakes_name_their_line),
 ];
 
-/// Returns a story of two nodes, of which the first restarts. The invariant begins in line 8.
+/// Returns a story file with two nodes, the first of which restarts. `invariant` starts on line 8.
 fn with(invariant: &str) -> String {
     format!(
         "[[node]]\nname = 'db'\ncount = 2\nrun = ['bash', 'c.sh', '{{index}}']\n[faults]\n\

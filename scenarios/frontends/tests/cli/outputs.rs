@@ -1,4 +1,5 @@
-//! No command replaces an input or a file of another kind, and findings from elsewhere do no harm.
+//! Tests that no command overwrites its input or an unrelated kind of file, and that an untrusted
+//! finding cannot harm the host.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{MetadataExt, symlink};

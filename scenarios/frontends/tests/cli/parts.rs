@@ -1,4 +1,4 @@
-//! Campaigns in several shards, and the reports of campaigns.
+//! Tests campaigns that are split into shards, and campaign reports.
 
 use std::fs;
 
@@ -80,7 +80,8 @@ fn array() {
         .code(0)
         .stdout("shard 2/4 of the campaign, by SLURM_ARRAY_TASK_ID")
         .stdout("2 runs");
-    // A task that is submitted again alone runs its shard, or nothing.
+    // A Slurm task that is resubmitted alone runs its original shard if `STORMGLASS_SHARDS` gives
+    // the number of shards. Otherwise it refuses to run.
     slurm(["4", "4", "1"], "4", line).code(0).stdout("shard 4/4 of the campaign").stdout("1 run ");
     slurm(["4", "4", "1"], "", line).code(64).stderr("STORMGLASS_SHARDS");
     slurm(["2", "1", "4"], "", &format!("{line} --shard 1/1")).code(0).stdout("7 runs");

@@ -1,4 +1,4 @@
-//! `stormglass cargo`, and races between threads from the campaign to the HTML report.
+//! Tests `stormglass cargo`, and that races between threads are found and shown in the HTML report.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,5 @@
-//! The checks of story files notice lost writes at every level, and tolerate what the level allows.
+//! Tests that story files detect lost writes at every consistency level, and accept the anomalies
+//! that the level allows.
 
 use crate::Test;
 use crate::executables::run;
@@ -16,7 +17,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("read_back::default_options_change_no_report", default_options_change_no_report),
 ];
 
-/// Runs two adapters of a map that has one file for each key. They run `hook` before each operation.
+/// Runs a story in which two adapters share a key/value store with one file per key. They run the
+/// shell code `hook` before each operation.
 fn map(level: &str, hook: &str) -> Option<Finished> {
     let toml = format!(
         "[[node]]\nname = 'db'\nrun = ['sleep', '999']\n\
@@ -34,7 +36,8 @@ fn map(level: &str, hook: &str) -> Option<Finished> {
     run(&toml, &script.replace("HOOK", hook))
 }
 
-/// Checks operations that are printed with their answers: some first, and some in the final phase.
+/// Runs a story in which one client prints the completed operations `first`, and a client in the
+/// final phase prints `last`. `check` is the body of the `[check]` table.
 fn printed(check: &str, first: &[&str], last: &[&str]) -> Option<Finished> {
     let toml = format!(
         "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh', 'first']\n\
@@ -49,7 +52,7 @@ fn printed(check: &str, first: &[&str], last: &[&str]) -> Option<Finished> {
 fn every_key_is_read_in_the_end() {
     map("linearizable", "").map(|ran| ran.code(0).stdout("checked: the history (kv, linearizable)"));
     map("linearizable", "key=0").map(|ran| ran.code(1));
-    // The first write of a run goes to the key 3, which is not used again.
+    // Lose key 3 in the final reads. It gets the first write of the run and is not used again.
     let loses_oldest = "[ $final$key = true3 ] && key=none";
     map("linearizable", loses_oldest).map(|ran| ran.code(1).stdout("NOT LINEARIZABLE"));
     map("monotonic-reads", loses_oldest).map(|ran| ran.code(1).stdout("acknowledged writes are lost"));

@@ -124,7 +124,7 @@ fn branches_record_what_they_read() {
 }
 
 fn a_story_may_be_edited_during_its_campaign() {
-    // The model is the only program of a run that can change the host.
+    // Edit the script from `model-program`, the only program in a run that can write to the host.
     let toml = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n[check]\nmodel-program = 'echo edited >c.sh'";
     let script = r#"echo '{"op":"get","key":"x"}'; echo '{"output":1}'"#;
     let Some(folder) = story(toml, script) else { return };

@@ -1,4 +1,5 @@
-//! Faults at events, sequences that wait for them, and workloads that vary by seed.
+//! Tests faults that are triggered by events such as log lines, both at random and in fixed
+//! sequences, and workloads that vary by seed.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +32,8 @@ const SCRIPTED: &str = "[[node]]\nname = 'db'\nrun = ['bash', 'c.sh', '{index}']
 const ADAPTER: &str = "[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\n[check]\nworkload = 'set'\n";
 
 fn a_crash_between_two_writes_is_found_and_verified() {
-    // The window lasts for microseconds, and there is no sync to aim at.
+    // The script fails only after a crash between creating `state` and writing to it. That window
+    // lasts microseconds, and contains no `fsync` that could trigger a fault.
     let script = "[ -e state ] && [ ! -s state ] && exit 1; echo 1 >state; sleep 999";
     let Some(folder) = story(&format!("{SCRIPTED}[faults]\nkinds = ['crashes']\nstorm = '2s'"), script)
     else {
@@ -183,7 +185,8 @@ fn a_story_adds_its_own_operations() {
     }
     let script = SET.replace("*add*)", "*compact*) echo '{\"error\":\"unknown\"}';; *add*)");
     run(&toml, &script).map(|ran| ran.stdout("no `compact` was ever answered"));
-    // An operation that fails in most runs leaves a campaign undecided only if it fails in all.
+    // A campaign is undecided if a custom operation fails in every run, but passes if the operation
+    // succeeds in some runs.
     for (test, code) in [("false", 3), ("[ $((luck % 4)) = 0 ]", 0)] {
         let script = script.replace("*compact*)", &format!("*compact*) {test} && echo {{}} ||"));
         let Some(folder) = story(&toml, &format!("luck=$(od -An -N1 -tu1 /dev/urandom)\n{script}")) else {

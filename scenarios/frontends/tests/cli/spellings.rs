@@ -1,4 +1,4 @@
-//! Story files as people type them.
+//! Tests the alternative spellings and common typing mistakes in story files.
 
 use crate::Test;
 use crate::executables::run;

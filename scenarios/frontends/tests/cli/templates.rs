@@ -1,4 +1,4 @@
-//! Antithesis test templates.
+//! Tests how Antithesis test templates are found and run.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,7 +23,8 @@ const ENTRYPOINT: &str =
     r#"sleep 2; touch /up; echo '{"antithesis_setup":{"status":"complete"}}'; sleep 9999"#;
 const SHORT_STORM: &str = "[faults]\nstorm = '3s'";
 
-/// Returns a project whose service `tests` has the template `main`, with these names and scripts.
+/// Returns a project whose `tests` service has a test template named `main`. Each item of
+/// `commands` is a file name and its script.
 fn project(toml: &str, commands: &[[&str; 2]]) -> Option<Project> {
     let project = Project::new(&format!("compose = 'compose.yaml'\n{toml}"), ENTRYPOINT)?;
     let files = Vec::from_iter(commands.iter().map(|[name, script]| {
@@ -57,7 +58,8 @@ fn each_prefix_keeps_its_rules() {
                 "singleton" => only(&running, "anytime") && only(&begun, "first anytime"),
                 "anytime" => !running.contains(&"first"),
                 "finally" => running.is_empty(),
-                // The end of a command that should have been killed then fails above.
+                // All running commands must have been killed by this point, so forget them. If one
+                // still prints "end", the `expect` above fails.
                 "eventually" => running.drain(..).all(|it| it != "finally"),
                 _ => false,
             };

@@ -158,7 +158,7 @@ fn clients_must_reach_a_server_that_listens() {
         (&checked, "serve 0 999", &format!("{WRITE}; {READ}"), 3, "without contacting any node"),
         (&restarted, "echo up; mkdir lock && serve 0 999; sleep 999", ":", 3, "has not listened"),
         (NODE, "serve 0 3", ":", 3, "looks like a server"),
-        // The number is 127.0.0.1.
+        // 2130706433 is 127.0.0.1 as an integer, so this node listens only on loopback.
         (NODE, "serve 2130706433 3", ":", 0, "was taken for a job"),
     ] {
         let script = format!("{functions}\nserver() {{ {server}; }}\nclient() {{ sleep 1; {client}; }}\n$1");

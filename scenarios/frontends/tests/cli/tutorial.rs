@@ -11,7 +11,8 @@ use crate::shell::{AS_COMMAND, finish};
 
 pub(crate) const TESTS: &[Test] = &[("tutorial::its_commands_work", its_commands_work)];
 
-/// The seed and the failure that the page shows. Both depend on the host's Python.
+/// The finding name and failure id printed in the tutorial. The test substitutes the actual ones,
+/// which depend on the host's Python.
 const SHOWN_FINDING: &str = "story.toml-2";
 const SHOWN_ID: &str = "e0878a95f2";
 
@@ -44,7 +45,8 @@ impl Reader<'_> {
         text.replace(SHOWN_FINDING, &format!("story.toml-{}", self.seed)).replace(SHOWN_ID, &self.id)
     }
 
-    /// Runs a command, but with as few runs as possible. In `shown`, `…` stands for any text.
+    /// Runs the tutorial's command `typed`, adjusted to need as few runs as possible, and checks
+    /// that it prints `shown`. In `shown`, `…` matches any text.
     fn run(&mut self, typed: &str, shown: &str) {
         let seed = self.seed.split('-').next().unwrap();
         let line = self

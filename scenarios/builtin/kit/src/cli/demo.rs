@@ -10,7 +10,7 @@ use stormglass_harness::internal::{
     span,
 };
 
-/// The stories that run without a bug, if the build includes them.
+/// The stories that the demo runs before it plants a bug. Those not in this build are skipped.
 const CAMPAIGNS: [&str; 3] = ["mapreduce/swarm", "raft/swarm", "shardkv/swarm"];
 
 struct PlantedBug {
@@ -124,7 +124,7 @@ fn show(arguments: &[&str]) -> CommandResult {
     let words = Vec::from_iter(arguments.iter().map(|word| shell_word(word)));
     print_line(&format!("$ {}", command_line(&words.join(" "))).cyan().to_string())?;
     let mut command = Command::new(std::env::current_exe()?);
-    // The child prints commands too, and spells them with the name by which it was started.
+    // Pass on our `argv[0]`, because the child uses that name in the commands that it suggests.
     #[cfg(unix)]
     if let Some(name) = std::env::args_os().next() {
         std::os::unix::process::CommandExt::arg0(&mut command, name);

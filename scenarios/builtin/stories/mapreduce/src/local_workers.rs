@@ -1,4 +1,4 @@
-//! The workers on this host. The coordinator's process starts them, and starts them again when they die.
+//! Starts the worker processes on the coordinator's host, and restarts them when they die.
 
 use std::cell::Cell;
 use std::fs;

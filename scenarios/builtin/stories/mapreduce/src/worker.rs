@@ -131,7 +131,8 @@ impl Worker {
         ended
     }
 
-    /// Returns the address of this host from which packets to the coordinator are sent. It sends none.
+    /// Returns the local IP address that the host would use to reach the coordinator, without
+    /// sending it any packet.
     fn own_address(&self) -> io::Result<IpAddr> {
         use std::net::ToSocketAddrs;
         let found = self.join.to_socket_addrs()?.next();

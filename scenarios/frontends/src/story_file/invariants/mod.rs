@@ -1,5 +1,5 @@
-//! The `[[invariant]]` tables: rules over the log lines of all nodes, across restarts. They reveal a wrong
-//! step even if the cluster repairs it before a client notices.
+//! Parses the `[[invariant]]` tables: rules that the log lines of all nodes must obey, across
+//! restarts. They catch a wrong state even if the cluster repairs it before a client notices.
 
 mod monitor;
 
@@ -13,15 +13,16 @@ pub(super) use self::monitor::Monitor;
 use super::member::value;
 use super::schema::{InvariantTable, Mistake, forbid, unknown_name};
 
-/// The built-in value that holds the name of the node that printed the line.
+/// A name that rules can use like a capture group. Its value is the node that printed the line.
 const NODE: &str = "node";
-/// The built-in value that counts how many times the printing node has started.
+/// Like `NODE`, but its value is the number of times that the node has started.
 const START: &str = "start";
 
 pub(super) struct Invariant {
     name: String,
     pattern: Regex,
-    /// The rule holds separately for each combination of these values.
+    /// The names of the captured values by which lines are grouped, such as `term`. The rule is
+    /// checked separately for each group.
     per: Vec<String>,
     rule: Rule,
     counts_once_sent: bool,

@@ -20,7 +20,7 @@ struct Line {
     sends: u64,
     at: Duration,
     text: String,
-    /// The value that the rule compares.
+    /// The captured value that the rule compares between lines. It is empty for `Rule::AtMost`.
     value: String,
 }
 

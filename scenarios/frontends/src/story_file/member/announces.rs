@@ -20,9 +20,9 @@ pub(in crate::story_file) enum Announces {
     No,
     /// It has the SDK's function or names a script with the message, but may not use it.
     Perhaps,
-    /// The announcement occurs in the program's script or arguments.
+    /// The program's script or arguments mention the `antithesis_setup` message.
     Probably,
-    /// The story declares that the program makes the announcement.
+    /// The story declares that the program sends the `antithesis_setup` message.
     Yes,
 }
 

@@ -77,7 +77,7 @@ pub(super) struct Pace {
 pub(super) struct Command {
     /// The program as the story names it.
     pub(super) name: String,
-    /// The program on the host; `None` if it is one of `files`, or in an image.
+    /// The program's path on the host, or `None` if it comes from `files` or a container image.
     pub(super) executable: Option<PathBuf>,
     arguments: Vec<String>,
 }

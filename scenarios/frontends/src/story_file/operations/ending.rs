@@ -1,4 +1,4 @@
-//! The check of the history when the run is over.
+//! Checks the recorded history at the end of a run.
 
 use stormglass_checker::workloads::Kind;
 use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
@@ -9,7 +9,7 @@ use stormglass_check::{
     AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, Report,
 };
 
-/// Checks the history, and returns what is wrong with it.
+/// Checks the history. Returns the verdict and the violation if the check fails or is undecided.
 pub(super) fn check(
     stage: &Stage,
     history: &Recorded,
@@ -80,7 +80,7 @@ fn violation(check: &CheckSpec, class: AnomalyClass, explanation: &str) -> Viola
     }
 }
 
-/// Returns the message of an error, with the operation that has caused it.
+/// Formats `error`, and appends the offending line of the history if the error refers to one.
 fn quote(error: &CheckError, lines: &str) -> String {
     let operation = match error {
         CheckError::Invalid { line, .. } => (1..).zip(lines.lines()).find(|(number, _)| number == line),

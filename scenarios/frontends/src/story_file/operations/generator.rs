@@ -1,4 +1,4 @@
-//! The generated operations as the JSON objects that adapters read.
+//! Generates operations and encodes them as the JSON objects that adapters read.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::generator::{self, Bias, Op, Shape};
 use crate::workloads::{Generated, Verbs, WORKLOADS};
 use stormglass_check::CheckSpec;
 
-/// The most keys that one final transaction reads.
+/// The maximum number of keys that one transaction reads during the final reads.
 const FINAL_TXN_LENGTH: usize = 20;
 
 pub(crate) struct Generator {

@@ -41,7 +41,8 @@ use stormglass_check::{CheckSpec, Coverage, Ledger, Replicas, changes, is_refusa
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
 
-/// The longest time for which adapters repeat final reads that lack acknowledged writes.
+/// The maximum time that lagging replicas get to catch up. During this time, adapters retry any
+/// final read whose answer is missing acknowledged writes.
 const CATCH_UP: Duration = Duration::from_secs(30);
 
 /// The history of a run. It is checked when the run is over.
@@ -50,7 +51,8 @@ pub(super) struct Log {
     history: Rc<RefCell<Recorded>>,
     clients: RefCell<BTreeMap<String, Client>>,
     pub(super) answers: RefCell<Answers>,
-    /// The index of the writes made before the adapters' final reads.
+    /// A lookup table of the writes in the history, used to tell whether a final read misses any.
+    /// It is built when the first final read is answered.
     ledger: OnceCell<Option<Ledger>>,
     /// The time at which a final read first lacked an acknowledged write.
     behind_since: OnceCell<Duration>,
@@ -116,7 +118,8 @@ impl Log {
         }
     }
 
-    /// Returns what the operations contribute to the evidence of the run.
+    /// Returns a summary of the answered reads and writes, from which the verdict decides whether
+    /// the run has tested enough.
     pub(super) fn evidence(&self) -> verdict::Answers {
         let Answers { answered, last_read, first_write, has_called_write, .. } = *self.answers.borrow();
         let Coverage { acknowledged: writes, unread: unread_writes } =
@@ -264,7 +267,8 @@ impl Log {
                 answers.last_read = Some(phase);
             }
             if changes(operation) {
-                // A refusal shows that the system makes progress, but it writes nothing.
+                // A refused write, such as a failed compare-and-set, shows that the system
+                // responds, but does not count as a successful write.
                 answers.writes_in_vain.clear();
                 if !is_refusal(operation) {
                     answers.first_write.get_or_insert(phase);

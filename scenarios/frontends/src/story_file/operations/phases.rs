@@ -1,7 +1,7 @@
 //! Varies a generated workload from seed to seed, and over the course of a storm.
 //!
-//! A steady mix hides bugs. Writes repair a stale replica before anyone reads it, and a server that
-//! is never idle or never flooded does not take the paths for either case.
+//! A constant mix of operations hides bugs: writes repair a stale replica before anyone reads it,
+//! and the server never runs its code for being idle or overloaded.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -22,8 +22,8 @@ pub(crate) const BURST: u32 = 4;
 pub(crate) struct Load {
     pub(crate) is_silent: bool,
     pub(crate) is_burst: bool,
-    /// Whether the clients send requests as soon as a fault begins or ends. These reach a server
-    /// that does not know yet that it is cut off, or that it was paused.
+    /// Whether the clients send requests as soon as a fault begins or ends. Such requests can reach
+    /// a server before it notices that it is partitioned or was paused.
     pub(crate) follows_faults: bool,
     pub(crate) bias: Bias,
 }
@@ -38,11 +38,11 @@ impl Load {
 
 /// The schedule by which the load changes during one run.
 pub(crate) struct Phases {
-    /// The virtual time in which the load varies.
+    /// The interval of virtual time during which the load varies. Outside it, the default applies.
     during: Range<Duration>,
-    /// The load outside of the special phases.
+    /// This seed's base load. A phase may turn it into a burst, silence, only reads or only writes.
     usual: Load,
-    /// The length of a phase; `None` if this seed has only the usual load.
+    /// The length of each phase, or `None` if this seed uses the `usual` load throughout.
     length: Option<Duration>,
     salt: u64,
 }

@@ -116,14 +116,16 @@ impl Recorded {
         Value::Object(fields).to_string()
     }
 
-    /// Describes a call. The model may not understand it yet, since an answer can add arguments.
+    /// Describes the operation at `index` in the model's words, or else from its raw fields. The
+    /// model may be unable to parse a pending call, because the answer can supply more arguments.
     fn describe(&self, index: usize) -> String {
         let fields = &self.printed[index];
         let described = self.check.describe_line(|| self.line(&self.operations[index], fields));
         described.ok().flatten().unwrap_or_else(|| describe(fields))
     }
 
-    /// Returns the number of a client in the trace: 3 for `c3`, otherwise the lowest free one.
+    /// Returns the number that identifies a client in the trace. A new client named `c3` gets 3 if
+    /// that is free; any other gets the lowest unused number.
     fn number(&mut self, client: &str) -> u64 {
         self.clients.find(client).unwrap_or_else(|| {
             let own = client.strip_prefix('c').and_then(|digits| digits.parse().ok());
@@ -162,7 +164,7 @@ fn answer_of(fields: &Fields) -> Value {
     }
 }
 
-/// Describes an operation without a model: `read x = 1`.
+/// Describes an operation from its raw fields, without the model's help, as in `read x = 1`.
 fn describe(fields: &Fields) -> String {
     let arguments =
         ["key", "from", "to", "value", "amount", "txn"].iter().filter_map(|name| fields.get(*name));

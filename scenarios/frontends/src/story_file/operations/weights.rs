@@ -1,4 +1,4 @@
-//! The table `[workload]`: the weights of reads, of writes and of a story's own operations.
+//! Parses the `[workload]` table, which sets how often reads, writes and custom operations occur.
 
 use stormglass_harness::weather::Dice;
 
@@ -11,12 +11,12 @@ const DEFAULT_WEIGHT: u32 = 10;
 
 #[derive(Default)]
 pub(crate) struct Weights {
-    /// The share of reads among the generated operations, if the story has set it.
+    /// The percentage of generated operations that are reads, if the story has set it.
     pub(crate) read_percent: Option<u64>,
-    /// The weight of all generated operations.
+    /// The combined weight of generated reads and writes, relative to the custom ones in `own`.
     generated: u64,
     own: Vec<Own>,
-    /// Whether all seeds have the same load throughout.
+    /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     pub(crate) is_steady: bool,
 }
 

@@ -26,31 +26,33 @@ use crate::story_file::setup::Setup;
 const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_secs(1);
 
-/// The shortest pause before an adapter is restarted, because each start costs CPU time.
+/// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
 const RESTART: Duration = Duration::from_millis(300);
 
-/// How long a final read is retried if its server may have refused to run with damaged data.
+/// How long to retry an unanswered final read under `Damage::HalfOrMore`. Servers with damaged data
+/// may refuse to run, so the answer may never come.
 const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How many nodes of one `[[node]]` table have lost data to faults.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Damage {
-    /// Every adapter must complete its final reads.
+    /// No node has lost data. Every adapter must complete its final reads.
     #[default]
     None,
-    /// Only one adapter must complete its final reads, because a damaged server may never recover.
+    /// Fewer than half have lost data. They may never recover, so only one adapter must complete
+    /// its final reads.
     Minority,
-    /// There may be no quorum left, so all adapters may give up.
+    /// At least half have lost data. There may be no quorum, so all adapters may give up.
     HalfOrMore,
 }
 
 /// What the adapters of a run share.
 pub(super) struct Workload {
     generator: RefCell<Generator>,
-    /// The phases of the workload. They are drawn when the first adapter begins, which is after the
-    /// startup that several seeds share.
+    /// How the load varies during this run. It is drawn on first use, after the startup that
+    /// several seeds share, so that each seed gets its own phases.
     phases: OnceCell<Option<Phases>>,
-    /// For each of the story's own operations that was tried, whether it was ever answered.
+    /// Maps each custom `[workload]` operation that was attempted to whether it was ever answered.
     own: RefCell<BTreeMap<&'static str, bool>>,
     is_paused: Cell<bool>,
     /// The number of adapters that have not paused yet.
@@ -90,7 +92,8 @@ impl Workload {
         } else {
             phases.as_ref().map(|phases| phases.at(run.world.now())).unwrap_or_default()
         };
-        // The check `progress` needs clients that keep writing, so it rules out phases with few writes.
+        // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
+        // that has few writes with the default load.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
         let mut load = if lacks_writes && run.setup.progress.is_some() { Load::default() } else { load };
         load.bias.read_percent = load.bias.read_percent.or(run.setup.weights.read_percent);
@@ -176,8 +179,8 @@ impl Adapter {
         while workload.busy.get() > 0 {
             sleep(RESTART).await;
         }
-        // A rare operation may always time out in one run, so it only has to succeed once per
-        // campaign.
+        // Require each custom operation to succeed once per campaign rather than once per run,
+        // because all of its few attempts in one run may time out.
         for (name, is_answered) in workload.own.take() {
             let event = format!("the operation `{name}` is answered");
             self.run.stage.expect_event(&event);
@@ -205,7 +208,8 @@ impl Adapter {
                     Damage::None => false,
                     Damage::Minority => workload.has_final_reads.get(),
                     Damage::HalfOrMore => {
-                        // A damaged server may refuse to answer, but what it does answer is checked.
+                        // Time out only if the read is unanswered. A damaged server may refuse to
+                        // answer, but a stale answer must still be retried and checked.
                         workload.has_final_reads.get() || !is_answered && self.run.world.now() >= give_up_at
                     }
                 };
@@ -261,7 +265,7 @@ impl Adapter {
         ended.unwrap_or_else(|why| reject(&log, name, &line, &why))
     }
 
-    /// Performs one of the story's own operations. Returns whether it was answered.
+    /// Performs a custom operation from the `[workload]` table. Returns whether it was answered.
     async fn perform_own(&mut self, operation: &str, limit: Duration) -> bool {
         if !self.run.log.clone().is_some_and(|log| self.prepare(&log)) {
             return false;

@@ -25,7 +25,7 @@ pub(super) struct Client {
     pub(super) host: NodeId,
     /// Whether the client was stopped because its node went down.
     pub(super) was_stopped: Rc<Cell<bool>>,
-    /// The client's job, if the client runs on a server's node.
+    /// The handle to the client's process if it runs on a server's node, or else `None`.
     job: Option<Job>,
     end: Shared<LocalBoxFuture<'static, ()>>,
 }
@@ -54,7 +54,8 @@ impl Client {
             );
         }
         let (program, hung) = HungClient::listen(run, member, observed_program(run, member));
-        // Only during the storm may a client go down with the node on which it runs.
+        // Being killed is acceptable for a `workload` client, and for a client that runs on a
+        // server's node during the storm. All other clients must run to completion.
         let may_be_stopped = member.is_workload || server.is_some() && member.phase == Phase::Storm;
         let expectation = if may_be_stopped { Expectation::Workload } else { Expectation::Job };
         let log = run.stage.add_process(Process::new(
@@ -95,7 +96,7 @@ impl Client {
         client
     }
 
-    /// Kills a workload at the end of the storm.
+    /// Kills the client if it is still running. Used for `workload` clients when the storm ends.
     pub(super) fn stop(&self, world: World) {
         match &self.job {
             _ if self.has_ended() => {}
@@ -109,7 +110,8 @@ impl Client {
     }
 }
 
-/// Returns the program of a client, with the readers of its output.
+/// Builds a client's program, with callbacks that watch its output for operations and skipped
+/// tests, and that save the output for `stdin-from`.
 fn observed_program(run: &Rc<Run>, member: &'static Member) -> Program {
     let mut program = notice_skip(run, member, run.program(member, &member.run));
     if run.setup.clients.iter().any(|other| other.stdin_from.as_ref() == Some(&member.host.group)) {

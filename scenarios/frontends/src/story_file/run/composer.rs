@@ -19,7 +19,7 @@ use super::nodes::{Node, POLL};
 use crate::output;
 use crate::story_file::templates::{FOLDER, Prefix, Template, TestCommand};
 
-/// The largest number of parallel drivers that run at once.
+/// The maximum number of `parallel_driver_` commands that run at once.
 const MAX_PARALLEL: u64 = 4;
 
 /// The longest pause after a command, in milliseconds. Starting a program takes much CPU time and
@@ -37,11 +37,12 @@ pub(super) struct Composer {
     nodes: Rc<[Rc<Node>]>,
     template: &'static Template,
     running: RefCell<Vec<Running>>,
-    /// Whether a fault or the scheduler has killed a command.
+    /// Whether any test command was killed, either by a fault or by `end_storm`.
     was_interrupted: Rc<Cell<bool>>,
 }
 
-/// Returns the event that a campaign must see for each command.
+/// Returns the name of the event that records a success of `command`. The event must occur in at
+/// least one run of a campaign.
 fn success_of(command: &TestCommand) -> String {
     format!("the test command {} exits with 0", command.name)
 }
@@ -89,8 +90,8 @@ impl Composer {
         }
     }
 
-    /// Limits the nodes that only hold test commands to the faults that clients get. A crash would destroy
-    /// their record of what the system has acknowledged.
+    /// Gives nodes that have test commands but no listening port only the faults that clients get.
+    /// Crashing such a node would destroy its record of what the system has acknowledged.
     fn spare_test_nodes(&self) {
         let setup = self.run.setup;
         let Some(storm) = setup.storm.as_ref().filter(|_| !setup.templates.has_explicit_targets) else {
@@ -167,13 +168,14 @@ impl Composer {
     async fn drive(self: Rc<Composer>) {
         let Some(mut command) = self.pick(&Prefix::DRIVERS) else { return };
         let width = 2 + self.run.world.stream("test commands").below(MAX_PARALLEL - 1) as usize;
-        // The first driver always starts, because the last command of a run may rely on it.
+        // Start the first driver unconditionally, because the `eventually_` or `finally_` command
+        // may assume that a driver has run.
         if self.launch(command).is_none() {
             self.skip(&command.name);
         }
         while command.prefix != Prefix::Singleton {
             command = self.pick(&[Prefix::Parallel, Prefix::Serial]).expect("one of them has run");
-            // Short commands overlap only if they start together.
+            // Skip the pause one time in three: short commands overlap only if they start together.
             if self.run.world.stream("test commands").below(3) < 2 {
                 self.pause("driver pauses", MAX_DRIVER_PAUSE).await;
             }
@@ -222,7 +224,8 @@ impl Composer {
         self.all_end().await;
     }
 
-    /// Runs the last command. A `finally_` command may assume that no other one was killed.
+    /// Runs a `finally_` command if there is one and no earlier command was killed, which such a
+    /// command may assume. Otherwise runs an `eventually_` command, if there is one.
     pub(super) async fn conclude(&self) {
         let has_finally = !self.template.with(&[Prefix::Finally]).is_empty();
         if has_finally && !self.was_interrupted.get() {

@@ -1,4 +1,5 @@
-//! Records the evidence about a run that is specific to story files.
+//! Records the facts from which the verdict decides whether a run of a story file has tested
+//! enough, such as whether the clients ever reached a server.
 
 use std::rc::Rc;
 
@@ -15,7 +16,8 @@ impl Run {
         self.setup.storm.as_ref().is_some_and(|storm| !storm.kinds.is_empty())
     }
 
-    /// Records that the last clients of a story without a final phase have finished.
+    /// Records when the clients finished, and whether that was before any expected fault was
+    /// injected. Used for stories without a final phase.
     pub(super) fn record_end_of_clients(&self) {
         let gap = self.world.activity(|activity| match activity.phase {
             _ if !activity.faults.is_empty() || !self.expects_faults() => None,
@@ -29,11 +31,12 @@ impl Run {
         });
     }
 
-    /// Finds clients that should have contacted a server over the network, and never did.
+    /// Returns `Gap::Unreachable` if the clients should have reached a server over the network, but
+    /// none of them did.
     fn unreachable(&self, nodes: &[Rc<Node>]) -> Option<Gap> {
         let clients = Vec::from_iter(self.setup.clients.iter().filter(|it| it.phase != schema::Phase::Setup));
         let hosts = Vec::from_iter(clients.iter().filter_map(|client| self.world.id(&client.host.name)));
-        // A client on a server's node may use loopback or files.
+        // Skip this check if a client runs on a server's node, where it may use loopback or files.
         if nodes.is_empty()
             || clients.iter().any(|client| client.on.is_some())
             || hosts.iter().any(|host| self.world.traffic_of(*host).accepted > 0)

@@ -1,4 +1,4 @@
-//! Adds the stack of a Python client to the witness of a stalled run.
+//! Asks a Python client for its stack traces when a run stalls, and adds them to the report.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -32,12 +32,12 @@ pub(super) struct HungClient {
 #[derive(Default)]
 struct Output {
     has_ended: Cell<bool>,
-    /// The lines since the client was asked for its stacks.
+    /// The lines printed since the client was asked for its stack traces, or `None` before that.
     answer: RefCell<Option<Vec<String>>>,
 }
 
 impl HungClient {
-    /// Prepares the program of a client that is about to start.
+    /// Enables Python's `faulthandler` in a client's `program`, and watches its output and exit.
     pub(super) fn listen(run: &Run, member: &'static Member, program: Program) -> (Program, HungClient) {
         let program = program.env(python::FAULT_HANDLER, "1");
         let output = Rc::<Output>::default();
@@ -51,7 +51,8 @@ impl HungClient {
         let client = HungClient {
             stage: run.stage.clone(),
             name: &member.host.name,
-            // An exception handler might report an operation as failed, and so falsify the history.
+            // Do not interrupt a client whose history is checked. Its exception handler might
+            // report a pending operation as failed, although it can still take effect.
             interrupt: if run.log.is_some() { Interrupt::Forbidden } else { Interrupt::Allowed },
             is_guest: member.on.is_some(),
             output,
@@ -64,7 +65,8 @@ impl HungClient {
         let world = stage.world();
         let inquiry = async move {
             let mut threads = if output.has_ended.get() { Vec::new() } else { world.threads_of(host) };
-            // The server is the first process of its node, and a client has a session of its own.
+            // If the client shares a server's node, leave out the server's threads. They are in the
+            // Unix session of the node's first process, while the client has its own session.
             let first = threads.iter().min_by_key(|thread| thread.pid).map(|thread| thread.session);
             threads.retain(|thread| !is_guest || Some(thread.session) != first);
             if python::ask_for_stacks(world, host, &threads, interrupt).is_empty() {

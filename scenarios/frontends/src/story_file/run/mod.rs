@@ -178,7 +178,7 @@ impl Run {
         };
         self.record_end_of_clients();
         if self.world.activity(|activity| activity.phase) == activity::Phase::Storm {
-            // Retire the nodes that have finished, because the end of the storm would restart them.
+            // Keep finished nodes down permanently, or the end of the storm would restart them.
             nodes.iter().filter(|node| node.has_finished()).for_each(|node| self.world.retire(node.id));
             rest.await;
         }

@@ -62,7 +62,7 @@ pub(super) struct Node {
     pub(super) commands: RefCell<std::collections::BTreeMap<&'static str, bool>>,
 }
 
-/// The records of the processes of a node.
+/// Records the starts and exits of a node's `run`, `setup` and `started` commands for the verdict.
 struct Logs {
     main: ProcessLog,
     setup: Option<ProcessLog>,
@@ -77,8 +77,8 @@ impl Logs {
         };
         let expectation = match member {
             _ if member.is_job || run.awaits_completion_of(member) => Expectation::Job,
-            // An inherited healthcheck does not prove that this is a server, because a job may use a server's
-            // image.
+            // A `ready` condition marks a server, unless it is a healthcheck inherited from the
+            // image: a one-off job may use a server's image.
             Member { ready: Some(_), base, .. } if base.as_ref().is_none_or(|it| !it.inherits_health) => {
                 Expectation::Starting
             }
@@ -178,7 +178,7 @@ impl Node {
         self.logs.setup.as_ref().filter(|_| !self.is_set_up.get()).unwrap_or(&self.logs.main)
     }
 
-    /// Updates the records of the node's running processes.
+    /// Updates the recorded uptime of the node's running processes.
     pub(super) fn observe(&self) {
         if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
             self.log().runs_on(self.id);
@@ -288,7 +288,8 @@ impl Node {
         self.start.set(start);
     }
 
-    /// Describes how one of the node's processes has ended.
+    /// Adds to a process's exit record whether a fault asked it to stop and whether it is restarted
+    /// automatically. After a requested stop, the node's `stop-code` counts as exit code 0.
     fn end(&self, end: End) -> End {
         let was_asked = matches!(self.run.stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
         let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);
@@ -305,7 +306,8 @@ impl Node {
     fn ended(&self, end: End) {
         let exit = end.exit;
         let end = self.end(end);
-        // After a graceful stop the storm restarts the node, whatever its exit status was.
+        // A requested stop never counts as quitting, because the storm restarts the node
+        // afterwards.
         let has_quit = exit != Exit::Stopped && end.stop_signal.is_none();
         self.has_quit.set(has_quit);
         self.has_finished.set(has_quit && self.is_set_up.get() && !end.is_supervised);
@@ -355,8 +357,8 @@ impl Node {
                         sleep(POLL).await;
                         continue;
                     };
-                    // Wait before probing, since the URL may be a text that the server prints when it is
-                    // ready.
+                    // Wait before probing: the URL may be meant as a log text, which the server
+                    // prints when it is ready.
                     sleep(RETRY).await;
                     if self.start.get().has_printed_ready {
                         return;

@@ -27,7 +27,7 @@ pub(super) async fn watch(nodes: Vec<Rc<Node>>, clients: Vec<Client>, limit: Dur
             nodes.iter().filter(|node| !node.has_finished() || run.stage.is_damaged(node.id)).cloned(),
         );
         let works = |node: &&Rc<Node>| {
-            // A client whose node is down makes no requests, so it need not reach anything.
+            // Ignore clients whose node is down, because they make no requests.
             let mut active =
                 running.iter().filter(|client| client.member.on.is_none() || world.is_up(client.host));
             active.all(|client| are_connected(client.host, node.id) && !world.is_paused(client.host))

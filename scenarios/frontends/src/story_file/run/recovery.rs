@@ -15,19 +15,21 @@ use crate::story_file::faults::RECOVERY;
 /// The time for which nodes run after the storm, in a story without clients.
 const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);
 
-/// The time for which restarted nodes run after the last client has finished.
+/// How long the run continues after the last client has finished, if any node was restarted.
 const CALM_AFTER_CLIENTS: Duration = Duration::from_secs(3);
 
-/// The least time that a node gets to leave a crash loop, however short the story's deadline is.
+/// The minimum time that a node gets to leave a crash loop, even if `deadline` is shorter.
 const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// The time after the storm within which a write should succeed again, in addition to `recovery`.
+/// How long to wait for a successful write after the storm, on top of the story's `recovery` time.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The minimum number of failed writes to report. Fewer may fail by chance.
+/// The number of consecutive writes that must fail before the run reports that no write succeeded
+/// after the storm. Fewer may fail by chance.
 const MIN_FAILED_WRITES: usize = 20;
 
-/// The threshold for failed writes after the recovery. It is lower because no fault can explain them.
+/// Like `MIN_FAILED_WRITES`, but counts only writes issued after the recovery time. It is lower
+/// because no fault can explain their failure.
 const MIN_LATE_WRITES: usize = 3;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -45,7 +47,8 @@ impl Run {
         self.settle(nodes).await;
     }
 
-    /// Lets the nodes of a story without clients run, and tests their readiness before and after.
+    /// Ends a story without clients: waits until the nodes are ready, lets them run for a while,
+    /// and checks that they are still ready.
     pub(super) async fn recover_without_clients(&self, nodes: &[Rc<Node>]) {
         self.wait_until_ready(nodes, READY_AGAIN).await;
         sleep(CALM_WITHOUT_CLIENTS).await;
@@ -99,7 +102,7 @@ impl Run {
         self.wait_until_ready(nodes, READY_AGAIN).await;
         let acknowledged = async {
             let mut before = failed_writes();
-            // An acknowledgement resets the count.
+            // Poll until the count of failed writes drops, which means that one was acknowledged.
             while before > 0 && failed_writes() >= before {
                 before = failed_writes();
                 sleep(POLL).await;

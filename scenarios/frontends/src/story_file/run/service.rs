@@ -66,7 +66,7 @@ impl Node {
         let is_first = !self.service.is_past_first_start.replace(true);
         let is_tested = self.run.setup.tests_first_start || world.is_before_format_5();
         if is_first && self.member.base.is_some() && !is_tested {
-            // No fault has been injected yet, so this cannot fail.
+            // Ignore the result: no fault has been injected yet, so the sync cannot fail.
             _ = world.sync_container(self.id);
         }
     }

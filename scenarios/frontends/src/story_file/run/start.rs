@@ -11,14 +11,15 @@ use crate::story_file::member::{Announces, Member};
 use crate::story_file::schema::Phase;
 use crate::story_file::setup::Setup;
 
-/// The default for how seeds share a cluster startup. A campaign needs several different startups,
-/// because servers seed their own random generators when they start.
+/// By default, 32 seeds share one cluster startup, and consecutive seeds rotate through 8 startups.
+/// A campaign needs several, because servers seed their own random generators when they start.
 const STARTS: SharedStarts = SharedStarts { seeds: 32, interleaved: 8 };
 
 /// The time in which adapters load their runtime, before the storm and their operations begin.
 const WARM_UP: Duration = Duration::from_millis(100);
 
-/// Returns which seeds share a start. A story that does not wait for its nodes has no startup phase to share.
+/// Returns how seeds are grouped to share one cluster startup. By default, they share it only if
+/// the story waits for its nodes or has setup clients.
 pub(super) fn seeds(setup: &Setup) -> SharedStarts {
     let is_awaited = |node: &Member| {
         node.ready.is_some()

@@ -1,8 +1,8 @@
-//! The sabotage matrix: one correct store, broken in each of several ways, under each front end and
-//! generated workload. No cell may pass, and the unbroken store must.
+//! The sabotage matrix checks that a broken store never passes, and that a correct one does. Each
+//! cell combines a test setup (a front end and a workload) with a sabotage (a deliberate bug).
 //!
-//! By default a sample of the cells runs. `STORMGLASS_SABOTAGE=all` runs all of them, and any other
-//! value those whose names contain it.
+//! By default, only a sample of the cells runs. Set `STORMGLASS_SABOTAGE` to `all` to run every
+//! cell, or to any other text to run the cells whose names contain it.
 
 mod setups;
 
@@ -40,7 +40,7 @@ enum Symptom {
     Staleness,
 }
 
-/// A way to break the store. `store.c` knows it by its name.
+/// A deliberate bug in `store.c`, selected by name through the `SABOTAGE` environment variable.
 #[derive(Clone, Copy)]
 struct Sabotage {
     name: &'static str,
@@ -82,10 +82,12 @@ const SABOTAGES: &[Sabotage] = &[
     plain("stale-replica", Symptom::Staleness),
 ];
 
-/// The number of seeds within which a sabotage must show. Some need a fitting order of operations.
+/// The maximum number of seeds to try for each sabotage. Some sabotages are only detected if the
+/// operations occur in a particular order.
 const SEEDS: u64 = 5;
 
-/// Returns whether a cell runs. The sample has every `stride`th one.
+/// Returns whether to run this cell of the matrix. Unless `STORMGLASS_SABOTAGE` selects cells by
+/// name, one in every `stride` cells runs.
 fn is_selected(name: &str, index: usize, stride: usize) -> bool {
     match env::var("STORMGLASS_SABOTAGE") {
         Ok(filter) => filter == "all" || name.contains(&filter),
@@ -105,7 +107,7 @@ fn no_broken_store_passes() {
             cells += 1;
             match (1..=SEEDS).map(|seed| bench.run(setup, Some(sabotage), seed)).find(|it| it.code != Some(0))
             {
-                // Maelstrom's code for a node that has crashed is 255.
+                // 1 to 3 are ordinary verdicts; `maelstrom` exits with 255 if a node has crashed.
                 Some(ran) if matches!(ran.code, Some(1..=3 | 255)) => {}
                 Some(ran) => wrong.push(format!("{name} has no verdict:\n{}{}", ran.out, ran.err)),
                 None => wrong.push(format!("{name} passes")),
@@ -140,7 +142,7 @@ fn the_correct_store_passes_under_every_fault() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Returns the names of all kinds of faults, which serde lists when it meets an unknown one.
+/// Returns the names of all fault kinds, taken from serde's error message for an unknown variant.
 fn fault_kinds() -> Vec<String> {
     let error = serde_json::from_str::<Kind>("\"?\"").unwrap_err().to_string();
     let kinds = Vec::from_iter(error.split('`').skip(3).step_by(2).map(str::to_owned));

@@ -46,10 +46,11 @@ impl Setup {
         [Profile::Cluster, Profile::Command, Profile::Maelstrom].into_iter().flat_map(Setup::of).collect()
     }
 
-    /// Returns the rows of a front end. A new front end does not compile until it has an arm here.
+    /// Returns the setups that test one front end. The match is exhaustive, so that a new front end
+    /// cannot be left out of the matrix.
     fn of(profile: Profile) -> Vec<Setup> {
         match profile {
-            // Their rows are in `scenarios/tests/story`, because they are compiled into the test.
+            // These front ends use Rust stories, so `scenarios/tests/story` tests them.
             Profile::Linked | Profile::Executables => Vec::new(),
             Profile::Cluster => {
                 let stories = [Nodes::Tables, Nodes::Compose].into_iter().flat_map(Setup::stories);
@@ -86,13 +87,14 @@ impl Setup {
         self.workload().is_some()
     }
 
-    /// Returns whether a sabotage applies to this setup. Every cell that is left out has its reason here.
+    /// Returns whether this setup can be expected to detect `sabotage`. If not, the matrix skips
+    /// the combination.
     pub(super) fn can_observe(&self, sabotage: &Sabotage) -> bool {
         use Symptom::*;
         let symptom = sabotage.symptom;
         let fits_workload = self.workload().is_none_or(|workload| match symptom {
             MixedKeys => workload.has_keys,
-            // Dequeuing changes the state, so any node may answer that it has no element.
+            // A stale queue cannot be detected, because any node may answer a dequeue with "empty".
             Staleness => workload.has_state && workload.name != "total-queue",
             Refusal | Loss => workload.has_state,
             _ => true,
@@ -100,20 +102,23 @@ impl Setup {
         let fits_setup = match self {
             // Without clients, nothing asks the store for its data.
             Setup::Story { clients: Clients::None, .. } => matches!(symptom, Outage | Exit | Shutdown),
-            // The default faults have no graceful restart.
+            // `Shutdown` cannot be detected, because the default faults include no graceful
+            // restart.
             Setup::ComposeAlone => matches!(symptom, Outage | Exit | Silence),
-            // This level lets a server show each client its own history.
+            // Stale reads are legal here: fork-linearizability lets each client see its own
+            // history.
             Setup::Story { clients: Clients::Adapters { level: Some(level), .. }, .. }
                 if level == "fork-linearizable" && symptom == Staleness =>
             {
                 false
             }
-            // The level only matters for what the answers say, so the first one covers the other symptoms.
+            // Test wrong data at every consistency level. The other symptoms do not depend on the
+            // level, so test them only at the first one.
             Setup::Story { clients: Clients::Adapters { workload, level }, .. } => {
                 level.as_ref() == workload.levels.first() || matches!(symptom, Loss | MixedKeys | Staleness)
             }
             Setup::Story { .. } => true,
-            // `exec` has one host.
+            // `exec` runs a single node, so there is no replica that could be stale.
             Setup::Exec => symptom != Staleness,
             // Maelstrom's nodes have no sockets, and get no SIGTERM.
             Setup::Maelstrom(_) => symptom != Shutdown && sabotage.name != "unreachable",
@@ -143,7 +148,7 @@ impl fmt::Display for Setup {
 const EXEC_SCRIPT: &str = "./store serve & server=$!; /bin/sleep 0.1; ./store assert 127.0.0.1 & client=$!
 /bin/sleep 3; kill $server; wait $server; ./store serve & wait $client";
 
-/// How the store is run.
+/// The configuration of the store under test.
 struct Store<'a> {
     workload: &'a str,
     sabotage: &'a str,
@@ -223,7 +228,7 @@ impl Bench {
         Some(Bench(project))
     }
 
-    /// Runs one seed of a cell. The store is restarted in it.
+    /// Runs `setup` with one seed and an optional sabotage. The store is restarted during the run.
     pub(super) fn run(&self, setup: &Setup, sabotage: Option<&Sabotage>, seed: u64) -> Finished {
         let has = |symptom| sabotage.is_some_and(|it| it.symptom == symptom);
         let store = Store {
@@ -268,7 +273,7 @@ impl Bench {
     pub(super) fn fuzz_correct_store(&self, kind: &str) -> Finished {
         let store = Store { workload: "kv", sabotage: "none", is_supervised: true, replicas: 3 };
         let faults = match kind {
-            // The store has one copy of its data, so these strike the forwarding nodes.
+            // Only `db1` holds the data, so limit these faults to the nodes that forward to it.
             "bit-rot" | "truncations" | "wipes" | "upgrades" => {
                 format!("kinds = ['{kind}']\nnodes = ['db2', 'db3']")
             }

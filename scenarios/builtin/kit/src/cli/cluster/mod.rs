@@ -1,5 +1,5 @@
-//! `stormglass cluster`: runs all servers of a system on the host, kills some of them under load, and
-//! checks the history. Of a system that runs jobs it checks the output.
+//! `stormglass cluster`: runs all servers of a system on the host, kills some of them under load,
+//! and checks the clients' history. For a system that runs jobs, it checks the job's output.
 
 mod processes;
 

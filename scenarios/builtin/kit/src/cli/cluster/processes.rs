@@ -1,4 +1,4 @@
-//! The processes of a cluster on this host.
+//! Starts and kills the host processes that make up a cluster.
 
 use std::fs::{self, File};
 use std::io;

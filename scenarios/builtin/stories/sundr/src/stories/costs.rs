@@ -43,7 +43,7 @@ async fn run(stage: Stage) {
         work.claim(denied == Err(Error::Denied(others)), "users change only their own files", || {
             format!("{denied:?}")
         });
-        // This takes most of a run's CPU time.
+        // Check a large file in only one run out of four, because it takes most of the CPU time.
         if work.world().stream("large file").below(4) == 0 {
             check_large_file(&work, client, reader).await;
         }
