@@ -27,8 +27,8 @@ const SHORTEST_LABEL: usize = 6;
 pub(crate) fn draw(mut bars: Vec<Bar>, width: usize) -> String {
     bars.order_by_key(|bar| (bar.call, bar.ret));
     let count = bars.len();
-    // Each bar needs a column of its own, unless it has the same times as another. So at most `width` bars
-    // fit, and the latest ones are kept.
+    // Keep only the marked bars and the latest `width` bars. More would rarely fit, because bars
+    // with different times need different columns.
     let mut latest = bars.split_off(count.saturating_sub(width.max(1)));
     bars.retain(|bar| bar.marked);
     bars.append(&mut latest);

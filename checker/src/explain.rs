@@ -170,8 +170,8 @@ impl<'a, M: Model> Explainer<'a, M> {
         format!("{explained} {}, and next must come {}{more}", self.state(found), next.join(" or "))
     }
 
-    /// Describes the state after the operations that could be explained. A model knows clients only by
-    /// number, so the name of a lock's holder is filled in here.
+    /// Describes the model's state after the operations that could be linearized. A model knows
+    /// clients only by number, so the name of a lock's holder is filled in here.
     fn state(&self, found: &Counterexample) -> String {
         let holder =
             found.explained.iter().map(|index| &self.history[*index]).fold(None, |holder, operation| {

@@ -1,4 +1,4 @@
-//! Finds the data that a set or list has lost.
+//! Finds elements that were successfully added to a set or list, but are missing from later reads.
 
 use crate::history::Operation;
 use crate::model::Model;
@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 /// The maximum number of lost elements that are listed.
 const MAX_LISTED: usize = 20;
 
-/// Counts the lost elements of a set or list: those that were acknowledged before a wrong read began, and
-/// that neither this read nor a later one returns.
+/// Counts the elements that a set or list has lost. `culprit` is the index of an incorrect read. An
+/// element is lost if its insertion was acknowledged before that read began, no client tried to
+/// remove it, and neither that read nor a concurrent or later one returns it.
 pub fn lost_writes<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], culprit: usize) -> usize {
     lost_elements(model, history, culprit).len()
 }

@@ -36,10 +36,11 @@ const COST_PER_OPERATION: u64 = 8;
 /// The initial budget of states for one search. Undecided checks are retried with more once fewer replies are
 /// left.
 const FIRST_ALLOWANCE: u64 = 1_000;
-/// Inconclusive searches may use this much of the [`MIN_STATES`] budget. Each write whose reply is
-/// dropped can double a search's cost, even without concurrency, so further searches rarely help.
+/// The base budget, in states, for searches that end undecided. It is well below [`MIN_STATES`]
+/// because later searches rarely do better: shrinking drops replies, and each write without a reply
+/// can double the cost of a search.
 const MIN_WASTE: u64 = 400_000;
-/// A search's cost is checked each time it has explored this many more states.
+/// The number of states that a search explores between two checks of its budget.
 const SLICE: u64 = 16;
 
 /// Delta debugging (Zeller & Hildebrandt 2002) over the replies: large chunks first, single ones last, until
@@ -133,7 +134,7 @@ struct Minimizer<'a> {
     culprit: usize,
     /// The states left for all checks.
     left: u64,
-    /// The remaining budget for inconclusive searches, in states.
+    /// The remaining budget, in states, for searches that end undecided.
     waste_left: u64,
     /// The current and the maximum budget of states for one search.
     each: u64,

@@ -4,7 +4,7 @@
 //! sort orders indices through a function pointer instead, and then moves the elements. Most lists of
 //! operations are sorted already, and those are recognised without any indirect call.
 
-/// Sorts slices with little generated code. Hot loops should use the standard sort instead.
+/// A slice sort that trades speed for a smaller binary. Hot loops should use the standard sort.
 pub trait Sort<T> {
     /// Has the same effect as `sort_by_key`.
     fn order_by_key<K: Ord>(&mut self, key: impl FnMut(&T) -> K);

@@ -215,7 +215,8 @@ impl<'a, M: Model> Gatherer<'a, M> {
         drawn
     }
 
-    /// Reserves the bytes that an item needs in the report; `false` if there are not enough left.
+    /// Deducts an item's size as escaped JSON from the report's byte budget. Returns `false`, and
+    /// deducts nothing, if the item does not fit.
     fn fits(&mut self, one: &impl Serialize) -> bool {
         let json = serde_json::to_string(one).unwrap_or_default();
         let left = self.left.checked_sub(json.len() + 5 * json.matches('<').count() + 1);

@@ -1,8 +1,8 @@
 //! Shows a verdict as an HTML report: a single file that loads nothing else.
 //!
-//! Operations are bars, a row for each client and time to the right; dots are linearization points. The report
-//! pans and zooms, and shows one key at a time. Of a large history it contains the part around the violation,
-//! and says so: a report is never larger than [`LARGEST`].
+//! The report is a timeline with one row per client. Bars are operations, and dots are
+//! linearization points. It can be panned and zoomed, and shows one key at a time. To stay within
+//! [`LARGEST`] bytes, a large history is cut down to the part around the violation, with a notice.
 
 mod data;
 mod points;

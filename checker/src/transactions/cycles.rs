@@ -42,8 +42,8 @@ const EFFORT_TO_SHORTEN: u64 = 200_000;
 /// Each edge in the graph raises `EFFORT_TO_SHORTEN` by this amount.
 const EFFORT_TO_SHORTEN_PER_EDGE: u64 = 8;
 
-/// In a component larger than this, the search may run out of effort before it has started from every
-/// transaction.
+/// In a strongly connected component with more transactions than this, the cycle search tries the
+/// most promising starting points first, because its budget may not cover them all.
 const LARGE_COMPONENT: usize = 100;
 
 /// Returns the shortest cycle of every kind that the level forbids.
@@ -215,8 +215,9 @@ fn shortest(graph: &Graph, walk: Walk, beyond: Beyond) -> Option<Vec<EdgeIndex>>
     best
 }
 
-/// Estimates how far back in the history a dependency of this transaction points. Every cycle has a backward
-/// edge, and a long one, such as that of a stale read, is the most likely cause.
+/// Estimates how many transactions back in the history this transaction's outgoing edges reach.
+/// Every cycle has a backward edge, and a long one (from a stale read, for example) is the most
+/// promising place to start searching.
 fn step_back(graph: &Graph, transaction: NodeIndex) -> usize {
     // At a joint (an auxiliary graph node), follow only the first successor to keep the cost
     // linear.

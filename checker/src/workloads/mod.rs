@@ -107,7 +107,8 @@ pub fn check(workload: Workload, history: &[Operation], settings: &Settings) -> 
             without[0].expected(format!("a key in every operation, or in none; another has the key {key}"))
         );
     }
-    // These two operations only change the local state of a `kafka` client.
+    // `assign` and `crash` do not count as successful operations, because they only change the
+    // local state of a `kafka` client.
     let is_local = |operation: &Operation| matches!(&*operation.f, "assign" | "crash");
     if history.iter().all(|operation| operation.answer().is_none() || is_local(operation)) {
         run.undecided("no operation succeeded, so there is nothing to check");

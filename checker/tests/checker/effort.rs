@@ -1,4 +1,4 @@
-//! Explaining a violation takes bounded work, also where no small counterexample exists.
+//! Tests that explaining a violation takes bounded work, even if no small counterexample exists.
 
 use std::cell::Cell;
 use stormglass_checker::consistency::{Forks, fork_linearizable};

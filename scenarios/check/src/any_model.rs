@@ -1,4 +1,5 @@
-//! All models of the command as one type, so that the readers, checks, explanations and HTML reports are compiled once.
+//! Wraps all built-in models in one enum, so that the generic code for reading, checking and
+//! reporting is compiled once instead of once per model.
 //!
 //! [`AnyModel`] forwards every method of [`Model`]. [`Lines::decode`] has no receiver and so cannot be
 //! forwarded: read histories with [`AnyModel::decoder`].
@@ -80,7 +81,7 @@ macro_rules! any_model {
         }
 
         impl AnyModel {
-            /// Returns the reader of this model's lines.
+            /// Returns the decoder that parses history lines into this model's operations.
             pub(crate) fn decoder(&self) -> Decoder<Self> {
                 match self {
                     $(Self::$name(_) => Decoder {
@@ -127,7 +128,8 @@ macro_rules! any_model {
 
 any_model!(Register CasRegister Kv VersionedKv AppendList Set Counter Queue Stack PriorityQueue Lock Bank Program);
 
-// A method that is not forwarded would silently lose the model's own implementation.
+// The lint ensures that every method is forwarded. Otherwise the trait's default would silently
+// replace the wrapped model's implementation.
 #[deny(clippy::missing_trait_methods)]
 impl Model for AnyModel {
     type State = State;

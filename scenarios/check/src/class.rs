@@ -1,4 +1,5 @@
-//! The classes of anomalies in a history, and which of them are separate failures.
+//! Classifies the anomalies in a history, and decides which are reported as separate failures and
+//! which are only side effects of another anomaly.
 
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::Kind;
@@ -6,22 +7,22 @@ use stormglass_harness::internal::Identity;
 
 use super::Level;
 
-/// What is wrong with a history, without the values and times of one run.
+/// The kind of an anomaly, without run-specific details such as values and times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnomalyClass {
-    /// The operations on objects violate this consistency level.
+    /// A history without transactions violates this consistency level.
     Level(Level),
     /// An anomaly of transactions.
     Isolation(Phenomenon),
-    /// An anomaly of a workload.
+    /// An anomaly found by the checker for a Maelstrom or Jepsen workload.
     Workload(Kind),
-    /// Final reads lack acknowledged writes.
+    /// Acknowledged writes are missing from the reads at the end of a run.
     ReadBack(Kind),
 }
 
 impl AnomalyClass {
-    /// Returns an identity for each class that is not a usual consequence of a more serious one.
-    /// The most serious class must come first.
+    /// Returns a failure identity for each class, skipping classes that are a usual side effect of
+    /// a more serious one. `classes` must be sorted with the most serious first.
     pub(super) fn identities(classes: &[AnomalyClass]) -> Vec<Identity> {
         let is_separate = |at: &usize| !classes[..*at].iter().any(|cause| cause.explains(classes[*at]));
         (0..classes.len()).filter(is_separate).filter_map(|at| classes[at].identity()).collect()
@@ -54,14 +55,17 @@ impl AnomalyClass {
 fn explains_phenomenon(cause: Phenomenon, effect: Phenomenon) -> bool {
     use Phenomenon::*;
     match cause {
-        // A read with a wrong element also disagrees with the other reads of its key.
+        // A read of a value that no client wrote also disagrees with other reads of the key.
         GarbageRead => matches!(effect, IncompatibleOrder | Internal | NonRepeatableRead),
-        // A write that is applied twice has two places in the order of its key.
+        // A write that is applied twice appears twice in the key's version order, which can look
+        // like a dependency cycle.
         DuplicateElements => matches!(effect, IncompatibleOrder | Internal | G1b | G0 | G1c),
-        // Without one order of versions, the dependencies between transactions mean little.
+        // Dependencies are inferred from the order of versions. If reads disagree on that order,
+        // only the anomalies that involve aborted writes are independent evidence.
         IncompatibleOrder | Internal => !matches!(effect, DirtyUpdate | G1a),
         DirtyUpdate | G1a => matches!(effect, G1a | G1b | G1c | NonRepeatableRead),
-        // A system that lacks one isolation level also lacks all stronger ones.
+        // A system that violates one isolation level is expected to show the anomalies that only
+        // stronger levels forbid, too.
         G1b | G0 | G1c | NonRepeatableRead | LostUpdate | GSingle | LongFork | GNonadjacent | WriteSkew
         | G2Item => true,
     }

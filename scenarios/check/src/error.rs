@@ -8,7 +8,7 @@ use stormglass_checker::workloads::{Kind, Workload};
 use super::workloads::{kinds, list};
 use super::{Against, Level};
 
-/// How the user has written the options.
+/// Where the user gave the options, which decides how error messages spell their names.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Spelling {
     /// On the command line: `--level`.
@@ -27,7 +27,7 @@ pub enum SpecError {
         level: Level,
         model: Against,
     },
-    /// The log of a stored run names several levels, or an unknown one.
+    /// The log of a Jepsen or Maelstrom run names several isolation levels, or an unknown one.
     LevelsOfRun(String),
     LevelWithWorkload(Workload),
     InitialAtWeakLevel,
@@ -112,16 +112,16 @@ impl SpecError {
     }
 }
 
-/// The reason why a history has no verdict.
+/// An error that prevents a history from being checked.
 #[derive(Debug)]
 pub enum CheckError {
     Open(io::Error),
-    /// An operation cannot be read or does not fit the check. Lines are counted from 1.
+    /// An operation cannot be parsed, or is not valid for the model or workload. `line` is 1-based.
     Invalid {
         line: u64,
         why: String,
     },
-    /// No operation has succeeded. The text says what was expected.
+    /// The history has no successful operation to check. The text begins the error message.
     Empty(String),
     /// The initial state does not fit the model or the history.
     Initial(String),

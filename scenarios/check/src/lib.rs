@@ -1,12 +1,14 @@
-//! The checks of histories, and the command `stormglass check`.
+//! Checks histories, both for the `stormglass check` command and for simulated runs.
 //!
-//! The flags of the command, the table `[check]` of a story file (`table`) and Maelstrom all build a
-//! [`CheckSpec`]. It reads a `source` and passes it on: `objects` checks operations against a model,
-//! `transactions` checks isolation, `workloads` has the checks of Maelstrom and Jepsen, `program` asks a
-//! model in another language, and `follow` checks a stream that still grows.
+//! A [`CheckSpec`] is built from command-line flags, from a story file's `[check]` table (`table`)
+//! or by the Maelstrom front end. It reads a history (`source`) and passes it to one of these
+//! modules: `objects` checks operations against a model, `transactions` checks isolation,
+//! `workloads` has Maelstrom's and Jepsen's checks, `program` queries an external model program,
+//! and `follow` checks a history that is still being written.
 //!
-//! The command finds its histories in a `store` and prints a `result`. A simulated run gets a `report`,
-//! which also says whether its final reads have all acknowledged writes (`read_back`).
+//! For the command, `store` finds the history files and `result` formats the output. For a
+//! simulated run, `report` builds the result and `read_back` checks that the final reads include
+//! every acknowledged write.
 
 #![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
 
@@ -143,7 +145,7 @@ impl Check {
     }
 
     /// Returns the check options for one history. Missing options are filled in from `test`, the
-    /// stored run that produced the history.
+    /// settings of the Jepsen or Maelstrom run that produced the history.
     fn spec_for(&self, test: &Test) -> Result<CheckSpec, SpecError> {
         let spec = CheckSpec { follow: self.follow, wants_page: self.html.is_some(), ..self.spec.clone() };
         spec.completed(test)

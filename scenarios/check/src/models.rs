@@ -33,7 +33,8 @@ pub enum Against {
 }
 
 impl Against {
-    /// Returns the model, or `None` for transactions. The initial balances of a bank are set later.
+    /// Creates the selected data type's model, or returns `None` if transactions are selected. The
+    /// caller still has to set a bank's initial balances.
     pub(super) fn object(self, missing_is_empty: bool) -> Option<AnyModel> {
         Some(match self {
             Against::Kv => AnyModel::Kv(if missing_is_empty { Kv::lab() } else { Kv::default() }),

@@ -31,7 +31,7 @@ const MEMORY: u64 = 1 << 30;
 pub(super) type File<M> = Imported<Recorded<M>>;
 
 impl CheckSpec {
-    /// Checks a history against a model of objects.
+    /// Checks a history against the model of a data type, such as a register or a queue.
     pub(super) fn object(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
         if self.follow {
             return self.followed(source, self.opened(model, &[])?);
@@ -40,7 +40,7 @@ impl CheckSpec {
         self.imported(source, imported, model)
     }
 
-    /// Gives a bank its initial balances.
+    /// Sets the initial balances if the model is a bank. Returns other models unchanged.
     fn opened(&self, model: AnyModel, history: &[OperationOf<AnyModel>]) -> Result<AnyModel, CheckError> {
         match model {
             AnyModel::Bank(_) => {

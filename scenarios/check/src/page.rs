@@ -16,7 +16,7 @@ use super::result::{FileResult, Outcome};
 use super::transactions::in_words;
 use super::{CheckSpec, Verdict};
 
-/// Returns the operations of a file, for its HTML report.
+/// Converts a history file's operations to the form that the HTML report draws.
 pub(super) fn operations<M: Lines>(model: &M, file: &File<M>) -> Vec<Operation> {
     let operation =
         |(operation, line): (&stormglass_checker::Operation<M::Input, M::Output>, &u64)| Operation {
@@ -30,7 +30,7 @@ pub(super) fn operations<M: Lines>(model: &M, file: &File<M>) -> Vec<Operation> 
     file.history.operations.iter().zip(&file.history.lines).map(operation).collect()
 }
 
-/// Returns the transactions of a file, for its HTML report.
+/// Converts a history file's transactions to the form that the HTML report draws.
 pub(super) fn transactions(file: &Imported<Recorded>) -> Vec<Operation> {
     let transaction =
         |(number, transaction): (usize, &stormglass_checker::transactions::Transaction)| Operation {
@@ -44,7 +44,7 @@ pub(super) fn transactions(file: &Imported<Recorded>) -> Vec<Operation> {
     file.history.transactions.iter().enumerate().map(transaction).collect()
 }
 
-/// Returns the operations of a workload, for its HTML report.
+/// Converts a workload's operations to the form that the HTML report draws.
 pub(super) fn of_workload(file: &Imported<workloads::Recorded>) -> Vec<Operation> {
     let operation = |operation: &workloads::Operation| Operation {
         client: file.clients.show(operation.client),
@@ -88,7 +88,8 @@ fn faults(events: &[NemesisEvent]) -> Vec<Operation> {
         faults.push(Operation {
             client: "nemesis".to_owned(),
             call: *call,
-            // Only `start-NAME` begins a lasting fault, since a plain `start` may restart a killed node.
+            // Only `start-NAME` is left open-ended if no stop follows. A plain `start` may just
+            // restart a killed node.
             returned: (!f.starts_with("start-")).then_some(end.max(*call)),
             text: value.map_or_else(|| f.clone(), |value| format!("{f} {value}")),
             line: *line,

@@ -1,4 +1,4 @@
-//! The check of a history that a simulated run has recorded in memory.
+//! Checks the in-memory history of a simulated run, and reports the result.
 
 use serde_json::Value as Json;
 use stormglass_checker::format::edn::Value;
@@ -13,7 +13,7 @@ use super::{
 };
 
 pub enum Conclusion {
-    /// The check found nothing wrong. Whether the run passes also depends on its other evidence.
+    /// The check found nothing wrong. The run can still fail another check or be undecided.
     NoViolation,
     Undecided {
         why: String,
@@ -61,7 +61,7 @@ impl Report {
 }
 
 impl CheckSpec {
-    /// Returns the name under which a run records that this check has run.
+    /// Returns the check's display name, such as "the history (register, linearizable)".
     pub fn title(&self) -> String {
         let subject = self.built_in().map_or_else(|| "model program".to_owned(), BuiltIn::name);
         match self.own_workload() {
@@ -70,12 +70,14 @@ impl CheckSpec {
         }
     }
 
-    /// Checks operations in the JSON lines of `stormglass check`, as the clients of story files print them.
+    /// Checks a history in the JSON Lines format that `stormglass check` reads and that the clients
+    /// in story files print.
     pub fn check_lines(&self, lines: &str) -> Result<Report, CheckError> {
         self.check_source(Source::Run(lines), &Test::default()).map(|result| self.report(result))
     }
 
-    /// Checks operations against the workload of [`CheckSpec::of_workload`].
+    /// Checks already parsed operations. `self` must specify a workload, as it does when created by
+    /// [`CheckSpec::of_workload`].
     pub fn check_operations(
         &self,
         history: &[Operation],
@@ -162,7 +164,7 @@ impl CheckSpec {
     }
 }
 
-/// Converts JSON to a value of an [`Operation`].
+/// Converts a JSON value to the EDN value type that an [`Operation`] stores.
 pub fn edn(json: &Json) -> Value {
     match json {
         Json::Null => Value::Nil,

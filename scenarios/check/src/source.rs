@@ -37,7 +37,8 @@ impl<'a> Source<'a> {
         })
     }
 
-    /// Returns the number of threads for the check. The runs of a campaign already use all cores.
+    /// Returns the number of threads for the check. A simulated run gets only one, because a
+    /// campaign's parallel runs already use all cores.
     pub(super) fn threads(self) -> usize {
         match self {
             Source::Run(_) => 1,

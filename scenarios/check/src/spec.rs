@@ -13,12 +13,12 @@ use super::subject::Subject;
 use super::workloads::Rules;
 use super::{Against, AnyModel, CheckError, FileResult, Level, Source, SpecError, Test};
 
-// A doc comment here would replace the description of the command in its help.
+// This struct has no doc comment, because clap would show it as the command's description.
 #[derive(Args, Clone)]
 pub struct CheckSpec {
     #[command(flatten)]
     pub(super) subject: Subject,
-    /// The model of one history, which [`CheckSpec::completed`] sets
+    /// The model in effect, which [`CheckSpec::completed`] derives from `--model` or the workload
     #[arg(skip = Against::Register)]
     pub(super) model: Against,
     /// The consistency level to check. Objects: linearizable by default, or a weaker one. Transactions: an
@@ -59,7 +59,7 @@ pub struct CheckSpec {
     /// the level sequential
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     pub(super) memory: Option<u64>,
-    /// Whether the history is checked while it grows
+    /// Whether the history is checked while it is still being written (`--follow`)
     #[arg(skip)]
     pub(super) follow: bool,
     /// Whether the result includes an HTML report
@@ -127,7 +127,8 @@ impl CheckSpec {
         }
     }
 
-    /// Returns the check of one of Maelstrom's workloads, which also fails on the anomalies in `forbid`.
+    /// Returns the options for checking a Maelstrom workload. The anomalies in `forbid` count as
+    /// violations even if the workload normally allows them.
     pub fn of_workload(workload: Workload, level: Option<Level>, forbid: Vec<Kind>) -> CheckSpec {
         CheckSpec {
             subject: Subject { workload: Some(workload), ..Subject::default() },
@@ -165,8 +166,8 @@ impl CheckSpec {
         }
     }
 
-    /// Returns the built-in model of objects, if the check has one. The initial balances of a bank are set
-    /// later.
+    /// Returns the built-in data type model, or `None` if the check uses transactions, a workload's
+    /// own checker or a model program. The caller still has to set a bank's initial balances.
     pub(super) fn object_model(&self) -> Option<AnyModel> {
         let is_built_in = self.own_workload().is_none() && !self.has_program();
         self.model.object(self.missing_is_empty).filter(|_| is_built_in)

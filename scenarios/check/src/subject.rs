@@ -111,7 +111,8 @@ pub(super) fn model_of(workload: Workload) -> Option<Against> {
 }
 
 impl CheckSpec {
-    /// Fills in the options that the stored test of a history implies, and checks that no options conflict.
+    /// Fills in missing options from `test`, the settings of the Jepsen or Maelstrom run that
+    /// produced the history. Fails if the resulting options conflict.
     pub(super) fn completed(mut self, test: &Test) -> Result<CheckSpec, SpecError> {
         if !self.subject.is_given() {
             self.subject.workload = Some(test.workload.ok_or(SpecError::NoSubject)?);
@@ -129,7 +130,7 @@ impl CheckSpec {
         Ok(self)
     }
 
-    /// Returns the checker, unless it is a model program.
+    /// Returns the selected workload or built-in model, or `None` if a model program is used.
     pub fn built_in(&self) -> Option<BuiltIn> {
         self.subject.workload.map(BuiltIn::Workload).or(self.subject.model.map(BuiltIn::Model))
     }

@@ -1,4 +1,4 @@
-//! The table `[check]` of a story file, whose keys are the options of `stormglass check`.
+//! Parses a story file's `[check]` table, whose keys are the options of `stormglass check`.
 
 use std::path::Path;
 use std::str::FromStr;
@@ -12,7 +12,7 @@ use super::subject::Subject;
 use super::workloads::kind;
 use super::{BuiltIn, CheckSpec, SpecError, Test};
 
-/// The keys that have been read so far.
+/// Builds a check's options from a story file's `[check]` table, one key at a time.
 pub struct CheckTable<'a> {
     spec: CheckSpec,
     /// The folder of the story file, against which relative paths are resolved.
@@ -93,7 +93,9 @@ impl<'a> CheckTable<'a> {
         {
             return Err(SpecError::SeveralSubjects);
         }
-        // These anomalies belong to the check of the final reads, which only a run has.
+        // Take `lost` and `diverged` out of `allow` during validation, which could reject them.
+        // They also apply to the final-read check, which simulated runs have but the command does
+        // not.
         let rules = &mut self.spec.rules;
         let of_final_reads =
             |kind: &mut Kind| matches!(kind, Kind::Lost | Kind::Diverged) && !rules.forbid.contains(kind);

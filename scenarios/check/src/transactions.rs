@@ -99,7 +99,8 @@ fn described(anomaly: &transactions::Anomaly, imported: &Imported<Recorded>) -> 
         },
         key: step.key.as_ref().map(ToString::to_string),
         sentence: match step.dependency {
-            // The checker knows only the number of the client.
+            // Describe this dependency here to show the client's name. The checker crate knows only
+            // its number.
             Dependency::Process => {
                 let client = imported.clients.show(recorded.transactions[step.from].client);
                 format!("{client} ran T{} before T{}", step.from, step.to)

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use stormglass_checker::{Model, Operation};
 
-/// A history with fewer answers than this gets no warning, because it may look weak by chance.
+/// A history with fewer completed operations than this gets no warning, because it may look weak by
+/// chance.
 const MIN_ANSWERS: usize = 10;
 
 /// Returns a warning if the way in which a history was recorded would hide most violations.

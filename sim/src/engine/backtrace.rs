@@ -6,7 +6,7 @@ pub(crate) const SIMULATOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/");
 /// A call in a backtrace.
 pub(crate) struct Frame<'a> {
     pub(crate) function: &'a str,
-    /// `PATH:LINE:COLUMN`, or empty without debug information.
+    /// The source location as `PATH:LINE:COLUMN`, or empty if there is no debug information.
     pub(crate) source: &'a str,
 }
 

@@ -1,4 +1,5 @@
-//! Panics that never reach the simulator, because tokio, a thread or the program catches them.
+//! Records panics that would otherwise go unnoticed, because tokio, a thread boundary or the
+//! program itself catches them before they unwind into the simulator.
 
 use std::time::Duration;
 
@@ -13,14 +14,15 @@ const MAX_PANICS: usize = 64;
 /// At most this many bytes of a panic hook's output are kept.
 const MAX_OUTPUT: usize = 4096;
 
-/// A panic in a world.
+/// A panic in simulated code, recorded even if that code catches it.
 #[derive(Clone, Debug)]
 pub struct CaughtPanic {
     /// The node whose code panicked.
     pub node: NodeId,
     /// The panic message, followed by the source location in parentheses.
     pub message: String,
-    /// The file, line and column; `None` if only the program's own panic hook has seen them.
+    /// The panic's file, line and column, or `None` if the program has replaced the simulator's
+    /// panic hook.
     pub place: Option<String>,
     at: Duration,
     backtrace: Option<String>,
@@ -30,7 +32,7 @@ pub struct CaughtPanic {
 pub(crate) struct Caught {
     /// Whether a panic is a finding even if something catches it.
     pub(crate) are_findings: bool,
-    /// Panics whose message contains one of these texts are expected.
+    /// Panics whose message contains one of these strings are expected, and are ignored.
     pub(crate) supervised: Vec<&'static str>,
     pub(crate) panics: Vec<CaughtPanic>,
 }
@@ -53,7 +55,8 @@ impl Caught {
 /// Records a panic when it begins. If it will be a finding, the run stops after the current step.
 pub(crate) fn record(note: &Note) {
     CONTEXT.with(|context| {
-        // If the state is borrowed, the simulator itself has panicked, which is always reported.
+        // If the world is already borrowed, the panic is in the simulator itself. Skip it here,
+        // because such a panic is always reported anyway.
         let Ok(mut world) = context.world.try_borrow_mut() else { return };
         let at = Duration::from_nanos(world.now);
         let caught = &mut world.caught;
@@ -99,8 +102,8 @@ impl WorldState {
     }
 }
 
-/// At the end of a run, drops the panics that have already become findings. If caught panics are failures,
-/// the first remaining one becomes a finding.
+/// Processes the recorded panics at the end of a run. If the run already has a panic finding, its
+/// duplicates are removed. Otherwise, if `are_findings` is set, the first panic becomes a finding.
 pub(crate) fn settle(context: &ThreadContext) {
     let first = {
         let WorldState { caught, findings, event_limit, .. } = &mut *context.world.borrow_mut();

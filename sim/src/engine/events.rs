@@ -17,7 +17,7 @@ use crate::model::random::{mix, name_hash};
 /// be variable data.
 const WORDS_OF_LINE: usize = 12;
 
-/// What a program does.
+/// An action of a simulated program that a test harness can wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// The program has printed this line.
@@ -52,7 +52,7 @@ pub enum DiskOperation {
     Remove,
 }
 
-/// An action of a node.
+/// An action, together with the node that performed it.
 #[derive(Clone, Debug)]
 pub struct Event {
     /// The node that acts.
@@ -65,8 +65,8 @@ pub struct Event {
     pub shape: u64,
 }
 
-/// An event that a caller has waited for. The thread that is about to change the disk, or has printed
-/// the line, is blocked until this value is dropped.
+/// An event that [`next_event`] has matched. For a disk change or a printed line, the thread that
+/// caused the event stays blocked until this value is dropped.
 pub struct Occurrence {
     /// The event.
     pub event: Event,
@@ -84,8 +84,8 @@ pub(crate) struct Waiters {
     waiting: Vec<Weak<Waiter>>,
     /// Whether any caller has ever waited for an event. Until then, no events are built.
     is_used: bool,
-    /// Futures that complete when waiters release recently printed lines. The printing thread takes
-    /// these futures and blocks on them.
+    /// One future per `Occurrence` of a line that was just printed, which completes when the
+    /// `Occurrence` is dropped. The printing thread takes these futures and blocks on them.
     line_holds: Vec<oneshot::Receiver<()>>,
 }
 
@@ -115,8 +115,8 @@ fn shape_of(text: &str, max_words: usize) -> u64 {
 }
 
 impl WorldState {
-    /// Delivers an event to its waiters. For each of them, returns a future that completes when the waiter
-    /// releases the event.
+    /// Delivers an event to the waiters that match it. Returns one future per matching waiter,
+    /// which completes when that waiter drops its `Occurrence`.
     fn announce(&mut self, event: &Event) -> Vec<oneshot::Receiver<()>> {
         let mut holds = Vec::new();
         self.event_waiters.waiting.retain(|waiter| {
@@ -134,7 +134,7 @@ impl WorldState {
         holds
     }
 
-    /// Announces that a program has sent data.
+    /// Counts a send to another node, and notifies the matching waiters.
     pub(crate) fn announce_send(&mut self, node: NodeId, to: NodeId, bytes: usize) {
         if node == to {
             return;
@@ -142,13 +142,14 @@ impl WorldState {
         let state = &mut self.nodes[node.index()];
         *state.observed.sends.entry(state.starts).or_default() += 1;
         if self.event_waiters.is_used {
-            // Sizes within a factor of about 1.4 get the same shape.
+            // Hash the size on a logarithmic scale, so that messages of similar size count as
+            // similar events. Each bucket spans a factor of about 1.4.
             let shape = mix(bytes.saturating_mul(bytes).checked_ilog2().unwrap_or(0).into());
             self.announce(&Event { node, action: Action::Sent { to, bytes }, shape });
         }
     }
 
-    /// Announces that a program has begun a connection.
+    /// Notifies the matching waiters that a program has called `connect` to reach another node.
     pub(crate) fn announce_connect(&mut self, node: NodeId, to: NodeId) {
         if self.event_waiters.is_used && node != to {
             self.announce(&Event { node, action: Action::Connects(to), shape: name_hash("connect") });
@@ -168,7 +169,7 @@ fn announce_and_wake(event: &Event) -> Vec<oneshot::Receiver<()>> {
     holds
 }
 
-/// Announces a line that a program has printed.
+/// Notifies the matching waiters that a program has printed a line.
 pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
     if with_world(|world| !world.event_waiters.waiting.is_empty()) {
         let line = String::from_utf8_lossy(line).into_owned();
@@ -185,14 +186,15 @@ pub(crate) fn holds_of_output(deliver: impl FnOnce()) -> Vec<oneshot::Receiver<(
         true => with_world(|world| std::mem::take(&mut world.event_waiters.line_holds)),
         false => Vec::new(),
     };
-    // Earlier lines were printed by other threads.
+    // Discard the futures for earlier lines, which other threads printed.
     take();
     deliver();
     take()
 }
 
 impl DiskOperation {
-    /// Returns `None` for a request that only opens an existing file.
+    /// Classifies a request that changes the disk. Returns `None` if it only opens an existing
+    /// file.
     pub(crate) fn of(request: &Request) -> Option<DiskOperation> {
         Some(match request {
             _ if request.syncs() => DiskOperation::Sync,
@@ -208,7 +210,8 @@ impl DiskOperation {
     }
 }
 
-/// Announces a disk change, and waits until all waiters have released it.
+/// Notifies the matching waiters that a node is about to change its disk, and waits until each has
+/// dropped its `Occurrence`.
 pub(crate) async fn announce_change(node: NodeId, operation: DiskOperation, path: Rc<str>) {
     let own = mix(shape_of(&path, usize::MAX) ^ operation as u64);
     let previous =

@@ -23,23 +23,25 @@ pub struct Report {
     pub usage: Vec<Usage>,
     /// The loop that has ended the run, if [`Sim::pause_in`](crate::Sim::pause_in) may get another run past it.
     pub endless_loop: Option<EndlessLoop>,
-    /// Whether the run has ended, with a finding of the kind `Livelock`, because a thread computed for
-    /// too long without a system call. It might have finished later.
+    /// Whether the run ended with a `Livelock` finding because a thread computed for too long
+    /// without a system call. The thread may have been slow rather than stuck.
     pub has_busy_thread: bool,
     /// The nodes that were slowed noticeably because they were busy: see [`Timing::throttle`].
     pub throttled: BTreeSet<String>,
 }
 
-/// The switches of the timing model, for [`World::set_timing`](crate::World::set_timing).
+/// Options that adjust the timing of executables: see
+/// [`World::set_timing`](crate::World::set_timing).
 ///
 /// All are on by default. Switch one off to learn whether it has caused a timeout. The run may then
 /// take much more CPU time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Timing {
-    /// Whether the system calls of an executable that polls or never rests take more virtual time.
+    /// Whether an executable that busy-polls or is never idle is slowed down, by charging more
+    /// virtual time for its system calls.
     pub throttle: bool,
-    /// Whether the short sleeps of Go's monitor thread, and the timeouts of its polls, may end late.
+    /// Whether Go's monitor thread (`sysmon`) may wake late from short sleeps and poll timeouts.
     pub go_workarounds: bool,
     /// Whether the JIT compiler threads of a JVM have priority.
     pub jvm_workarounds: bool,
@@ -106,10 +108,11 @@ pub struct Usage {
     pub memory: u64,
 }
 
-/// A loop without system calls that changes something in each round, and did not end by itself.
+/// An apparently endless loop in an executable. It makes no system calls, but changes the program's
+/// state in each iteration.
 ///
-/// When a rerun pauses in this loop, the CPU time spent detecting the loop counts towards the
-/// rerun's limit.
+/// A rerun can let virtual time pass in this loop (`Sim::pause_in`). The CPU time spent detecting
+/// the loop then counts towards the rerun's limit.
 #[derive(Clone, Copy, Debug, Eq, Serialize, Deserialize)]
 pub struct EndlessLoop {
     /// The index of the node.
@@ -134,7 +137,8 @@ pub(crate) struct Accounts {
     pub(crate) containers: Containers,
     pub(crate) report: Report,
     pub(crate) time_limit: Option<Duration>,
-    /// How much of the simulator thread's CPU time has already been counted.
+    /// The simulator thread's CPU time at the last measurement. The increase since then is charged
+    /// to an executable at the next measurement.
     pub(crate) own_time: Option<Duration>,
     /// The loops in which threads pause.
     pub(crate) loops: Vec<EndlessLoop>,

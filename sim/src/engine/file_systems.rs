@@ -1,4 +1,4 @@
-//! Which file system model the executables and linked processes of a world get.
+//! Selects the file system model (ext4 or POSIX) for a world's executables and linked processes.
 
 use super::WorldState;
 use crate::NodeId;
@@ -6,9 +6,9 @@ use crate::model::disk::FileSystem;
 use crate::model::random::Overrides;
 
 pub(crate) struct FileSystems {
-    /// The model that the test has set.
+    /// The model that the test has selected, or `None` to use the default.
     chosen: Option<FileSystem>,
-    /// The nodes of executables, linked processes and shared volumes.
+    /// The nodes whose disks use this model: executables, linked processes and shared volumes.
     nodes: Vec<NodeId>,
 }
 
@@ -19,7 +19,8 @@ impl FileSystems {
 }
 
 impl WorldState {
-    /// Returns whether the run replays a finding of format 4 or earlier.
+    /// Returns whether the run replays a finding saved in file format 4 or earlier, and so must
+    /// reproduce the simulator's behaviour for those formats.
     pub(crate) fn is_before_format_5(&self) -> bool {
         self.chance.is_calm(Overrides::BEFORE_FORMAT_5)
     }
@@ -42,14 +43,14 @@ impl WorldState {
         };
         self.with_disk(node, |disk, _, _| {
             disk.set_file_system(chosen.unwrap_or(FileSystem::Ext4));
-            // Unless the test has chosen a model, the disk stays writable: an existing test may expect a
-            // retry to succeed after a failed sync.
+            // Unless the test has chosen a model, a failed sync does not make the disk read-only,
+            // because the test may expect a retry to succeed.
             disk.stays_writable = chosen.is_none();
         });
     }
 
-    /// Returns the file system model that is needed to explain the effects of this run's power losses and
-    /// failed syncs.
+    /// Returns the file system model under which a disk in this run lost unsynced changes or failed
+    /// a sync, or `None` if none did. If both models were involved, returns POSIX.
     pub(crate) fn file_system_relied_on(&self) -> Option<FileSystem> {
         self.file_systems
             .nodes

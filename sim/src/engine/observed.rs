@@ -20,7 +20,7 @@ pub struct Ending {
     pub start: u64,
     /// The exit status. An error from the main function is code 1.
     pub exit: Exit,
-    /// The message of the error, unless the program succeeded.
+    /// The error message, or `None` if the program succeeded.
     pub error: Option<String>,
     /// Whether the program received SIGTERM before it exited.
     pub was_terminated: bool,
@@ -30,7 +30,7 @@ pub struct Ending {
     pub was_damaged: bool,
 }
 
-/// What a node has exchanged with other nodes.
+/// Counts of the messages that a node has exchanged with other nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct Traffic {
     /// The number of messages from this node that arrived at an open port.
@@ -48,7 +48,7 @@ pub struct FailedAttempt {
     pub text: String,
 }
 
-/// The record of one node.
+/// The exits, network activity and disk faults that have been recorded for one node.
 #[derive(Default)]
 pub(crate) struct Observed {
     pub(crate) is_linked: bool,
@@ -56,12 +56,12 @@ pub(crate) struct Observed {
     pub(crate) was_damaged: bool,
     /// Whether the node has ever opened a TCP listener, even on the loopback address.
     pub(crate) has_ever_listened: bool,
-    /// Maps each of the node's starts to the number of writes that the program then made to other
-    /// nodes.
+    /// The number of TCP writes and datagrams sent to other nodes, keyed by how many times the node
+    /// had been started at the time.
     pub(crate) sends: std::collections::BTreeMap<u64, u64>,
     /// A hash of the node's latest disk change, which goes into the next disk event's `shape`.
     pub(crate) last_change: u64,
-    /// The virtual time of the latest start. Each start also resets the next three flags.
+    /// The virtual time at which the node last started. Starting also resets the three flags below.
     pub(crate) started_at: u64,
     pub(crate) has_listened: bool,
     pub(crate) was_terminated: bool,
@@ -92,8 +92,8 @@ impl WorldState {
             [Call, Datagram, Stream].iter().any(|kind| self.net.bindings.is_bound(kind.port(server, port)));
         let observed = &mut self.nodes[client.index()].observed;
         observed.refusals += u64::from(client != server);
-        // Keep a refusal caused by binding the wrong address, because later refusals would hide
-        // that cause.
+        // Do not overwrite a refusal that shows that the server bound the wrong address, such as
+        // 127.0.0.1. It is a more useful diagnosis than any later refusal.
         if observed.last_refusal.is_none_or(|last| !last.is_bound_elsewhere) {
             observed.last_refusal = Some(ClosedPort { server, port, is_bound_elsewhere: is_bound });
         }
@@ -125,7 +125,7 @@ impl WorldState {
     }
 }
 
-/// Records that the program of a node has ended. Its error, if any, must be recorded first.
+/// Records that a node's program has exited. This copies the node's `error`, so set that first.
 pub(crate) fn record_ending(node: NodeId, exit: Exit) {
     with_world(|world| {
         let state = &mut world.nodes[node.index()];

@@ -46,7 +46,8 @@ pub(crate) fn install() {
     });
 }
 
-/// Returns whether this thread is in a panic that the hook has not seen.
+/// Returns whether this thread is panicking without the simulator's panic hook having recorded it,
+/// as happens when a program installs its own hook.
 pub(crate) fn is_unrecorded() -> bool {
     std::thread::panicking() && NOTE.try_with(|note| note.borrow().is_none()).unwrap_or(false)
 }

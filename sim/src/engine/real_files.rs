@@ -1,8 +1,9 @@
-//! Which files of the host the code in a world may change.
+//! Decides which host files the code in a simulated world may change.
 //!
-//! Nodes have simulated disks, so they may not change any host file. The test does use host files,
-//! but it may also drop a value from a node, whose destructor tries to change that node's files. So
-//! once a node exists, the test has full access only to files that it created in this world.
+//! Nodes have simulated disks, so they may not change any host file. Test code does use host files.
+//! But if it drops a node's value, such as a temporary directory, the destructor would act on the
+//! host instead of the node's disk. So once a node exists, the test has full access only to files
+//! that it created in this world.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use crate::guard::changes::{Change, Permission, RealFile};
 use crate::guard::{self, Owner};
 use crate::model::disk::Disk;
 
-/// What a world knows about the files of the host.
+/// Tracks the host files that were created in this world, which the test may change freely.
 pub(crate) struct RealFiles {
     /// The files and folders that the code of this world has created.
     created: BTreeSet<PathBuf>,
@@ -60,8 +61,8 @@ pub(crate) fn permission(change: Change, file: &dyn Fn() -> RealFile) -> Option<
     in_world.flatten()
 }
 
-/// Returns whether a file change by the test might come from dropping a node's value. `found`
-/// describes the host file at the path.
+/// Returns whether a change to a host file might be meant for a simulated disk, because test code
+/// is running the destructor of a node's value. `found` is the host file's metadata, if it exists.
 fn may_be_meant_for_a_node(
     world: &WorldState,
     change: Change,

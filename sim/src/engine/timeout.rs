@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::WorldState;
 use crate::linux::fork::processor_time;
 
-/// Reading the CPU time is a system call, so the first check waits for this many events.
+/// The number of events before the timeout is first checked. Checks are spaced out because
+/// each needs a system call.
 const FIRST_INTERVAL: u64 = 64;
 /// The interval between checks doubles until it reaches this many events.
 const LONGEST_INTERVAL: u64 = 8192;
@@ -37,7 +38,7 @@ impl WorldState {
         is_over
     }
 
-    /// Returns the limit on CPU time, if the run has passed it.
+    /// Returns the timeout (in CPU time) if the run has exceeded it, and `None` otherwise.
     pub(crate) fn expired_timeout(&self) -> Option<Duration> {
         // Linked processes run in a fork, where only the campaign's longer limit on real time applies. Users' tests may rely on that.
         let is_native = self.executables.report.usage.is_empty() && !crate::guard::is_fork();

@@ -58,7 +58,7 @@ impl Misses {
         Misses { ports: BTreeMap::new(), names: RefCell::new(BTreeMap::new()) }
     }
 
-    /// Returns a name that a node has looked up without success.
+    /// Returns one of the host names that this node failed to resolve, if there are any.
     pub(crate) fn name_sought_by(&self, node: NodeId) -> Option<String> {
         self.names.borrow().keys().find(|(client, _)| *client == node).map(|(_, name)| name.clone())
     }

@@ -2,8 +2,8 @@
 //!
 //! # The fault model: what can fail and what cannot
 //!
-//! This is the model [`FileSystem::Posix`], which native nodes have. Executables and linked
-//! processes have [`FileSystem::Ext4`], which excludes some of these outcomes.
+//! This section describes [`FileSystem::Posix`], the default model for native nodes. Executables
+//! and linked processes default to [`FileSystem::Ext4`], which excludes some of these outcomes.
 //!
 //! Content exists twice, in the **page cache** and on the **platter**. So do directory entries.
 //!

@@ -1,7 +1,8 @@
-//! The answers of the host, as JSON lines that a command, its workers and their forks append to one file.
+//! Logs what runs read from the host, such as file metadata and environment variables. The main
+//! process, its workers and their forks all append JSON lines to the same file.
 //!
-//! An answer is written before it is used, so a run that is killed leaves its inputs too. It is written only if it is new,
-//! so the file does not grow with the number of seeds.
+//! Each result is logged before it is used, so even a killed run's inputs are recorded. Repeated
+//! results are skipped, so the file does not grow with the number of seeds.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -59,7 +60,8 @@ impl Journal {
         if is_new(self) {
             let line = Line { story: story.to_owned(), query: query.clone(), answer: answer.clone() };
             let text = serde_json::to_string(&line).unwrap_or_default() + "\n";
-            // A full disk must not change the run.
+            // If the write fails, only mark the journal as incomplete: a full host disk must not
+            // affect the run.
             let written = File::options()
                 .append(true)
                 .open(&self.path)

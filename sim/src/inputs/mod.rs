@@ -1,7 +1,9 @@
-//! Everything that a run of executables takes from the host. Not a stable interface.
+//! Records and replays what a run of executables reads from the host. Not a stable interface.
 //!
-//! The kernel and the front ends read through these functions. By default they only ask the machine. After [`start`], a
-//! [`Recording`] answers first, and what the machine answers is written to a journal, from which a finding gets its recording.
+//! The simulated kernel and the front ends read host files and environment variables through these
+//! functions. By default they just query the host. After [`start`], each query is first looked up
+//! in the [`Recording`], if there is one. Results from the host are logged to a journal file, from
+//! which a finding's recording is built.
 
 pub(crate) mod encoding;
 mod journal;
@@ -87,18 +89,19 @@ pub fn kept(query: &Query) -> Option<Vec<u8>> {
     with_state(|state| state.kept.get(query).cloned())?
 }
 
-/// Returns the paths of the files that [`kept`] has.
+/// Returns the paths of the files whose contents are cached in memory and available from [`kept`].
 pub fn kept_paths() -> Vec<PathBuf> {
     with_state(|state| state.kept.keys().map(Query::path).collect()).unwrap_or_default()
 }
 
-/// Returns whether any process has failed to write an answer to the journal.
+/// Returns whether the journal of host inputs is incomplete because a process failed to write to
+/// it.
 pub fn has_gaps() -> bool {
     with_state(|state| state.journal.has_gaps()) == Some(true)
 }
 
-/// Runs `read` without recording its inputs in findings. An existing recording still answers the queries that
-/// it contains.
+/// Calls `read` without logging what it reads from the host, so those inputs are not saved with
+/// findings. During a replay, recorded inputs still take precedence over the host.
 pub fn without_journal<R>(read: impl FnOnce() -> R) -> R {
     let before = with_state(|state| std::mem::replace(&mut state.is_noting, false));
     let result = read();

@@ -17,7 +17,8 @@ const S_IFLNK: u32 = 0o120_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Query {
-    /// An absolute path, or the name of an environment variable or a value.
+    /// What to look up, depending on `kind`: an absolute path, an environment variable's name, or
+    /// the name of a value computed by `remember`.
     pub name: String,
     pub kind: Kind,
 }
@@ -93,7 +94,7 @@ impl Query {
         from_text(&self.name).into()
     }
 
-    /// Asks the host.
+    /// Performs this query on the host, ignoring any recording.
     pub fn ask(&self) -> Answer {
         let path = self.path();
         let answer = match self.kind {

@@ -17,7 +17,7 @@ pub(crate) type ReportReader = Rc<dyn Fn(u64, &[u8])>;
 pub struct Container {
     /// One of them is at `/`.
     pub mounts: Vec<Mount>,
-    /// The paths of the host that no mount shows.
+    /// Host paths that are hidden from the container, even if they lie inside a mounted directory.
     pub hidden: Vec<String>,
     /// The ids with which the program starts.
     pub account: Account,
@@ -74,7 +74,7 @@ pub struct Mount {
 pub enum Source {
     /// An empty directory.
     Empty,
-    /// A path of the host, without links.
+    /// A file or directory on the host. The path contains no symbolic links.
     Machine(String),
     /// An image, or a part of one.
     Image(Arc<Tree>),

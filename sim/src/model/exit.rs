@@ -1,4 +1,4 @@
-//! The end of a program.
+//! The exit status of a simulated program.
 
 use std::fmt;
 

@@ -29,8 +29,9 @@ use crate::{NodeId, Seed, guard};
 use broken_steps::panicked;
 use main_loop::drive;
 
-/// A simulated world on this thread. A thread can have one at a time. Dropping it ends the world and runs all
-/// destructors. Those of nodes cannot change files of the host that were there before the world.
+/// A simulated world on this thread. A thread can have one at a time. Dropping it ends the world
+/// and runs all destructors. The nodes' destructors cannot change host files that existed before
+/// the world was created.
 ///
 /// ```
 /// use stormglass_sim::{Seed, Sim, time};
@@ -133,13 +134,14 @@ impl Sim {
         with_world(|world| world.caught = Caught { are_findings, supervised, ..Caught::NONE });
     }
 
-    /// Returns the first panics that were neither supervised nor findings.
+    /// Returns the panics that the program caught, up to a fixed limit. Excludes those that became
+    /// findings or matched a `supervised` text given to `watch_panics`.
     #[doc(hidden)]
     pub fn caught_panics(&self) -> Vec<CaughtPanic> {
         with_world(|world| world.caught.panics.clone())
     }
 
-    /// Sets the kind of runtime that the async main function of a process gets.
+    /// Sets the builder for the tokio runtime that runs a linked process's async main function.
     #[doc(hidden)]
     pub fn main_runtime(&mut self, builder: fn() -> tokio::runtime::Builder) {
         with_world(|world| world.main_runtime = Some(builder));
@@ -201,8 +203,10 @@ impl Sim {
         CONTEXT.with(|context| waits::all(context, &stacks, None))
     }
 
-    /// Ends a run with a finding when this process and the executables have used this much real CPU time. The
-    /// finding says how far the run came, and which executable has used most. In a fork, it only limits a run with executables.
+    /// Ends a run with a finding once this process and the executables have used `limit` of real
+    /// CPU time. The finding says how far the run got, and which executable used the most. In a
+    /// forked process (where linked processes run), the limit applies only if the run has
+    /// executables.
     pub fn limit_processor_time(&mut self, limit: Duration) {
         with_world(|world| world.executables.time_limit = Some(limit));
     }
@@ -225,7 +229,8 @@ impl Sim {
         with_world(|world| world.set_file_system(model));
     }
 
-    /// Returns the model under which a program has lost unsynced changes or had a failed sync.
+    /// Returns the file system model under which a program lost unsynced changes or had a sync
+    /// fail, or `None` if neither happened in this run.
     #[doc(hidden)]
     pub fn file_system_relied_on(&self) -> Option<crate::fs::FileSystem> {
         with_world(|world| world.file_system_relied_on())

@@ -30,23 +30,24 @@ struct Used {
 }
 
 impl World {
-    /// Sets the file system model of all executables and linked processes, including later ones.
-    /// [`Disk::set_file_system`] sets that of a single node of any kind.
+    /// Sets the file system model for all executables and linked processes, including those added
+    /// later. To set it for a single node of any kind, use [`Disk::set_file_system`].
     ///
-    /// The default is [`FileSystem::Ext4`], except for one rule that applies only after this call and in
-    /// stories of edition 2: a failed sync of a directory makes the disk read-only, until the fault is
-    /// removed or the node restarts.
+    /// With [`FileSystem::Ext4`], a failed directory sync makes the disk read-only until the fault
+    /// is removed or the node restarts. The default is ext4 without this rule; stories of edition 2
+    /// have the rule by default.
     pub fn set_file_system(self, model: FileSystem) {
         with_shared_world(|world| world.set_file_system(model));
     }
 
-    /// Returns whether the run replays a finding of format 4 or earlier.
+    /// Returns whether the run replays a finding that was saved in file format 4 or earlier.
     #[doc(hidden)]
     pub fn is_before_format_5(self) -> bool {
         with_world(|world| world.is_before_format_5())
     }
 
-    /// Does the same as [`sync_disk`](World::sync_disk), also for the node's shared volumes.
+    /// Like [`sync_disk`](World::sync_disk), but also syncs the shared volumes that the node
+    /// mounts.
     #[doc(hidden)]
     pub fn sync_container(self, node: NodeId) -> io::Result<()> {
         let volumes: Vec<NodeId> = with_world(|world| {

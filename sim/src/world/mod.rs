@@ -68,7 +68,8 @@ impl World {
         CONTEXT.with(|context| context.candidates.borrow_mut().iter_mut().for_each(|it| it.shorten_delays()));
     }
 
-    /// Switches parts of the timing model of executables on or off, from now on.
+    /// Sets which timing adjustments (throttling and runtime workarounds) apply to executables from
+    /// this point on.
     pub fn set_timing(self, timing: Timing) {
         with_world(|world| world.executables.timing = timing);
     }

@@ -1,4 +1,4 @@
-//! What a harness may ask about the programs of a world.
+//! Lets a test harness query what the nodes have done: their exits, listeners and network traffic.
 
 use super::World;
 use crate::NodeId;
@@ -32,18 +32,18 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.had_disk_fault)
     }
 
-    /// Returns how many writes a node made to other nodes between start number `start` and its next
-    /// start.
+    /// Returns how many TCP writes and datagrams a node sent to other nodes after it was started
+    /// for the `start`-th time, and before it was restarted.
     pub fn sends(self, node: NodeId, start: u64) -> u64 {
         with_world(|world| world.nodes[node.index()].observed.sends.get(&start).copied().unwrap_or(0))
     }
 
-    /// Returns whether the link from one node to another is held.
+    /// Returns whether [`hold`](World::hold) is holding back the messages from one node to another.
     pub fn is_held(self, from: NodeId, to: NodeId) -> bool {
         with_world(|world| world.net.link(from, to).held)
     }
 
-    /// Returns the exits of a node, oldest first.
+    /// Returns a record of each time that the node's program exited, oldest first.
     pub fn endings(self, node: NodeId) -> Vec<Ending> {
         with_world(|world| world.nodes[node.index()].observed.endings.clone())
     }
@@ -56,7 +56,7 @@ impl World {
         })
     }
 
-    /// Returns what a node has exchanged so far, over all its starts.
+    /// Returns how many messages a node has exchanged with other nodes, summed across restarts.
     pub fn traffic_of(self, node: NodeId) -> Traffic {
         with_world(|world| {
             let peers = || (0..world.nodes.len()).map(NodeId::at).filter(|peer| *peer != node);

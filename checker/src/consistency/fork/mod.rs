@@ -176,8 +176,8 @@ fn refuted(
 /// Returns the violation with as few conflicting replies as possible. `each` is the budget for dropping one
 /// of them, a small multiple of the cost of finding the violation.
 fn minimized(object: &dyn Object, mut kept: Vec<usize>, each: Budget, fault: ForkFault) -> Forks {
-    /// The budget of all searches together. It counts states multiplied by operations, because each state
-    /// examines every operation.
+    /// The total budget for the searches below, in explored states multiplied by operations,
+    /// because a search examines every operation in each state.
     const WORK: u64 = 10_000_000;
     /// Creating a search is charged as this many explored states.
     const SETUP_STATES: u64 = 16;

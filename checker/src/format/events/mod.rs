@@ -1,5 +1,5 @@
-//! Histories as events: a call is one event and its end another, as Jepsen, Knossos, Maelstrom and
-//! Porcupine's tests write them.
+//! Reads histories in which each operation is two events, its call and its completion. Jepsen,
+//! Knossos, Maelstrom and Porcupine's tests write this format.
 //!
 //! ```text
 //! {:process 0, :type :invoke, :f :write, :value 1, :time 1000, :index 0}

@@ -3,7 +3,7 @@
 
 use crate::format::edn::Value;
 
-/// An event of the process `:nemesis`.
+/// An event logged by Jepsen's fault injector, the `:nemesis` process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NemesisEvent {
@@ -13,12 +13,12 @@ pub struct NemesisEvent {
     pub f: String,
     /// The event's value as text, or `None` if the value is `nil`.
     pub value: Option<String>,
-    /// The time of the event, on the same clock as the operations. An event without a `:time` gets the time
-    /// of the previous one.
+    /// The time of the event, on the same clock as the operations. An event without a `:time` gets
+    /// the time of the previous client event.
     pub time: u64,
 }
 
-/// The events of the nemesis that a reader has skipped.
+/// Collects the fault injection events while a history is read, separately from the operations.
 #[derive(Default)]
 pub(super) struct Nemesis {
     pub(super) events: Vec<NemesisEvent>,
@@ -27,12 +27,14 @@ pub(super) struct Nemesis {
 }
 
 impl Nemesis {
-    /// Advances the clock past an event of a client, as [`Pairs`](super::Pairs) does.
+    /// Advances `now` to the time of a client event, and by at least 1. [`Pairs`](super::Pairs)
+    /// assigns times to operations by the same rule.
     pub(super) fn pass(&mut self, time: Option<u64>) {
         self.now = (self.now + 1).max(time.unwrap_or(0));
     }
 
-    /// Adds an event in EDN or JSON. A malformed event is not an error, since it cannot change a verdict.
+    /// Adds an event that was parsed from an EDN or JSON map. A malformed event is not an error,
+    /// since it cannot change a verdict.
     pub(super) fn add_map(&mut self, line: u64, map: &Value) {
         let Some(f) = map.get("f") else { return };
         let time = map.get("time").and_then(Value::whole).and_then(|time| u64::try_from(time).ok());

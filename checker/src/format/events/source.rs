@@ -50,7 +50,7 @@ impl<R: BufRead> Events<R> {
         }
     }
 
-    /// Returns the events of the nemesis that were skipped.
+    /// Returns the fault injection (nemesis) events that were set aside while reading.
     pub(crate) fn into_nemesis(mut self) -> Vec<NemesisEvent> {
         std::mem::take(&mut self.nemesis().events)
     }

@@ -10,7 +10,7 @@ use stormglass_checker::workloads::Operation;
 pub(super) enum Verb {
     /// Returns the whole value of its key.
     Read,
-    /// Returns or consumes a part of the state, and stores no data.
+    /// Returns or consumes part of the state without storing data, like `contains` or `dequeue`.
     Lookup,
     Write,
     CompareAndSet,
@@ -64,7 +64,7 @@ pub(super) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
     vec![Access { key: operation.key.as_ref().map(canonical), verb, value }]
 }
 
-/// Returns a text that is the same for all values that a check may take as equal, such as 4 and "4".
+/// Converts a value to a string for loose comparison: 4 and "4" give the same string.
 pub(super) fn canonical(value: &Value) -> String {
     match value {
         Value::List(_) | Value::Set(_) | Value::Map(_) => value.to_json(),
@@ -72,8 +72,8 @@ pub(super) fn canonical(value: &Value) -> String {
     }
 }
 
-/// Returns whether the answer says that the operation has changed nothing, like that of a transfer
-/// from an empty account.
+/// Returns whether the reply says that the operation was rejected and changed nothing, for example
+/// a transfer from an empty account.
 pub fn is_refusal(operation: &Operation) -> bool {
     operation.answer().is_some_and(|answer| {
         let result = answer.get("result").and_then(Value::name);
@@ -84,7 +84,8 @@ pub fn is_refusal(operation: &Operation) -> bool {
     })
 }
 
-/// Returns whether the answer depends on the state, so that it can be wrong.
+/// Returns whether the operation's reply reveals something about the stored data, as a read does. A
+/// plain acknowledgement of a write does not.
 pub fn observes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| access.observes(operation))
 }
@@ -107,7 +108,7 @@ impl Access<'_> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Coverage {
     pub acknowledged: u64,
-    /// The acknowledged writes whose key was not observed afterwards.
+    /// The number of acknowledged writes whose key was never read afterwards.
     pub unread: u64,
 }
 
@@ -119,7 +120,8 @@ impl Coverage {
         let mut unread: BTreeMap<Option<String>, u64> = BTreeMap::new();
         for operation in answered {
             let accesses = accesses(operation);
-            // An operation without a key may concern any key.
+            // An operation without a key may touch any key. So every read covers the keyless
+            // writes, and a keyless read covers all writes.
             for read in accesses.iter().filter(|access| access.observes(operation)) {
                 unread.remove(&None);
                 match &read.key {

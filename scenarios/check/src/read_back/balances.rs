@@ -1,4 +1,4 @@
-//! Whether the final balances of a bank reflect its acknowledged transfers.
+//! Checks that a bank's final balances reflect its acknowledged transfers.
 //!
 //! A bank that loses transfers still has the right total, so the total is not enough. The final balances must
 //! equal those of the first read, plus the transfers that were acknowledged after it, plus any subset of the
@@ -16,7 +16,7 @@ use super::ledger::Change;
 /// The maximum number of balances to compute while searching for a matching subset of transfers.
 const MAX_WORK: usize = 200_000;
 
-/// A transfer between two accounts, by their indices.
+/// A transfer of money. `from` and `to` are indices into the sorted list of accounts.
 #[derive(Clone, Copy)]
 struct Transfer {
     from: usize,
@@ -32,7 +32,8 @@ impl Transfer {
     }
 }
 
-/// Returns whether the transfers can lead to the balances of a read, or `None` if that is not known.
+/// Returns whether the transfers in `changes` can produce the balances that `read` returned, or
+/// `None` if that cannot be decided.
 pub(super) fn is_possible(history: &[Operation], changes: &[Change], read: &Access<'_>) -> Option<bool> {
     let is_read = |it: &&Operation| {
         it.f == "read" && it.answer().is_some() && it.key.as_ref().map(canonical) == read.key
@@ -50,7 +51,8 @@ pub(super) fn is_possible(history: &[Operation], changes: &[Change], read: &Acce
         let account = |field| accounts.binary_search(&&canonical(operation.value.get(field)?)).ok();
         let amount = number(operation.value.get("amount")?).filter(|amount| *amount >= 0)?;
         let transfer = Transfer { from: account("from")?, to: account("to")?, amount };
-        // An answer without "ok" does not say whether the balance was large enough.
+        // Only the reply `true` proves that money moved. With any other reply, the transfer may
+        // have been rejected for insufficient funds.
         let is_certain = change.is_due && operation.answer() == Some(&Value::Bool(true));
         if is_certain && first.returned_at() < Some(operation.call) {
             transfer.subtract(&mut differences);
@@ -61,9 +63,11 @@ pub(super) fn is_possible(history: &[Operation], changes: &[Change], read: &Acce
     is_sum(differences, optional)
 }
 
-/// Returns whether some of the transfers add up to the differences.
+/// Returns whether some subset of `transfers` changes each account's balance by exactly its entry
+/// in `differences`. Returns `None` if the search exceeds `MAX_WORK`.
 fn is_sum(differences: Vec<i128>, mut transfers: Vec<Transfer>) -> Option<bool> {
-    // Taking the transfers account by account lets the bounds rule out most choices early.
+    // Group the transfers by account to prune candidates early. `bounds` holds the range by which
+    // the remaining transfers can still change each account.
     transfers.order_by_key(|it| (it.from.min(it.to), it.from.max(it.to)));
     let accounts = differences.len();
     let mut bounds = vec![0..1; accounts];
@@ -86,7 +90,8 @@ fn is_sum(differences: Vec<i128>, mut transfers: Vec<Transfer>) -> Option<bool> 
     Some(candidates.contains(&vec![0; accounts]))
 }
 
-/// Returns the balances of a read: a map, or a list whose accounts are numbered from 0.
+/// Parses a read's result into balances by account name. The result is either a map, or a list
+/// whose indices are the account names.
 fn balances(seen: &Value) -> Option<BTreeMap<String, i128>> {
     match seen {
         Value::Map(entries) => {

@@ -8,7 +8,7 @@ use stormglass_checker::workloads::Operation;
 use super::access::{Access, Verb, accesses, canonical, is_refusal};
 use super::balances;
 
-/// What the keys of a history hold.
+/// The data type that is stored under each key of a history.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Data {
     Registers(WriteOrder),
@@ -18,13 +18,13 @@ pub(crate) enum Data {
     Balances,
 }
 
-/// The evidence that counts as proof that one write to a register has replaced another. Each variant also
-/// accepts the evidence of the variants before it.
+/// The condition under which a later write to a register must overwrite an earlier one, which
+/// depends on the consistency level. Each variant includes the conditions listed before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum WriteOrder {
-    /// Nothing: the system may keep any of the writes.
+    /// No order is guaranteed, so the system may keep either write.
     Unknown,
-    /// The transaction of the second write had read the first.
+    /// The transaction that made the second write had read the value of the first.
     Observed,
     /// One client made both writes.
     Session,
@@ -32,7 +32,7 @@ pub(crate) enum WriteOrder {
     RealTime,
 }
 
-/// A change that has taken effect, or may have.
+/// A write to one key that either succeeded or has an unknown outcome.
 pub(super) struct Change {
     /// The index in the history of the operation that made this change.
     pub(super) index: usize,
@@ -45,7 +45,7 @@ pub(super) struct Change {
     pub(super) is_due: bool,
 }
 
-/// An index of the changes in a history. It stays valid while only reads are added to the history.
+/// The writes of a history, grouped by key. It need not be rebuilt when reads are appended.
 pub struct Ledger {
     pub(super) data: Data,
     changes: BTreeMap<Option<String>, Vec<Change>>,
@@ -81,14 +81,15 @@ impl Ledger {
         Ledger { data, changes }
     }
 
-    /// Returns whether an answered read lacks an acknowledged write.
+    /// Returns whether the completed `read` is stale, that is, misses an acknowledged write.
     pub fn is_behind(&self, history: &[Operation], read: &Operation) -> bool {
         let mut reads = accesses(read).into_iter().filter(|access| access.verb == Verb::Read);
         reads.any(|access| !self.missed(history, &access).is_empty())
     }
 
-    /// Returns the indices of the acknowledged writes that a final read lacks. A sum does not show
-    /// which writes are missing, so all of them are returned for a wrong counter or bank.
+    /// Returns the history indices of the acknowledged writes that a final read misses. A wrong
+    /// counter or balance does not show which are missing, so all of that key's acknowledged writes
+    /// are returned.
     pub(super) fn missed(&self, history: &[Operation], read: &Access<'_>) -> BTreeSet<usize> {
         let changes = self.changes.get(&read.key).map_or(&[][..], Vec::as_slice);
         let due = changes.iter().filter(|change| change.is_due);
@@ -111,7 +112,8 @@ fn overwrites<'a>(
     order: WriteOrder,
 ) -> Vec<&'a Change> {
     let seen = canonical(seen);
-    // After an append to a string, the value that is read need not equal that of any single write.
+    // Find the writes that could have produced the value. An append to a string only has to match
+    // the end of the value.
     let is_source =
         |change: &&Change| change.value == seen || change.verb == Verb::Add && seen.ends_with(&change.value);
     let sources = Vec::from_iter(changes.iter().filter(is_source));
@@ -121,7 +123,8 @@ fn overwrites<'a>(
     let replaces = |change: &Change, source: &Change| {
         let [first, second] = [source, change].map(|change| &history[change.index]);
         let is_later = first.returned_at().is_some_and(|at| at < second.call);
-        // A value that is also the initial one, or is written twice, does not show which write was read.
+        // Check whether the transaction behind `change` read what `source` wrote. Equal values
+        // prove that only if the value was written once and is not the initial, empty one.
         let has_read = sources.len() == 1 && !seen.is_empty() && change.observed.as_ref() == Some(&seen);
         is_later
             && match order {
@@ -146,7 +149,8 @@ fn missing_elements<'a>(changes: &'a [Change], seen: &Value) -> Vec<&'a Change> 
     changes.iter().filter(|change| change.is_due && !accounted.contains(&change.value)).collect()
 }
 
-/// Returns whether a counter is below every possible sum, or `None` if a value is not a number.
+/// Returns whether the counter value `seen` is lower than the acknowledged changes allow, even if
+/// all uncertain decrements took effect. Returns `None` if a value is not a number.
 fn is_too_low(changes: &[Change], seen: &Value) -> Option<bool> {
     let least = |change: &Change| {
         let amount = i128::from(change.value.parse::<i64>().ok()?);

@@ -1,9 +1,9 @@
-//! Checks that the final reads of a run have every acknowledged write.
+//! Checks that the reads at the end of a simulated run reflect every acknowledged write.
 //!
-//! A level that ignores real time lets a read return any old state, even the empty one. A run knows
-//! more than its history: its final reads come after the faults have ended and the system has had
-//! time to recover. A write that all of them lack is *lost*. If only some lack it, the replicas have
-//! *diverged*.
+//! Consistency levels that ignore real time allow arbitrarily stale reads, so their checks can miss
+//! data loss. But the final reads happen after the faults have ended and the system has had time to
+//! recover, so they should be up to date. A write that all of them miss is *lost*. If only some
+//! miss it, the replicas have *diverged*.
 
 mod access;
 mod balances;
@@ -61,7 +61,8 @@ impl CheckSpec {
             | Level::RepeatableRead
             | Level::Serializable
             | Level::StrongSessionSerializable => WriteOrder::Session,
-            // A transaction cannot commit a write if its snapshot lacks an earlier commit to that key.
+            // Snapshot isolation orders the writes to a key in real time: a transaction cannot
+            // commit a write if its snapshot misses an earlier commit to that key.
             Level::SnapshotIsolation | Level::StrongSessionSnapshotIsolation => WriteOrder::RealTime,
         };
         match self.model {
@@ -79,12 +80,14 @@ impl CheckSpec {
         }
     }
 
-    /// Returns the writes with which final reads are compared, if this check lets reads lag behind.
+    /// Indexes the history's writes for comparison with the final reads. Returns `None` if that
+    /// comparison is unnecessary at this consistency level, or unsupported for this data type.
     pub fn ledger(&self, history: &[Operation]) -> Option<Ledger> {
         Some(Ledger::new(self.read_back_data()?, history))
     }
 
-    /// Adds the check of the final reads to the report on a complete history.
+    /// Checks the final reads of a finished run for missing writes, and adds any anomaly to
+    /// `report`. Does nothing if `report` already has a violation.
     pub fn read_back(
         &self,
         report: &mut Report,
@@ -115,7 +118,7 @@ impl CheckSpec {
     }
 }
 
-/// The writes to one key that a final read lacks.
+/// One client's final read of a key, and the acknowledged writes that are missing from it.
 struct Shortfall<'a> {
     client: u64,
     read: Access<'a>,
@@ -133,7 +136,8 @@ fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Option
             reads.entry(read.key.clone()).or_default().insert(operation.client, read);
         }
     }
-    // A replica that has not answered may still have the writes.
+    // Writes count as lost only if every client's last final read got a reply, because a replica
+    // that has not replied may still have them.
     let have_all_answered = has_finished.into_values().all(|has_finished| has_finished);
     let mut lost = Vec::new();
     let mut diverged = Vec::new();
@@ -178,7 +182,7 @@ fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Option
     Some(Anomaly { kind, cases, sentence })
 }
 
-/// Returns the beginning of a user's text, on one line.
+/// Truncates and escapes text from the history, so that it fits into a one-line message.
 fn brief(text: &str) -> String {
     const LONGEST: usize = 80;
     let rest = if text.chars().count() > LONGEST { "…" } else { "" };

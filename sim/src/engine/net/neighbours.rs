@@ -1,5 +1,5 @@
-//! Address resolution (ARP), as far as programs notice it: connecting to a host that is off fails
-//! with `EHOSTUNREACH`. A partition drops only IP packets, as a firewall does, so it causes timeouts.
+//! Models the visible effect of address resolution (ARP): connecting to a powered-off node fails
+//! with `EHOSTUNREACH`. A partition causes timeouts instead, because it drops only IP packets.
 
 use crate::engine::WorldState;
 use crate::engine::lifecycle::NodeStatus;
@@ -13,14 +13,15 @@ const RESOLUTION_TIME: u64 = 3 * SECOND;
 const CACHE_TIME: u64 = 35 * SECOND;
 
 impl WorldState {
-    /// Records that two hosts have resolved each other's addresses, unless the peer is off.
+    /// Adds the two nodes to each other's ARP caches, unless the peer is powered off.
     pub(super) fn resolve_neighbour(&mut self, Ends { node, peer, .. }: Ends) {
         if self.nodes[peer.index()].life != NodeStatus::Off {
             self.net.streams.neighbours.extend([(node, peer), (peer, node)]);
         }
     }
 
-    /// Returns whether an attempt to connect fails now because the peer's address is unknown.
+    /// Returns whether a pending `connect` must fail with `EHOSTUNREACH`, because the peer is
+    /// powered off and the ARP requests for it have timed out.
     pub(super) fn is_unreachable(&self, Endpoint { ends, connection, .. }: &Endpoint) -> bool {
         let peer = &self.nodes[ends.peer.index()];
         if !connection.is_socket_connecting() || peer.life != NodeStatus::Off || self.is_before_format_5() {

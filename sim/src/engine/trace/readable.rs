@@ -7,8 +7,8 @@ const MAX_BYTES: usize = 2000;
 /// prefix.
 const MIN_STRING: usize = 4;
 
-/// Returns the text of a message on one line, without HTTP headers, the framing of Redis and binary
-/// fields. Returns `None` if there is no text, or if `preview` already has all of it.
+/// Returns a message's text on one line, leaving out HTTP headers, Redis protocol framing and
+/// binary fields. Returns `None` if there is no text, or if `preview` already shows all of it.
 pub(crate) fn readable(bytes: &[u8], preview: &str) -> Option<String> {
     let data = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_BYTES)]);
     let text = http(&data).or_else(|| redis(&data)).unwrap_or_else(|| strings(&data));
@@ -29,7 +29,7 @@ fn redis(data: &str) -> Option<String> {
     Some(Vec::from_iter(data.split("\r\n").filter(|line| !is_length(line)).map(strings)).join(" "))
 }
 
-/// Returns text unchanged, and extracts the strings from binary data.
+/// Extracts the printable strings from binary data, like strings(1). Returns plain text unchanged.
 fn strings(data: &str) -> String {
     let is_binary = |c: char| c == char::REPLACEMENT_CHARACTER || c.is_control() && !"\t\r\n".contains(c);
     if !data.contains(is_binary) {
@@ -39,8 +39,8 @@ fn strings(data: &str) -> String {
     let mut announced = None;
     for part in data.split_inclusive(is_binary) {
         let run = part.trim_end_matches(is_binary);
-        // A length prefix can look like a letter. In PostgreSQL, the length includes its own four bytes and a
-        // terminator.
+        // Strip a leading length byte that happens to be printable. In PostgreSQL's protocol, the
+        // length also counts its own four bytes and the string's terminator.
         let is_length = |first: char| [run.len() - 1, run.len() + 4].contains(&(first as usize));
         let run = run.strip_prefix(is_length).unwrap_or(run);
         let is_number = announced == Some(run.len()) && run.parse::<u32>().is_ok();

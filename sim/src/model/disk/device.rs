@@ -97,12 +97,12 @@ pub struct Disk {
     pub(super) stalled_until: u64,
     /// Whether a crash interrupts a write only between two blocks, as on Linux, and not at any byte.
     pub(crate) interrupts_between_blocks: bool,
-    /// `None` in the POSIX model.
+    /// The state of the ext4 model, or `None` if the disk uses the POSIX model.
     pub(super) ext4: Option<Box<Ext4>>,
-    /// Whether a failed commit leaves the disk writable even in the ext4 model.
+    /// Whether to disable ext4's rule that a failed journal commit makes the disk read-only.
     pub(crate) stays_writable: bool,
-    /// The model that is needed to explain the effects of power losses and failed syncs on this disk; `None`
-    /// if they had none.
+    /// The file system model under which this disk lost unsynced changes or failed a sync, or
+    /// `None` if neither has happened. It is POSIX if any such outcome was outside ext4's rules.
     pub(crate) relied_on: Option<FileSystem>,
 }
 

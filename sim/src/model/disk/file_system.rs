@@ -1,4 +1,4 @@
-//! The choice of a file system model.
+//! Defines the file system models (ext4 and POSIX), and switches a disk between them.
 
 use std::fmt;
 
@@ -64,7 +64,8 @@ impl Disk {
         self.journal.is_ordered = self.ext4.is_some();
     }
 
-    /// Records that a fault had an effect that depends on the rules of `model`.
+    /// Records that a power loss or a failed sync took effect under the rules of `model`, so that a
+    /// failure report can name the model. POSIX takes precedence over ext4.
     pub(super) fn rely_on(&mut self, model: FileSystem) {
         self.relied_on = self.relied_on.max(Some(model));
     }

@@ -103,7 +103,7 @@ impl Disk {
         self.tree.nodes.get_mut(&Ino(number)).map(|node| &mut node.attributes)
     }
 
-    /// Returns the extended attributes of an inode. They are durable at once.
+    /// Returns an inode's extended attributes. Changes to them are durable without a sync.
     pub(crate) fn xattrs_mut(&mut self, number: u64) -> Option<&mut Xattrs> {
         self.tree.nodes.get_mut(&Ino(number)).map(|node| &mut node.xattrs)
     }
@@ -163,7 +163,8 @@ impl Disk {
         if self.live(number).is_some()
             && let Ok(pages) = self.tree.file_mut(Ino(number))
         {
-            // Beyond an unsynced truncation, the platter has data that is no longer part of the file.
+            // Keep the pages beyond an unsynced truncation cached. Reading them from the platter
+            // would return stale data from before the truncation.
             let limit = if pages.cuts() { pages.floor / pages.size } else { u64::MAX };
             let end = range.end.div_ceil(pages.size).min(limit);
             let cached = pages.cache.range(end.min(range.start / pages.size)..end).map(|(index, _)| *index);

@@ -48,7 +48,7 @@ pub(super) struct Journal {
     /// The latest pending change of each name.
     latest: BTreeMap<Place, u64>,
     pub(super) is_ordered: bool,
-    /// The virtual time in nanoseconds. It only advances in an ordered journal.
+    /// The virtual time in nanoseconds, for timestamping entries. Only the ext4 model advances it.
     pub(super) now: u64,
 }
 
@@ -66,7 +66,7 @@ impl Journal {
         *self = Journal { is_ordered: self.is_ordered, now: self.now, ..Journal::default() };
     }
 
-    /// Returns the number of the next entry.
+    /// Returns the sequence number that the next entry will get.
     pub(super) fn position(&self) -> u64 {
         self.next
     }
@@ -97,7 +97,7 @@ impl Journal {
         })
     }
 
-    /// Records the change of an inode in an ordered journal.
+    /// Appends an entry for an inode change. Only the ext4 model has such entries.
     pub(super) fn record_inode(&mut self, tree: &mut Tree, change: InodeChange) {
         self.record(tree, Vec::new(), Vec::new());
         if let Some(mut entry) = self.pending.last_entry() {
@@ -105,7 +105,7 @@ impl Journal {
         }
     }
 
-    /// Loses all pending entries, the latest first.
+    /// Reverts all uncommitted entries, newest first.
     pub(super) fn undo_all(&mut self, tree: &mut Tree) {
         while let Some((&number, _)) = self.pending.last_key_value() {
             self.take(tree, number, false);

@@ -290,8 +290,8 @@ impl Disk {
         }
     }
 
-    /// Frees the space of a node that has neither a name nor a handle any more, and drops its unsynced data.
-    /// On ext4 the data stays until the removal is committed.
+    /// Frees an inode's space and drops its unsynced data, if it has no links or open handles left.
+    /// On ext4 the data is kept until the removal is committed.
     pub(super) fn release_space(&mut self, ino: Ino) {
         if !self.tree.node(ino).in_use() {
             let mut retained = 0;

@@ -117,7 +117,7 @@ impl Pages {
         sync.blocks.len() as u64
     }
 
-    /// Begins a sync that covers only the present length.
+    /// Begins a sync that makes the file's current length durable, but none of its data.
     pub(super) fn begin_length_sync(&mut self, id: u64) {
         self.syncs.push(Syncing {
             id,
@@ -130,7 +130,7 @@ impl Pages {
         });
     }
 
-    /// Completes a sync and each earlier one, without faults.
+    /// Completes the pending sync `id` and all that began before it, without injecting faults.
     pub(super) fn finish_syncs_through(&mut self, id: u64) {
         let Some(last) = self.syncs.iter().position(|sync| sync.id == id) else { return };
         for _ in 0..=last {
@@ -138,7 +138,8 @@ impl Pages {
         }
     }
 
-    /// Returns whether a sync of these bytes changes the durable length, or which blocks exist.
+    /// Returns whether syncing this byte range would extend the file on disk, or allocate or free
+    /// blocks, rather than only overwrite existing ones.
     pub(super) fn allocates(&self, range: &Range<u64>) -> bool {
         let is_overwrite = |index| self.platter.contains_key(index) && self.cache.contains_key(index);
         self.len.min(range.end) > self.floor || !self.dirty_within(range).iter().all(is_overwrite)

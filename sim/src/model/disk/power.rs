@@ -18,9 +18,9 @@ pub enum PowerLoss {
     KeepAll,
     /// Nothing unsynced survives.
     LoseAll,
-    /// Each unsynced block, length and directory change survives or not, independently. In place of a lost
-    /// block or length, any of its earlier unsynced versions may survive. On ext4, the metadata changes
-    /// up to a random one survive.
+    /// Each unsynced block, length and directory change survives or not, independently. In place of
+    /// a lost block or length, any of its earlier unsynced versions may survive. On ext4, metadata
+    /// changes are ordered, so a random prefix of them survives.
     Mixed,
 }
 
@@ -122,7 +122,8 @@ impl Disk {
         if !tearable {
             return None;
         }
-        // On ext4 a new block becomes part of its file only after it was written completely.
+        // On ext4 only an overwritten block can be torn, because a new block becomes part of its
+        // file only after it has been written completely.
         let can_tear = |&(ino, index): &(Ino, u64)| {
             self.ext4.is_none() || self.tree.file(ino).is_ok_and(|pages| pages.platter.contains_key(&index))
         };

@@ -27,7 +27,8 @@ impl Chance {
         if *overrides == self.overrides {
             return true;
         }
-        // Nothing is drawn from these streams, but they select rules that have applied since the run began.
+        // These two names are flags, not random streams. They cannot change in the middle of a run,
+        // because they have affected the simulator's behaviour since the run began.
         let rules = [Overrides::BEFORE_FORMAT_5, Overrides::FORCE_EXT4];
         if rules.iter().any(|rule| overrides.calms(rule) != self.overrides.calms(rule)) {
             return false;

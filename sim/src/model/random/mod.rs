@@ -120,7 +120,8 @@ impl Chance {
         self.keep(0);
     }
 
-    /// Returns whether the overrides list this random stream in `calm_streams`.
+    /// Returns whether `stream` is listed in the overrides' `calm_streams`, which turns off that
+    /// stream's randomness. Flags such as `FORCE_EXT4` are stored in the same list.
     pub(crate) fn is_calm(&self, stream: &str) -> bool {
         self.overrides.calm_streams.contains(stream)
     }

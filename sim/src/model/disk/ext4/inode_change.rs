@@ -22,7 +22,8 @@ pub(super) enum Effect {
     WriteBack,
     /// The file is extended without data.
     Extension,
-    /// The file is shortened. `discarded` are the dirty blocks from `first_block` on.
+    /// The file is shortened. `discarded` keeps the dirty blocks from `first_block` onwards, so
+    /// that they can be restored if a power loss undoes the truncation.
     Truncation { first_block: u64, discarded: Blocks },
     /// The attributes change. The value holds the previous permissions.
     Attributes(Permissions),
@@ -42,13 +43,13 @@ impl Permissions {
     }
 }
 
-/// Returns the id of the sync that represents this journal entry.
+/// Returns the id of the pending file sync that completes when journal entry `entry` is committed.
 pub(super) fn sync_id(entry: u64) -> u64 {
     FIRST_JOURNAL_SYNC + entry
 }
 
 impl Effect {
-    /// Describes a change of length that is about to happen.
+    /// Returns the effect of resizing a file to `length`. Call this before the file is resized.
     pub(super) fn of_resize(pages: &Pages, length: u64) -> Effect {
         if length > pages.len {
             return Effect::Extension;
@@ -65,7 +66,7 @@ impl Effect {
 }
 
 impl InodeChange {
-    /// Returns whether reading the file's data depends on this change.
+    /// Returns whether this changes the file's length or blocks, rather than only its attributes.
     pub(in crate::model::disk) fn is_of_layout(&self) -> bool {
         !matches!(self.effect, Effect::Attributes(_))
     }

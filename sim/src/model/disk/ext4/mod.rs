@@ -1,9 +1,9 @@
 //! The rules that ext4 adds to POSIX with its default mount options (`data=ordered`, `delalloc`,
 //! `auto_da_alloc`, `commit=5`). The manual lists them in `docs/reference/file-system.md`.
 //!
-//! The journal is ordered, and has [`InodeChange`]s in addition to directory changes. A *position*
-//! in the journal is the number of its next entry. Background work needs no timers or random
-//! decisions: the disk catches up with it before each access.
+//! The journal holds directory changes and [`InodeChange`]s, which are numbered and committed in
+//! order. *Position* `n` is the point just before entry `n`. Periodic commits and write-backs need
+//! no timers or random decisions: before each access, the disk performs those that have become due.
 
 mod inode_change;
 mod recovery;
@@ -22,7 +22,7 @@ use super::tree::Ino;
 use inode_change::{Effect, Permissions, sync_id};
 
 const SECOND: u64 = 1_000_000_000;
-/// The age at which a transaction is committed (the mount option `commit`).
+/// The journal is committed when its oldest entry reaches this age (the `commit` mount option).
 const COMMIT_INTERVAL: u64 = 5 * SECOND;
 /// The age at which dirty data is due for write-back (`vm.dirty_expire_centisecs`).
 pub(crate) const DIRTY_EXPIRY: u64 = 30 * SECOND;
@@ -38,7 +38,8 @@ pub(super) struct Ext4 {
     files: BTreeMap<Ino, ChangedFile>,
     /// No file is due for write-back before this time.
     next_write_back: Option<u64>,
-    /// The blocks that the journal has retained since it was last empty.
+    /// The number of dirty blocks kept in memory for uncommitted journal entries. This may be too
+    /// high, because a partial commit does not reduce it.
     retained_blocks: usize,
     /// Whether a commit has failed, which makes the file system read-only.
     is_aborted: bool,
@@ -53,7 +54,8 @@ struct ChangedFile {
     lengths: Vec<EarlierLength>,
 }
 
-/// If a power loss discards a journal entry before `position`, the file is at most this long.
+/// The length that a file had before it grew or shrank. The file reverts to this length if a power
+/// loss discards any journal entry before `position`.
 #[derive(Debug)]
 struct EarlierLength {
     position: u64,
@@ -62,14 +64,14 @@ struct EarlierLength {
 
 /// The part of a file that a sync covers.
 pub(super) enum Coverage {
-    /// `fsync`
+    /// All of the file's data and metadata, as with `fsync`.
     Inode,
-    /// `fdatasync`, or the sync of a range: these bytes, and the metadata that a read of them needs.
+    /// Only this byte range and the metadata needed to read it, as with `fdatasync` or `msync`.
     Data(Range<u64>),
 }
 
 impl Disk {
-    /// Performs the write-backs and commits that are due by `now`, in their order.
+    /// Performs the background write-backs and journal commits that are due by `now`, oldest first.
     #[inline(never)]
     pub(super) fn catch_up(&mut self, now: u64) {
         while let Some(ext4) = self.ext4.as_mut().filter(|it| !it.is_aborted) {
@@ -100,8 +102,8 @@ impl Disk {
         expired.into_iter().for_each(|ino| self.start_write_back(ino));
     }
 
-    /// Performs a mapped file's write-back that was due at `due`. The write-back is late because
-    /// the disk does not see memory writes when they happen.
+    /// Writes back the memory-mapped file with inode `number` as if at the earlier time `due`. The
+    /// disk cannot do that on time, because it learns of writes to mapped memory only afterwards.
     pub(crate) fn write_back_late(&mut self, number: u64, due: u64) {
         let position = self.journal.position();
         self.start_write_back(Ino(number));
@@ -111,7 +113,7 @@ impl Disk {
         }
     }
 
-    /// Makes the present content of a file durable with the next commit.
+    /// Adds a journal entry that makes the file's current contents durable at the next commit.
     fn start_write_back(&mut self, ino: Ino) {
         if self.is_journaled(ino)
             && !self.is_aborted()
@@ -125,7 +127,8 @@ impl Disk {
         }
     }
 
-    /// Starts the write-back of a file that replaces another, if it has unallocated blocks.
+    /// Implements `auto_da_alloc`: when a rename or a truncation to zero replaces a file's
+    /// contents, starts writing back the new contents if they have unallocated blocks.
     pub(super) fn write_back_replacement(&mut self, ino: Ino) {
         if self.tree.file(ino).is_ok_and(|pages| pages.allocates(&(0..u64::MAX))) {
             self.start_write_back(ino);
@@ -136,12 +139,13 @@ impl Disk {
         self.commit_before(self.journal.position());
     }
 
-    /// Commits all entries before a position.
+    /// Commits all journal entries whose number is less than `position`.
     pub(super) fn commit_before(&mut self, position: u64) {
         self.journal.settle(&mut self.tree, position.checked_sub(1));
     }
 
-    /// Counts dirty blocks that stay in memory only because a power loss could bring them back.
+    /// Records that `count` more dirty blocks are kept in memory for recovery from a power loss.
+    /// Above `RETAINED_BLOCKS_MAX`, commits the journal early to free them.
     pub(super) fn retain_blocks(&mut self, count: usize) {
         let Some(ext4) = &mut self.ext4 else { return };
         ext4.retained_blocks += count;
@@ -151,12 +155,14 @@ impl Disk {
         }
     }
 
-    /// Returns whether an inode is in use on ext4, and not on a tmpfs.
+    /// Returns whether changes to this inode go through the ext4 journal. False in the POSIX model,
+    /// on a tmpfs, and for an inode that is not in use.
     pub(super) fn is_journaled(&self, ino: Ino) -> bool {
         self.ext4.is_some() && self.inode(ino.0).is_some_and(|it| it.attributes.volume != Volume::Memory)
     }
 
-    /// Records a write that is about to happen and ends at the offset `end`.
+    /// Prepares for a write that ends at offset `end`: schedules the file's write-back and, if the
+    /// write extends the file, records the old length.
     #[inline(never)]
     pub(super) fn before_write(&mut self, ino: Ino, end: u64) {
         if !self.is_journaled(ino) {
@@ -217,14 +223,15 @@ impl Disk {
     pub(super) fn commit_of_sync(&self, ino: Ino, coverage: &Coverage) -> Option<u64> {
         let pages = self.tree.file(ino).ok()?;
         let commits = match coverage {
-            // A write changes the modification time.
+            // `fsync` commits after any write, because the modification time is metadata too.
             Coverage::Inode => !pages.is_settled() || self.journal.changes_inode(ino),
             Coverage::Data(range) => pages.allocates(range) || self.journal.changes_layout(ino),
         };
         commits.then(|| self.journal.position())
     }
 
-    /// Handles a failed commit.
+    /// Makes the file system read-only after a failed journal commit, as ext4 does. If the disk is
+    /// configured to stay writable, records instead that the run relies on the POSIX model.
     pub(super) fn abort_journal(&mut self) {
         match &mut self.ext4 {
             Some(ext4) if !self.stays_writable => ext4.is_aborted = true,
@@ -249,7 +256,7 @@ impl Disk {
         if self.is_aborted() && self.is_journaled(ino) { Err(Errno::ReadOnly) } else { Ok(()) }
     }
 
-    /// Fails if a name cannot be changed because the file system is read-only.
+    /// Fails with `EROFS` if the directory that contains `path` is read-only after a failed commit.
     #[inline]
     pub(super) fn check_name_writable(&self, path: &str) -> Result<(), Errno> {
         match self.is_aborted().then(|| self.tree.slot(Path::new(path))) {
@@ -260,7 +267,8 @@ impl Disk {
 }
 
 impl ChangedFile {
-    /// Records the length before a change that depends on the `pending` entries of the journal.
+    /// Records `length` as the length to restore if a power loss discards any of the uncommitted
+    /// journal entries in `pending`.
     fn note_length(&mut self, pending: Range<u64>, length: u64) {
         if !pending.is_empty() && self.lengths.last().is_none_or(|last| last.position < pending.end) {
             let outdated = self.lengths.partition_point(|it| it.position <= pending.start);

@@ -8,7 +8,8 @@ use crate::model::disk::tree::Kind;
 use crate::model::random::DiskDetail;
 
 impl Disk {
-    /// Commits a random prefix of the journal and reverts the rest. Dirty blocks stay undecided.
+    /// Commits a random prefix of the journal and reverts the rest. The caller decides afterwards
+    /// which dirty data blocks survive.
     pub(in crate::model::disk) fn recover_journal(&mut self, outage: &mut Outage<'_>) {
         let Some(ext4) = self.ext4.as_mut().map(std::mem::take) else { return };
         let first = self.journal.committed();
@@ -35,8 +36,9 @@ impl Disk {
 }
 
 impl Pages {
-    /// Applies `data=ordered` after a power loss: a write extends a file beyond its `committed`
-    /// length only into blocks that have reached the platter.
+    /// Shortens the file after a power loss so that it ends with its last durable block, but not
+    /// below its `committed` length. With `data=ordered`, an append's data is written before its
+    /// length.
     pub(in crate::model::disk) fn end_at_last_block(&mut self, committed: u64) {
         let allocated = self.platter.last_key_value().map_or(0, |(index, _)| (index + 1) * self.size);
         self.platter_len = self.platter_len.min(allocated.max(committed));

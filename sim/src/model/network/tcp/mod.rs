@@ -24,7 +24,7 @@ pub(crate) enum Break {
     Reset,
     /// The peer did not answer.
     TimedOut,
-    /// The peer's host did not answer ARP requests.
+    /// The peer did not answer ARP requests, because it is powered off (`EHOSTUNREACH`).
     Unreachable,
 }
 

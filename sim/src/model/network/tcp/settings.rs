@@ -61,7 +61,7 @@ pub(super) struct Tuned {
     pub(super) probes: u32,
     /// Until when the connection is hidden from `accept`.
     pub(super) deferred_until: Option<u64>,
-    /// `None` if the buffers never grow.
+    /// The state of buffer autotuning, or `None` if the buffers have a fixed size.
     pub(super) growth: Option<Growth>,
 }
 

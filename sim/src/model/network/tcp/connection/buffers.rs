@@ -1,4 +1,4 @@
-//! The growth of a socket's buffers with its traffic, which approximates Linux's autotuning.
+//! Grows a socket's send and receive buffers with its traffic, approximating Linux's autotuning.
 
 use super::Connection;
 use crate::model::network::tcp::Settings;
@@ -8,12 +8,12 @@ const SEND_BUFFER_MAX: u64 = 4 << 20;
 /// The default maximum of `net.ipv4.tcp_rmem`, in bytes.
 const RECEIVE_BUFFER_MAX: u64 = 6 << 20;
 
-/// The size of the send buffer in congestion windows.
+/// The target size of the send buffer, as a multiple of the congestion window.
 const SEND_FACTOR: u64 = 3;
 /// The size of the receive buffer, as a multiple of what the program reads in one round trip.
 const RECEIVE_FACTOR: u64 = 4;
 
-/// The buffer sizes that the traffic so far calls for.
+/// The autotuning state: the target buffer sizes, and the bytes read in the current round trip.
 #[derive(Debug, Default)]
 pub(in crate::model::network::tcp) struct Growth {
     send_buffer: u64,
@@ -23,14 +23,15 @@ pub(in crate::model::network::tcp) struct Growth {
 }
 
 impl Connection {
-    /// Lets the buffers of a configured connection grow.
+    /// Enables buffer autotuning. Does nothing if the connection has no socket options (`tuned`).
     pub(crate) fn enable_growth(&mut self) {
         if let Some(tuned) = &mut self.tuned {
             tuned.growth = Some(Growth::default());
         }
     }
 
-    /// Raises the buffer sizes in `settings` to those that the traffic calls for.
+    /// Raises the buffer sizes in `settings` to the autotuned sizes, except where the program has
+    /// set a size explicitly.
     pub(crate) fn add_growth(&self, settings: &mut Settings) {
         let Some(growth) = self.tuned.as_ref().and_then(|it| it.growth.as_ref()) else { return };
         if settings.grows_send_buffer {
@@ -51,8 +52,9 @@ impl Connection {
     /// Grows the send buffer after an acknowledgement, if the program is filling it.
     pub(super) fn grow_send_buffer(&mut self) {
         let Some(growth) = self.tuned.as_mut().and_then(|it| it.growth.as_mut()) else { return };
-        // Until the first loss, Linux's congestion window grows by every acknowledged byte. The
-        // simulated window grows more slowly if acknowledgements cover several segments.
+        // Estimate Linux's congestion window from the bytes sent: until the first loss, it grows by
+        // every acknowledged byte. The simulated window can be smaller, because it grows more
+        // slowly when one acknowledgement covers several segments.
         let sent = self.sending.top() - self.syn;
         let window = sent.min(self.sending.threshold).max(self.sending.congestion);
         let wanted = (SEND_FACTOR * window).min(SEND_BUFFER_MAX);
@@ -62,7 +64,8 @@ impl Connection {
         }
     }
 
-    /// Does the same as [`consume`](Self::consume), and grows the buffer of a fast reader.
+    /// Like [`consume`](Self::consume), but also grows the receive buffer in proportion to how much
+    /// the program reads per round trip.
     pub(crate) fn consume_and_grow(&mut self, count: usize, now: u64) -> bool {
         if let Some(growth) = self.tuned.as_mut().and_then(|it| it.growth.as_mut()) {
             let round_trip = self.sending.timer.measured.map_or(0, |(smoothed, _)| smoothed);

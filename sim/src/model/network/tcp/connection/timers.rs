@@ -93,12 +93,14 @@ impl Connection {
         "timed out"
     }
 
-    /// Returns whether this is the socket of a process that is waiting for an answer to its SYN.
+    /// Returns whether the connection is waiting for a reply to its SYN, and belongs to an
+    /// executable or a linked process rather than a native node.
     pub(crate) fn is_socket_connecting(&self) -> bool {
         self.state == State::Connecting && self.tuned.is_some()
     }
 
-    /// Handles the deadline if the peer's address cannot be resolved.
+    /// Fails the connection attempt because ARP resolution has timed out. Returns the reason as
+    /// text.
     pub(crate) fn expire_unreachable(&mut self) -> &'static str {
         self.state = State::Broken(Break::Unreachable);
         "no route to host"
