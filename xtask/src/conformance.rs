@@ -42,7 +42,8 @@ pub(crate) struct Conformance {
 /// The variable that names a folder of histories for CI.
 const FOLDER: &str = "STORMGLASS_HISTORIES";
 
-/// Histories of Knossos in which no operation succeeded. It calls them linearizable; `check` gives no verdict.
+/// The Knossos test histories in which no operation succeeded. Knossos calls them linearizable,
+/// whereas `check` gives no verdict.
 const WITHOUT_OPERATIONS: [&str; 4] = [
     "cas-register/good/mongodb-v0-ack-rollback-.edn",
     "cas-register/good/mongodb-v0-ack-rollback-9.edn",

@@ -22,7 +22,7 @@ const WHEEL: &str = "stormglass_cli";
 /// Make an archive and a wheel of the command, without the built-in systems. Publishes nothing
 #[derive(clap::Args)]
 pub(crate) struct Dist {
-    /// The command `stormglass`, built for the host; without it, it is built in release
+    /// The `stormglass` binary to package, built for the host [default: build it in release mode]
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
     /// The folder for both files [default: dist in the target folder]
@@ -68,7 +68,8 @@ fn pack(program: &Path, output: &Path) -> io::Result<[PathBuf; 2]> {
         collect(&root().join(name), name, &mut documents)?;
     }
     collect(&root().join("docs"), "docs", &mut documents)?;
-    // Untracked files may be private. A source archive has no Git data, and no such files.
+    // Package only the files that Git tracks, because untracked ones may be private. Without Git
+    // data, this is a source archive, which has no untracked files, so keep everything.
     let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(root()).output();
     if let Some(tracked) = listed.ok().map(|listed| listed.stdout).filter(|names| !names.is_empty()) {
         documents

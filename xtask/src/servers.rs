@@ -1,4 +1,5 @@
-//! `cargo xtask servers`: the stories of packaged servers in `scenarios/external/servers`.
+//! `cargo xtask servers` runs the stories in `scenarios/external/servers`, which test packaged
+//! third-party servers.
 
 use std::fs;
 use std::path::{Path, PathBuf};

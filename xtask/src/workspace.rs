@@ -47,12 +47,13 @@ impl Package {
         !matches!(&*self.name, "xtask" | "stormglass-mutants")
     }
 
-    /// Returns whether it belongs to the built-in systems or their stories, and not to the framework.
+    /// Returns whether this package belongs to the built-in systems or their stories, and not to
+    /// the framework.
     pub(crate) fn is_built_in(&self) -> bool {
         ["systems", "scenarios/builtin"].iter().any(|top| self.folder().starts_with(top))
     }
 
-    /// Returns whether `cargo test` builds any test program of it.
+    /// Returns whether `cargo test` builds any test target for this package.
     pub(crate) fn has_tests(&self) -> bool {
         self.targets.iter().any(|target| target.test)
     }

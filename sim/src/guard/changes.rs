@@ -1,4 +1,4 @@
-//! Attempted changes to host files, which a world allows or refuses.
+//! Decides whether the code in a world may create, overwrite or remove a file on the host.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -28,7 +28,7 @@ pub(crate) enum Permission {
     RefusedOnThreads,
 }
 
-/// A file of the host that a call names.
+/// The host file that an intercepted call is about to change.
 pub(crate) struct RealFile {
     /// The absolute path, without links above its last part.
     pub(crate) path: PathBuf,

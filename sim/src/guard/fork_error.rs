@@ -12,8 +12,9 @@ pub enum ForkError {
     /// The fork ended before it returned, for example by a panic or a signal.
     #[error("the process of the world ended early ({0})")]
     Ended(String),
-    /// The code of a process in the world runs without blocking. Contains its name and where it was started. With a
-    /// duration of zero, a native node has blocked the thread of the world, and the text says where.
+    /// A linked process ran for this long without blocking. The string says which process, and
+    /// where it was started. If the duration is zero, a native node has instead blocked the world's
+    /// thread, and the string says where.
     #[error("{}", hangs(.0, *.1))]
     Hangs(String, Duration),
 }

@@ -100,7 +100,8 @@ pub const COVERED: bool = cfg!(has_kernel);
 #[doc(hidden)]
 pub const BLOCKED: i32 = 75;
 
-/// The report of [`on_watched_thread`] and [`in_fork`] when a native node calls `exit`.
+/// The error message that [`on_watched_thread`] and [`in_fork`] return when a native node calls
+/// `exit`.
 #[doc(hidden)]
 pub const EXIT: &str = "std::process::exit: a node ends the program";
 

@@ -1,4 +1,4 @@
-//! The notice for platforms on which code under test can bypass the simulator.
+//! Warns the user on platforms where the code under test can bypass the simulator.
 
 use std::io::Write;
 use std::sync::Once;
@@ -8,14 +8,15 @@ pub fn warn_of_platform() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         if let Some(notice) = notice(std::env::consts::ARCH, super::COVERED) {
-            // The test runner would capture `eprintln!`, and hide it if the test passes.
+            // Write to stderr directly: the test runner would capture `eprintln!`, and hide the
+            // warning if the test passes.
             super::suspend(|| _ = std::io::stderr().write_all(notice.as_bytes()));
         }
     });
 }
 
-/// Returns the notice for a platform. A platform without linked processes has no simulated kernel that code
-/// could bypass.
+/// Returns the warning for a platform, or `None` if it needs none: x86-64 intercepts all calls, and
+/// a platform without linked processes has no simulated kernel to bypass.
 fn notice(architecture: &str, has_processes: bool) -> Option<String> {
     (has_processes && architecture != "x86_64").then(|| {
         format!(

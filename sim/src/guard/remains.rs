@@ -1,5 +1,6 @@
-//! What the code of a world leaves behind: values and thread-local variables whose destructors run when their node's disk and
-//! network are out of reach. They must not change the host instead.
+//! Keeps late destructors from changing the host. A node's values and thread-local variables may be
+//! dropped after its simulated disk and network are gone, when their calls would reach the real
+//! ones.
 
 use std::cell::Cell;
 
@@ -39,8 +40,9 @@ impl Drop for Becomes {
     }
 }
 
-/// Keeps the next world on this thread from changing the host: its nodes, their destructors, and the destructors of their
-/// thread-local variables when the thread ends. The [module](super) says what the test itself may do.
+/// Forbids the next world on this thread to change the host. This covers its nodes and their
+/// destructors, including those of thread-local variables, which run when the thread exits. The
+/// [module](super) says what the test itself may do.
 ///
 /// A node that tries to change a file is refused. The harness `stormglass` then gives nodes a disk instead: see
 /// [`process::on_threads`](crate::process::on_threads).
@@ -51,7 +53,8 @@ pub fn refuse_files() {
     _ = BEFORE_WORLD.try_with(|_| ());
 }
 
-/// Returns whether the world of this thread must not change the host. The threads of processes belong to such a world.
+/// Returns whether this thread is forbidden to change the host. This is true after
+/// [`refuse_files`], and on the threads of linked processes.
 pub(crate) fn is_guarded() -> bool {
     REFUSES_FILES.get()
 }

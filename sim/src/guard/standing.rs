@@ -92,8 +92,9 @@ pub fn inside<R>(f: impl FnOnce() -> R) -> R {
     f()
 }
 
-/// Runs code of the simulator that is called from node code, such as a panic hook, a backtrace or a log, or code of the test
-/// that is meant to reach the host. The previous state is restored afterwards, also after a panic.
+/// Runs `f` with interception turned off, so that its libc calls reach the host. This is for
+/// simulator code that node code calls (a panic hook, a backtrace, a log), and for test code that
+/// needs the host. The previous state is restored afterwards, even after a panic.
 #[inline]
 pub fn suspend<R>(f: impl FnOnce() -> R) -> R {
     let _restored = Restored::after(Standing::Outside);

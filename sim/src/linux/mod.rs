@@ -1,8 +1,9 @@
-//! What linked processes and executables need: the simulated Linux, and the ways into it.
+//! Simulates Linux for linked processes and executables, and intercepts their system calls.
 //!
-//! `kernel` answers system calls. They come from `linked` processes, whose calls of libc `interpose` catches, or from
-//! `traced` executables. `fork` gives a run an operating system process of its own, and watches it.
-//! `timing` says how long programs take, and `quirks` has the workarounds for language runtimes.
+//! `kernel` implements the system calls. They come from `linked` processes, whose libc calls
+//! `interpose` intercepts, or from `traced` executables. `fork` isolates a run in a child process
+//! and detects hangs. `timing` defines how much virtual time programs take, and `quirks` has the
+//! workarounds for language runtimes.
 
 pub(crate) mod fork;
 pub(crate) mod interpose;

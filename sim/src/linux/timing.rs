@@ -26,21 +26,22 @@ use std::time::Duration;
 
 /// The duration of a system call. It is charged at the end of the thread's time slice.
 pub(super) const CALL_TIME: Duration = Duration::from_micros(1);
-/// The longest time slice in calls. The seed draws the length of each slice.
+/// The maximum number of system calls in a time slice. Each slice's length is drawn at random.
 pub(super) const MAX_SLICE_CALLS: u64 = 64;
 /// The longest time slice in virtual time.
 pub(super) const MAX_SLICE_TIME: Duration = Duration::from_micros(200);
-/// The duration of a non-blocking poll. Without it, polling would stop the clock.
+/// The duration of a non-blocking poll. If it were zero, a polling loop would keep virtual time
+/// from advancing.
 pub(super) const POLL_TIME: Duration = Duration::from_micros(10);
-/// How late a sleep ends, unless the thread has set another slack. This is Linux's default.
+/// The default timer slack, as on Linux: a sleep ends this much later than requested.
 pub(super) const TIMER_SLACK: Duration = Duration::from_micros(50);
 
 // Reading the clock through the vDSO.
 
 /// The duration of a thread's first clock read after a system call.
 pub(super) const CLOCK_READ_TIME: Duration = Duration::from_nanos(25);
-/// Each further clock read takes an eighth longer, up to about this limit. The growth ends
-/// calibration loops, which double their work until it takes a microsecond.
+/// Each further clock read takes an eighth longer, up to about this limit. Without this growth, a
+/// calibration loop that doubles its work until it measures a microsecond would never end.
 pub(super) const REPEATED_CLOCK_READ_TIME: Duration = Duration::from_nanos(1500);
 /// After this many clock reads, a thread traps into the simulator and the read duration doubles.
 pub(super) const CLOCK_READS_PER_STOP: u64 = 1000;
@@ -120,7 +121,7 @@ pub(super) const ROUNDS_PER_PAUSE: u32 = 64;
 pub(super) const REPORTED_DELAY: Duration = Duration::from_millis(20);
 pub(super) const REPORT_WINDOW: Duration = Duration::from_millis(200);
 
-/// Converts a parameter to the unit of the world's clock.
+/// Converts a duration to nanoseconds, the unit of the world's clock.
 #[inline]
 pub(super) const fn nanos(time: Duration) -> u64 {
     time.as_nanos() as u64

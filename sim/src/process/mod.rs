@@ -130,7 +130,8 @@ pub fn needs_threads(message: &str) -> bool {
 #[doc(hidden)]
 pub use linked::point;
 
-/// The beginning of the line that the simulator adds to the output of a failed executable.
+/// The prefix of the line that lists the unsupported features that a failed executable tried to
+/// use. The simulator appends this line to the executable's output.
 #[doc(hidden)]
 pub const UNSUPPORTED_NOTE: &str = "stormglass: it has asked for what is not simulated: ";
 
@@ -179,12 +180,14 @@ impl World {
     /// assert_eq!(greeting.unwrap(), b"hello");
     /// ```
     ///
-    /// Its only argument is its name: see [`process_with`](World::process_with).
+    /// The process's only command-line argument is its name. To pass more, use
+    /// [`process_with`](World::process_with).
     ///
     /// # Static variables
-    /// Each start of a process has its own, with the values that the test had when it created its first process. A copy of
-    /// a variable that owned memory then would own it too. The run finds these by the symbols of the executable, and names
-    /// them on the standard error:
+    /// Each time a process starts, it gets its own copy of the static variables, with the values
+    /// that they had when the test created its first process. A variable that owned heap memory at
+    /// that point cannot be copied, because the memory would have two owners. The run finds such
+    /// variables in the executable's symbol table, and lists them on standard error:
     ///
     /// | variable that owned memory | in a process |
     /// | --- | --- |

@@ -1,4 +1,4 @@
-//! Waiting for the end of a linked process or an executable.
+//! Lets a test wait for a linked process or an executable to exit.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -9,8 +9,9 @@ use crate::engine::with_shared_world;
 use crate::{NodeId, World};
 
 impl World {
-    /// Waits until the process or executable of a node has ended, and all its output was
-    /// delivered. Returns at once if it is down. An error from a main function is exit code 1.
+    /// Waits until a node's linked process or executable has exited and all its output has been
+    /// delivered. Returns immediately if the node is down. A `main` function that returns an error
+    /// gives exit code 1.
     ///
     /// # Panics
     /// If the node is a native one.
@@ -28,7 +29,8 @@ impl World {
         })
     }
 
-    /// Returns how the process or executable of a node has ended; `None` while it runs.
+    /// Returns the exit status of a node's linked process or executable, or `None` while it is
+    /// running.
     ///
     /// # Panics
     /// If the node is a native one.

@@ -58,7 +58,7 @@ pub(crate) fn may_have_logger() -> bool {
     true
 }
 
-/// Returns nothing: on this platform the symbols of the program are not read.
+/// Returns an empty list, because the executable's symbols are not read on this platform.
 pub fn static_variables(_: &dyn Fn(&str) -> bool) -> Vec<std::ops::Range<usize>> {
     Vec::new()
 }

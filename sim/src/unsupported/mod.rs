@@ -1,4 +1,5 @@
-//! Takes the place of the module `linux` on the platforms that cannot run linked processes. `build.rs` names them.
+//! Stubs that replace the `linux` module on platforms that cannot run linked processes. `build.rs`
+//! decides which platforms those are.
 
 pub(crate) mod fork;
 pub(crate) mod linked;

@@ -27,7 +27,8 @@ fn project() -> TempDir {
     folder
 }
 
-/// Asserts that a script prints the same in a world as on the host, without privileges, and changes nothing real.
+/// Asserts that a script prints the same output in a world as it does for an unprivileged user on
+/// the host, and that the simulated run leaves the host's files unchanged.
 #[track_caller]
 fn is_as_on_linux(script: &str) {
     let (folder, script) = (project(), format!("export LC_ALL=C; umask 022; exec 2>&1; {script}; echo end"));

@@ -1,4 +1,5 @@
-//! What a node is as a machine: its unsupported features, CPU, memory and pace.
+//! Tests the machine that an executable sees: unsupported features, CPU, memory and execution
+//! speed.
 
 use std::arch::asm;
 use std::hint::black_box;

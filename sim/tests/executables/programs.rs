@@ -168,8 +168,8 @@ fn forks_share_mapped_files_and_segments() {
 
 #[test]
 fn several_processors_find_a_race_between_critical_sections() {
-    // Breakpoints cover only a sample of this large program. With a single copy of the race, the code layout
-    // would decide whether any seed sets a breakpoint in it.
+    // Repeat the racy code five times. Breakpoints cover only a sample of this large program, so
+    // with one copy the code layout would decide whether any seed sets a breakpoint in it.
     macro_rules! five_copies {
         ($code:expr) => {
             _ = [$code, $code, $code, $code, $code]

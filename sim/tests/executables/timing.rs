@@ -113,7 +113,8 @@ fn the_priority_of_compiler_threads_can_be_switched_off() {
     assert!(millis(Timing::default()) > millis(Timing::default().without_workarounds()) + 5);
 }
 
-/// Waits until the wall clock shows a time, in one of four ways.
+/// Waits until the wall clock reaches `deadline`. `way` selects the mechanism: `clock_nanosleep`
+/// (0), `sem_timedwait` (1), a timerfd (2) or a POSIX timer (3).
 fn wait_until(way: usize, deadline: libc::timespec) {
     use libc::*;
     let setting = itimerspec { it_value: deadline, it_interval: timespec { tv_sec: 0, tv_nsec: 0 } };
@@ -202,7 +203,7 @@ fn a_rarely_active_thread_runs_between_two_critical_sections() {
         for round in 1..=640 {
             thread::sleep(Duration::from_millis(10));
             IS_TORN.store(true, SeqCst);
-            // SAFETY: a valid word. This is the call that releases a contended lock.
+            // SAFETY: the pointer is to a live `u32`. The call imitates releasing a contended lock.
             unsafe { libc::syscall(libc::SYS_futex, &0_u32, libc::FUTEX_WAKE, 1) };
             IS_TORN.store(false, SeqCst);
             if round % 20 == 0 {

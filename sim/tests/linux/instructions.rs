@@ -42,7 +42,7 @@ probe!(an_instruction_waits_for_another_thread, |t| {
 });
 
 probe!(the_counter_of_cycles_advances_in_a_sleep, |t| {
-    // SAFETY: every such CPU has the instruction.
+    // SAFETY: every x86-64 CPU has `rdtsc`.
     let cycles = || unsafe { _rdtsc() };
     let before = cycles();
     std::thread::sleep(Duration::from_millis(10));

@@ -1,7 +1,8 @@
-//! A world answers as Linux does: each probe runs on the host and in a world, and must say the same.
+//! Compares the simulated kernel with real Linux. Each test is a *probe*: code that runs both on
+//! the host and in a world, and must produce the same output.
 //!
-//! A probe says only what all file systems and supported versions of Linux agree on, for any user. It stays in its
-//! folder and on loopback, and waits for events rather than for a time.
+//! A probe may only print results that are the same for all file systems, users and supported Linux
+//! versions. It uses only its own folder and loopback, and waits for events instead of sleeping.
 #![cfg(target_os = "linux")]
 #![expect(
     clippy::disallowed_methods,

@@ -1,4 +1,4 @@
-//! What a program sees after a failed sync.
+//! Tests what a program sees after a file sync has failed.
 
 use std::fs::{self, File};
 use std::io::{self, Read};

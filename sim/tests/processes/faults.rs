@@ -1,4 +1,4 @@
-//! Processes that abort or get a fault of the CPU.
+//! Tests linked processes that abort or cause a CPU fault, such as a segmentation fault.
 
 use std::hint::black_box;
 use std::time::Duration;

@@ -1,7 +1,9 @@
-//! Litmus programs: the exact set of states that a power loss can leave under the ext4 model.
+//! Litmus tests for the ext4 model: each checks the exact set of disk states that a power loss can
+//! leave after a short sequence of file operations.
 //!
-//! A state lists the files with their runs of bytes: `f=a100z50` has 100 times `a` and 50 zeros, and
-//! `f*` is executable. The sets include every state that copies of a mounted ext4 image have shown.
+//! A state lists the files with run-length encoded contents: `f=a100z50` is a file `f` with 100 `a`
+//! bytes and 50 zeros, and `f*` is executable. The expected sets include every state observed in
+//! copies of a real, mounted ext4 image.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -80,7 +82,8 @@ struct Litmus {
 }
 
 impl Litmus {
-    /// Returns the states after power losses that come `age` after the steps. No block is torn.
+    /// Repeatedly runs the file operations and cuts the power after `age`, with torn writes
+    /// disabled. Returns the distinct disk states found after restarting.
     async fn states(self, world: World, age: Duration, trials: usize) -> BTreeSet<String> {
         let states = Arc::new(Mutex::new(BTreeSet::new()));
         let seen = states.clone();
@@ -108,7 +111,8 @@ impl Litmus {
         states.lock().unwrap().clone()
     }
 
-    /// Checks that a power loss leaves any `expected` state after 1 s, but only the first at 41 s.
+    /// Checks that power losses after 1 s produce exactly the `expected` states, and that after 41
+    /// s, when everything has been written back, they produce only `expected[0]`.
     fn check(self, expected: &'static [&'static str]) {
         run(1, |world| async move {
             let all = BTreeSet::from_iter(expected.iter().map(|state| (*state).to_owned()));

@@ -1,4 +1,4 @@
-//! The same code on the host and in a world: its output must be equal.
+//! Tests that the same code produces the same output on the host and in a world.
 
 use std::fmt::Debug;
 use std::fs::{self, File};
@@ -15,7 +15,8 @@ use crate::in_fork;
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Runs the code on loopback and in a folder of the host, and in a world, and compares the outputs.
+/// Runs `code` once on the host (using loopback and a real folder) and once in a world, and
+/// compares the outputs.
 fn on_both(code: fn() -> Vec<String>) {
     let here = in_fork(LIMIT, || {
         let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The growth of socket buffers, and connecting to a host that is off.
+//! Tests how socket buffers grow, and what happens when connecting to a node that is powered off.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -31,7 +31,7 @@ fn with_echo_server(client: fn() -> io::Result<()>) {
     .unwrap();
 }
 
-/// Writes without reading until the connection is full. Returns the number of bytes.
+/// Writes without reading until the socket buffers are full. Returns the number of bytes written.
 fn fill(mut stream: &TcpStream) -> io::Result<usize> {
     stream.set_write_timeout(Some(SECOND))?;
     let data = vec![0; 1 << 16];

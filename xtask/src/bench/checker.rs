@@ -24,7 +24,7 @@ pub(super) struct Checker {
     /// Prints the rows as JSON
     #[arg(long)]
     json: bool,
-    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
+    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }

@@ -17,7 +17,7 @@ pub(super) struct Growth {
     /// Only these models
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
+    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }

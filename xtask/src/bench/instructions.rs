@@ -14,7 +14,7 @@ pub(super) struct Instructions {
     /// Another program to compare with, on the same workloads
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
+    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }

@@ -55,7 +55,8 @@ fn campaign(program: &Path, task: &Task) -> Result<Measured, String> {
     let cpu = format!("{budget}s");
     let arguments =
         [story, "--bug", name, "--schedule", schedule, "--cpu", &cpu, "--seeds=1000000", "--jobs=1"];
-    // The story is a prefix, and may match other stories.
+    // Select the result by exact name: `bugs` treats `story` as a prefix, which may match other
+    // stories too.
     let result = run_campaign(program, *campaign, &arguments)?
         .into_iter()
         .find(|result| result["story"] == **story)

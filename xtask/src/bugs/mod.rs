@@ -14,7 +14,7 @@ use crate::{median, program};
 pub(crate) use pages::Bugs;
 pub(crate) use schedules::BugTable;
 
-/// The distance between the first seeds of two campaigns.
+/// Campaign `n` starts at seed `n * SEED_DISTANCE`, so that campaigns use different seeds.
 const SEED_DISTANCE: u64 = 1_000_000;
 
 /// Runs `stormglass bugs` with the seeds of campaign `number`, and returns a result for each bug.

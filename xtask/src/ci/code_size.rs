@@ -1,7 +1,7 @@
 //! Checks how much machine code the framework's libraries compile to.
 //!
-//! Build time grows with that amount, which, unlike a time, does not depend on the load of the host.
-//! The libraries are those that the tests have already built.
+//! Code size is a proxy for build time that does not depend on the host's load. The check reuses
+//! the libraries that were already built for the tests.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ struct Artifact {
     filenames: Vec<PathBuf>,
 }
 
-/// Compares the libraries that cargo's JSON `messages` name with their recorded sizes.
+/// Compares the code size of each library listed in cargo's JSON `messages` with its recorded size.
 pub(super) fn check(messages: &str, skipped: &mut Vec<String>) -> Result<(), String> {
     let path = root().join(RECORD);
     let compiler = compiler()?;

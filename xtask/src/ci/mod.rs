@@ -29,7 +29,7 @@ const BROWSERS: [&str; 4] = ["chromium-headless-shell", "chromium", "chromium-br
 /// Run every check of CI, cheapest first, up to the first failure
 #[derive(clap::Args)]
 pub(crate) struct Ci {
-    /// Only these parts
+    /// Run only these parts of CI
     #[arg(value_name = "PART")]
     parts: Vec<Part>,
     /// Only what the changes since this commit can affect, uncommitted ones included
@@ -57,7 +57,7 @@ enum Part {
     Test,
     /// The tests of an axum service in `scenarios/external/crates/services/`
     Services,
-    /// The framework compiles to no more machine code than `xtask/code-size.json` allows
+    /// Check that the framework's machine code size is within the limits in `xtask/code-size.json`
     Size,
 }
 
@@ -120,7 +120,8 @@ impl Ci {
             }
             (Part::Core, Some(packages)) => self.test_core(packages, scope, skipped),
             (Part::Systems, Some(packages)) => self.test_systems(&packages, scope, skipped),
-            // The everyday builds that --since reuses have other settings, and so other sizes.
+            // Skip this check with `--since`, which reuses development builds. Their compiler
+            // settings differ, so their sizes are not comparable with the recorded ones.
             (Part::Size, _) if self.since.is_none() => timed("cargo xtask ci size", || {
                 let core = split::core(&Workspace::read()?);
                 let built = self.build(format!("test {core} --test builds --no-run --message-format json"));
@@ -164,8 +165,8 @@ impl Ci {
             self.tests("--workspace --test stories").with(SYSTEMS, systems).run_tests(skipped)?;
         }
         if scope.has("stormglass") {
-            // The command without systems, and with the fewest. The packages stay the same, so that
-            // nothing else is built again.
+            // Test the `stormglass` command with no built-in systems, and with only the `kv`
+            // feature. Keep the same package selection, so that the dependencies are not rebuilt.
             for features in ["--no-default-features", "--no-default-features --features stormglass/kv"] {
                 self.build(format!("test {packages} --test builds {features}")).run()?;
             }
@@ -173,8 +174,8 @@ impl Ci {
         Ok(())
     }
 
-    /// The property tests get a fixed seed, so that only a change can fail them. There are four threads
-    /// because tests with real servers mostly wait.
+    /// Returns the `cargo test` step for `selection`. Property tests get a fixed seed, so that they
+    /// cannot fail at random. It uses four threads because tests with real servers mostly wait.
     fn tests(&self, selection: &str) -> Step {
         let tests = self.build(format!("test {selection}")).with(RUNNING, "1");
         tests.with("PROPTEST_RNG_SEED", "1").with("RUST_TEST_THREADS", "4")

@@ -47,7 +47,8 @@ impl Scope {
         }
         let mut packages = workspace.with_dependents(changed.clone());
         if packages.contains("stormglass-harness") {
-            // It compiles the same source, without depending on that package.
+            // `stormglass-test` compiles the harness's source files without depending on its
+            // package, so it is affected too.
             packages.insert("stormglass-test".to_owned());
         }
         let mut systems: BTreeSet<String> =

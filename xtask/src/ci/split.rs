@@ -10,7 +10,8 @@ const CORE_SYSTEMS: [&str; 6] = ["counter", "kv", "kvraft", "mapreduce", "raft",
 
 const CORE_FEATURES: &str = "stormglass/containers,stormglass/kvraft,stormglass/mapreduce,stormglass/shardkv";
 
-/// The test programs that contain more tests when all systems are built, apart from `stories`.
+/// The integration test targets, other than `stories`, that gain tests when all systems are
+/// enabled.
 const NEED_ALL_SYSTEMS: [&str; 3] = ["compatibility", "real", "systems"];
 
 /// Returns the arguments with which `cargo test` selects the framework and the core systems.
@@ -18,7 +19,7 @@ pub(super) fn core(workspace: &Workspace) -> String {
     format!("{} --no-default-features --features {CORE_FEATURES}", all_except(remaining(workspace)))
 }
 
-/// Returns the arguments that select the remaining tests, apart from `stories`.
+/// Returns the `cargo test` arguments for the tests outside the core, except the `stories` target.
 ///
 /// They repeat the core's unit tests, which takes seconds. Leaving those packages out would change
 /// the features of the dependencies, and rebuild everything.
@@ -26,9 +27,10 @@ pub(super) fn remaining_tests(workspace: &Workspace) -> String {
     format!("{} --lib --test builds --test {}", with_tests(workspace), NEED_ALL_SYSTEMS.join(" --test "))
 }
 
-/// Selects the packages that have tests. `--lib` would compile the others again, despite `test = false`.
+/// Returns the cargo arguments that select only packages with tests. Otherwise `--lib` would
+/// recompile the other packages, despite their `test = false`.
 fn with_tests(workspace: &Workspace) -> String {
-    // The lean crate has only an integration test, which the core runs.
+    // Skip `stormglass-test` too: its only test is an integration test that `cargo test-core` runs.
     let is_skipped = |package: &&Package| !package.has_tests() || package.name == "stormglass-test";
     all_except(workspace.packages.iter().filter(is_skipped))
 }
@@ -37,7 +39,7 @@ fn all_except<'a>(packages: impl IntoIterator<Item = &'a Package>) -> String {
     packages.into_iter().fold("--workspace".to_owned(), |line, package| line + " --exclude " + &package.name)
 }
 
-/// Returns the names of the systems whose stories the core does not run.
+/// Returns the names of the systems whose stories `cargo test-core` does not run.
 pub(super) fn remaining_systems(workspace: &Workspace) -> Vec<&str> {
     remaining(workspace).into_iter().filter_map(|package| package.name.strip_prefix(STORIES)).collect()
 }

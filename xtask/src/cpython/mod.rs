@@ -1,4 +1,5 @@
-//! `cargo xtask cpython`: CPython's tests of system calls, on the host and under `stormglass exec`.
+//! `cargo xtask cpython` runs CPython's system call tests on the host and under `stormglass exec`,
+//! and compares the results.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -11,8 +11,9 @@ use crate::program;
 use process::{Campaign, Memory, Watch};
 use result::Kept;
 
-/// Run a campaign three times: undisturbed, with its memory measured; killed ten times and resumed; in two merged parts.
-/// Fails unless memory stays constant and the results are equal except for their CPU time
+/// Run a campaign three times: uninterrupted while measuring its memory, killed and resumed ten
+/// times, and split into two parts that are then merged. Fails unless memory use stays constant and
+/// the results are equal except for their CPU time
 #[derive(clap::Args)]
 pub(crate) struct Endurance {
     /// Number of seeds

@@ -77,7 +77,8 @@ impl Subject {
         files.filter(|path| path.extension().is_some_and(|it| it == "json")).min()
     }
 
-    /// Repeats the workload on the host. Returns `None` if it needs faults.
+    /// Runs the workload in a loop on the host, without the simulator. Returns `None` if the bug
+    /// cannot occur without injected faults.
     pub(super) fn stress(&self, budget: f64) -> Result<Option<Search>, String> {
         let mut stress = self.command();
         stress.arg("stress");
@@ -95,7 +96,8 @@ impl Subject {
     }
 }
 
-/// Ends a process once it is done or has used its budget. Returns its CPU seconds, and whether it has ended by itself.
+/// Waits for `child` to exit, and kills it once `is_done` returns true or it has used `budget`
+/// seconds of CPU time. Returns the CPU seconds used, and whether it exited by itself.
 #[expect(clippy::disallowed_methods, reason = "no world runs here")]
 fn watch(child: &mut Child, budget: f64, is_done: impl Fn() -> bool) -> (f64, bool) {
     let mut seconds = 0.0;

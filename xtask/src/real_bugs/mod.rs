@@ -31,11 +31,12 @@ pub(crate) struct RealBugs {
     /// Only cases whose names contain one of these
     names: Vec<String>,
 
-    /// The CPU seconds for each faulty version [default: 60, for a cluster 120]
+    /// The CPU time budget in seconds for each faulty version [default: 60, for a cluster 120]
     #[arg(long)]
     seconds: Option<f64>,
 
-    /// The CPU seconds for each fixed version, and for each stress loop [default: as --seconds; for a cluster as long as the search took, at least 20]
+    /// The CPU time budget in seconds for each fixed version and each stress loop [default: same as
+    /// --seconds; for a cluster as long as the search took, at least 20]
     #[arg(long, value_name = "SECONDS")]
     compare: Option<f64>,
 
@@ -47,7 +48,7 @@ pub(crate) struct RealBugs {
     #[arg(long, conflicts_with = "write")]
     build: bool,
 
-    /// Write the results to docs/evaluation/real-bugs.md, where other cases keep theirs
+    /// Write the results to docs/evaluation/real-bugs.md, keeping the rows of all other cases
     #[arg(long)]
     write: bool,
 

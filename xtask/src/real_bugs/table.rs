@@ -1,4 +1,5 @@
-//! The tables of `docs/evaluation/real-bugs.md`, in which a case keeps its row until it is measured again.
+//! Updates the tables in `docs/evaluation/real-bugs.md`. Rows of cases that were not measured again
+//! are kept.
 
 use std::fs;
 

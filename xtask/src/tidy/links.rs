@@ -1,4 +1,4 @@
-//! Relative links and source paths in Markdown lead to files and headings that exist.
+//! Checks that relative links and source paths in Markdown refer to existing files and headings.
 
 use super::Violation;
 use super::tree::{File, Tree};
@@ -16,10 +16,11 @@ pub(super) fn links_resolve(tree: &Tree) -> Vec<Violation> {
     found
 }
 
-/// A path in backticks that begins with one of these names a file of the project on any page.
+/// On every page, a path in backticks that starts with one of these folders must exist.
 const TOP_FOLDERS: [&str; 6] = ["checker/", "docs/", "scenarios/", "sim/", "systems/", "xtask/"];
 
-/// On these pages every path does, even one that leaves out its first folders.
+/// On pages with these path prefixes, every source path in backticks must exist. It may omit
+/// leading folders, as in `traced/pace.rs`.
 const PAGES_ABOUT_CODE: [&str; 4] = ["ARCHITECTURE.md", "checker/", "docs/internals/", "sim/"];
 
 pub(super) fn quoted_paths_exist(tree: &Tree) -> Vec<Violation> {
@@ -39,7 +40,8 @@ pub(super) fn quoted_paths_exist(tree: &Tree) -> Vec<Violation> {
     found
 }
 
-/// Returns whether a text is a relative path without placeholders, and not one of a build's output.
+/// Returns whether `text` looks like a relative source path: it has no placeholders and is not
+/// under `target/`.
 fn is_source_path(text: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-./".contains(c);
     text.starts_with(char::is_alphabetic)

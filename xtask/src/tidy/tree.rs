@@ -49,7 +49,7 @@ impl Tree {
         paths.any(|known| Path::new(known).starts_with(path))
     }
 
-    /// Returns whether this path leads to a file or a folder from some folder.
+    /// Returns whether the path of any file or folder in the tree ends with `path`.
     pub(super) fn contains_anywhere(&self, path: &str) -> bool {
         let mut paths = self.files().map(|file| &file.path).chain(&self.others);
         paths.any(|known| Path::new(known).ancestors().any(|it| it.ends_with(path)))

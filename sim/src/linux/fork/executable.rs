@@ -32,7 +32,8 @@ pub(crate) fn variables() -> &'static [Variable] {
     VARIABLES.get_or_init(|| crate::guard::suspend(|| read().unwrap_or_default()))
 }
 
-/// Returns the memory of the writable static variables whose paths `is_wanted` accepts.
+/// Returns the address ranges of the writable static variables whose Rust paths `is_wanted`
+/// accepts.
 pub fn static_variables(is_wanted: &dyn Fn(&str) -> bool) -> Vec<Range<usize>> {
     variables().iter().filter(|it| is_wanted(&it.name)).map(|it| it.memory.clone()).collect()
 }

@@ -124,7 +124,7 @@ fn prepare() -> Result<Page, ForkError> {
     Ok(Page::new()?)
 }
 
-/// Returns the CPU time of the forks and other children of this process that have ended.
+/// Returns the total CPU time of this process's children, including forks, that have exited.
 pub fn processor_time_of_children() -> Duration {
     time_used(libc::RUSAGE_CHILDREN)
 }
@@ -226,7 +226,7 @@ fn collect(
     const INTERVAL: Duration = Duration::from_millis(100);
     let (mut result, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
     let (mut last, mut events, mut repeats) = (0, None, 0);
-    // The clock id of the child's CPU time.
+    // `(!child << 3) | 2` is how Linux encodes the id of the child's CPU-time clock.
     let mut meter = Meter::new((!child << 3) | 2, format!("/proc/{child}").into(), limit);
     loop {
         let mut ready = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
@@ -248,7 +248,8 @@ fn collect(
         if state.is_in_turn() {
             return Err(ForkError::Hangs(state.description(), limit));
         }
-        // A native node or the test is running.
+        // No linked process is running, so the slow code is in a native node or in the test. Ask
+        // the child whether its world is still making progress.
         meter.reset();
         let signal = |signal: i32| {
             // SAFETY: asks a thread of the child, which has a handler for the signal.

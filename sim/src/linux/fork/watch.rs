@@ -17,12 +17,12 @@ use crate::guard::{EXIT, fresh_thread, on_fresh_thread, suspend};
 /// The watchdog's polling interval.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs `f` on a new thread, as [`on_fresh_thread`] does, and watches the world that it runs there. Returns
-/// the description of a step that takes `limit` of CPU time without using the simulator, or that is
-/// blocked for as long. Such a thread is leaked.
+/// Runs `f` on a new thread, as [`on_fresh_thread`] does, and detects if the world that `f` runs
+/// hangs.
 ///
 /// # Errors
-/// If a step does not end.
+/// If the thread uses `limit` of CPU time without calling the simulator, or is blocked for that
+/// long. The error describes what was running, and the thread is leaked.
 ///
 /// # Panics
 /// If `f` panics, and if the operating system cannot start another thread.

@@ -1,4 +1,4 @@
-//! A native node that blocks the one thread of its world, for example at a mutex of std.
+//! Detects a native node that blocks its world's only thread, for example on a `std::sync::Mutex`.
 
 use std::ffi::c_long;
 use std::time::Duration;

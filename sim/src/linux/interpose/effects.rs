@@ -1,7 +1,7 @@
-//! The system calls that would change the host: its files, its processes, its network and its settings.
+//! Recognises the system calls that would change the host's files, processes, network or settings.
 //!
-//! They concern code that the simulated kernel does not answer: that of native nodes, the test itself, and destructors after
-//! the end of a world.
+//! This matters for code whose calls do not go to the simulated kernel: native nodes, the test
+//! itself, and destructors that run after a world has ended.
 
 use std::ffi::{c_char, c_int, c_long};
 

@@ -1,4 +1,4 @@
-//! Calls that would change files of the host.
+//! Intercepts the libc calls that would change host files.
 
 use std::ffi::{CStr, OsStr, c_char, c_int};
 use std::fs;
@@ -33,7 +33,8 @@ pub(super) unsafe fn change_by_open(path: *const c_char, flags: c_int) -> Option
     Some(if keeps_content && !has(libc::O_TRUNC) { Change::Add } else { Change::Write })
 }
 
-/// Decides whether the running code may change a file of the host. A null or empty path means the open file `folder`.
+/// Decides whether the running code may change the host file at `path`, relative to the descriptor
+/// `folder`. A null or empty path refers to that descriptor's own file.
 ///
 /// # Safety
 /// `path` must be null or end in a zero byte.

@@ -1,4 +1,5 @@
-//! Properties of the machine: one CPU, and the node's name as host name.
+//! Intercepts queries about the machine, so that a node sees one CPU and its own name as the
+//! hostname.
 
 use std::ffi::{c_char, c_int, c_long};
 use std::slice;

@@ -1,4 +1,4 @@
-//! CPUs for which system calls are not trapped.
+//! A stub for the CPU architectures on which raw system calls are not trapped.
 
 pub(crate) fn is_available() -> bool {
     crate::guard::warn_of_platform();

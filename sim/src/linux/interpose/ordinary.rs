@@ -1,5 +1,5 @@
-//! The system calls of native nodes, which have no kernel: time and random bytes are answered, and what would block or
-//! needs a kernel is refused.
+//! Handles system calls from native nodes, which have no simulated kernel. Requests for the time or
+//! for random bytes are answered; calls that would block or need a kernel are refused.
 
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 

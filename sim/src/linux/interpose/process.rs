@@ -1,5 +1,5 @@
-//! Calls that only a process may make: blocking calls, sockets, name look-ups and threads. They are refused
-//! for native nodes, which must not block.
+//! Intercepts the libc calls that only a linked process may make: blocking calls, sockets, name
+//! look-ups and threads. They are refused for native nodes, which must not block.
 
 use std::ffi::{c_char, c_int, c_long, c_void};
 use std::sync::OnceLock;

@@ -10,7 +10,8 @@ use super::{interpose, world};
 /// The state of the sequence. Each process has its own, as it has its own static variables.
 static STATE: AtomicU64 = AtomicU64::new(1);
 
-/// Returns 31 random bits. Native nodes have no generator state, since it would leak from run to run.
+/// Returns 31 random bits. A native node draws them from its random stream, because the static
+/// `STATE` would carry over from one run to the next.
 fn next() -> u32 {
     if process().is_none() {
         return arc4random() >> 1;
@@ -31,7 +32,8 @@ const MULTIPLIER: u64 = 0x5_deec_e66d;
 const INCREMENT: u64 = 0xb;
 const BITS: u32 = 48;
 
-/// Returns the next 48 bits of the sequence; for native nodes, random ones.
+/// Returns the next 48-bit value of the `drand48` sequence. A native node draws from its random
+/// stream instead.
 fn next_48() -> u64 {
     if process().is_none() {
         return (u64::from(arc4random()) << 16) | u64::from(arc4random() >> 16);
@@ -42,7 +44,7 @@ fn next_48() -> u64 {
     x
 }
 
-/// Reseeds `drand48`. Returns the previous state, which native nodes do not have.
+/// Reseeds `drand48` and returns its previous state. On a native node, does nothing and returns 0.
 fn begin_48(x: u64, a: u64, c: u64) -> u64 {
     if process().is_none() {
         return 0;

@@ -64,7 +64,7 @@ interpose! {
         rest.tv_sec as libc::c_uint
     };
 
-    // Used CPU time in microseconds.
+    // Returns the CPU time used so far, in microseconds.
     fn clock() -> libc::clock_t, absent -1;
     if let Some(hooks) = world() => {
         read(hooks, libc::CLOCK_PROCESS_CPUTIME_ID).map_or(-1, |nanos| (nanos / 1000) as libc::clock_t)
@@ -106,7 +106,7 @@ pub(super) fn read(hooks: &Hooks, clock: clockid_t) -> Result<u64, c_int> {
             refuse(hooks, "clock_gettime of used CPU time: it differs between runs; use sim::time::Instant");
             Err(libc::EINVAL)
         }
-        // The CPU time of a given thread or process.
+        // A negative id denotes the CPU-time clock of a specific thread or process.
         ..0 if process().is_some() => Ok(suspend(hooks.monotonic_now)),
         _ => {
             refuse(hooks, "clock_gettime of a clock that nodes do not have; use sim::time::Instant");

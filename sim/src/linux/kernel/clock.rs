@@ -41,7 +41,8 @@ const READINGS: u64 = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Clock {
-    /// Also serves as a linked process's CPU-time clock, as if the process were always busy.
+    /// The node's monotonic clock. It also serves as a linked process's CPU-time clock, as if the
+    /// process were always busy.
     Monotonic,
     Wall,
 }
@@ -53,7 +54,8 @@ impl Clock {
             | libc::CLOCK_REALTIME_COARSE
             | libc::CLOCK_REALTIME_ALARM
             | libc::CLOCK_TAI => Ok(Clock::Wall),
-            // Negative numbers are the CPU time of a given process or thread.
+            // This range includes negative ids, which denote the CPU-time clock of a specific
+            // process or thread.
             ..=libc::CLOCK_BOOTTIME_ALARM => Ok(Clock::Monotonic),
             _ => errno(libc::EINVAL),
         }

@@ -1,4 +1,5 @@
-//! Timeouts that follow the wall clock when it is set, as POSIX requires of absolute times.
+//! Implements timeouts with an absolute wall-clock deadline. As POSIX requires, they expire earlier
+//! or later if the clock is set during the wait.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -11,17 +12,17 @@ use super::failure::Result;
 use super::running_node;
 use crate::engine::with_world;
 
-/// When a wait ends.
+/// The timeout of a blocking call.
 #[derive(Clone, Copy)]
 pub(super) enum Timeout {
     Never,
     After(Duration),
-    /// When the wall clock shows this time.
+    /// Expires when the node's wall clock reaches this time.
     AtWallTime(Duration),
 }
 
 impl Timeout {
-    /// Returns the timeout that ends `slack` after a clock shows `time`.
+    /// Returns a timeout that expires when `clock` reaches `time`, delayed by the timer slack.
     pub(super) fn at(clock: Clock, time: Duration, slack: Duration) -> Timeout {
         if follows_steps(clock) {
             Timeout::AtWallTime(time.max(clock.now()) + slack)
@@ -66,7 +67,7 @@ impl StepWatch {
 }
 
 impl Caller<'_> {
-    /// Does the same as [`wait`](Self::wait), for any kind of timeout.
+    /// Like [`wait`](Self::wait), but also accepts a wall-clock deadline.
     pub(super) async fn wait_until<T>(
         &self,
         timeout: Timeout,
@@ -87,7 +88,7 @@ impl Caller<'_> {
                 (polled, _) => polled.map_ok(Some),
             });
             match waited.await? {
-                // The clock was set, so the time that is left has changed.
+                // The wall clock was set, so loop to recompute the remaining time.
                 Some(None) => {}
                 ended => return Ok(ended.flatten()),
             }

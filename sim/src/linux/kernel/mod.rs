@@ -1,8 +1,11 @@
-//! The simulated Linux of linked processes and executables, entered by system call number: [`Caller::call`].
+//! The simulated Linux kernel for linked processes and executables. [`Caller::call`] dispatches a
+//! system call by its number.
 //!
-//! It knows nothing about how a call arrives. An entrance describes the calling thread, reaches its [`Memory`], waits for the
-//! future of the call, and runs the handlers of signals. Each call is in the file of its subject; [`table`] lists them all.
-//! What is not simulated is [unsupported](failure::absent), and named.
+//! The kernel does not know how a call was intercepted. That is the job of an *entrance* (`linked`
+//! or `traced`), which identifies the calling thread, gives access to its [`Memory`], awaits the
+//! call's future and runs signal handlers. The calls are grouped into files by topic, and [`table`]
+//! lists them all. A call that is not simulated is reported by name as
+//! [unsupported](failure::absent).
 #![expect(unsafe_code, reason = "arguments are structs of C, and mapped files need real memory")]
 
 pub(crate) mod abi;

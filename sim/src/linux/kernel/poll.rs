@@ -39,7 +39,7 @@ pub(super) fn milliseconds(timeout: c_int) -> Option<Duration> {
 pub(crate) struct Series {
     length: Cell<u32>,
     end: Cell<Option<Instant>>,
-    /// How much longer than usual the last call has waited.
+    /// The delay that throttling added to the last empty poll, on top of [`POLL_TIME`].
     delay: Cell<Duration>,
 }
 

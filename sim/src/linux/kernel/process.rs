@@ -101,7 +101,8 @@ impl Process {
         }
     }
 
-    /// Returns whether this is the test itself, whose files are those of the host.
+    /// Returns whether this process represents the test itself instead of a node. The test uses the
+    /// host's files.
     pub(crate) fn is_test(&self) -> bool {
         self.node == NodeId::WORLD
     }

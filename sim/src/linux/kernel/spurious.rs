@@ -1,8 +1,9 @@
 //! Spurious wake-ups: futex waits that return although no thread has woken them.
 //!
-//! futex(2) allows this, and so do the condition variables that are built on it. It is rare on
-//! Linux, so only the schedules that search for rare orders do it. Each wait is one decision of
-//! the stream `switches/NODE/TID-spurious`, so `shrink` removes those that a failure does not need.
+//! futex(2) allows this, and so do the condition variables built on it. It is rare on Linux, so
+//! only schedules that search for rare interleavings inject it. Each wait draws one decision from
+//! the stream `switches/NODE/TID-spurious`, so `shrink` can remove the wake-ups that a failure does
+//! not need.
 
 use std::cell::Cell;
 

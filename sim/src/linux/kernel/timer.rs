@@ -156,8 +156,8 @@ impl Timer {
         true
     }
 
-    /// Counts the expiries missed since the deadline passed `late` ago, and schedules the next
-    /// expiry.
+    /// Counts the expiries that were missed because the deadline is already overdue by `late`, and
+    /// schedules the next expiry.
     fn count_missed(&self, late: Duration) {
         let interval = self.interval.get();
         let periods = late.as_nanos().checked_div(interval.as_nanos()).unwrap_or(0) as u64 + 1;
@@ -211,7 +211,8 @@ impl Timer {
         let previous = self.get();
         let used = self.due.get().and(self.process.upgrade()).map(|process| process.family.used.get());
         self.due.set(used.map(|used| if is_absolute { value } else { used + value }));
-        // For a CPU-time timer, `expire` waits until the remaining CPU time has been used.
+        // Treat a CPU-time timer as relative here. Its target is stored in `due`, and `expire`
+        // keeps waiting until the process has used that much CPU time.
         let is_absolute = is_absolute && used.is_none();
         let delay = if is_absolute { value.saturating_sub(self.clock.now()) } else { value };
         self.deadline.set((!value.is_zero()).then(|| Clock::Monotonic.now() + delay));

@@ -1,4 +1,4 @@
-//! What processes use: CPU time and memory.
+//! Tracks and reports the CPU time and memory that simulated processes use.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -72,7 +72,8 @@ impl Process {
         sizes
     }
 
-    /// Counts virtual CPU time, and enforces `RLIMIT_CPU` at each full second of it.
+    /// Adds virtual CPU time to a thread and its process. Enforces `RLIMIT_CPU` whenever the
+    /// process's total passes a full second.
     pub(crate) fn add_processor_time(&self, thread: &Thread, time: Duration) {
         thread.used.update(|used| used + time);
         let before = self.family.used.replace(self.family.used.get() + time);

@@ -59,7 +59,8 @@ impl Blocks {
         Some(result)
     }
 
-    /// Moves the blocks out of RAM, as far as the host allows.
+    /// Moves the process's large allocations from RAM to a temporary file. Any that cannot be moved
+    /// stay in RAM.
     pub(super) fn evict(&self) {
         let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
         // SAFETY: writes a limit. A longer file would end this program with a signal.

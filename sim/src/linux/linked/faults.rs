@@ -16,7 +16,8 @@ use crate::guard::{self, suspend};
 use crate::linux::interpose::process::process;
 use crate::outcome::FindingKind;
 
-/// The signals by which the CPU reports a fault. Their handlers are real ones.
+/// The signals that report a CPU fault. Their handlers are installed in the host's kernel, not in
+/// the simulated one.
 pub(super) const FAULTS: [c_int; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
 
 /// An access this near to the stack pointer, or to address 0, is a stack overflow, or through a null pointer.

@@ -1,7 +1,8 @@
-//! Tasks of native nodes on threads of their own, where they may block and call tokio, as the code of a process may.
+//! Runs each task of a native node on its own thread, so that it can block and use tokio as a
+//! linked process can.
 //!
-//! Such tasks usually run on the thread of the world, which is fastest. The harness runs a world in this way when their
-//! code needs it.
+//! By default these tasks share the world's thread, which is faster. The harness switches to
+//! separate threads only when the nodes' code needs them.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};

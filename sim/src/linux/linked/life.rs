@@ -66,7 +66,8 @@ impl Running {
         running
     }
 
-    /// Returns the process of a node. A native node gets one with its first task.
+    /// Returns the process that is running on `node`. For a native node, it is created on first
+    /// use.
     pub(super) fn of(node: NodeId) -> Rc<Running> {
         let known = LINKED.processes.borrow().get(&node).filter(|it| it.start == starts(node)).cloned();
         known.unwrap_or_else(|| Running::new(node, Vec::new(), Statics::default()))

@@ -24,7 +24,8 @@ const RUN_ON: u32 = 10_000;
 /// What a thread needs for its points.
 #[derive(Default)]
 pub(super) struct Points {
-    /// False for the task of a native node, whose state is not thread-safe.
+    /// Whether preemption points are enabled for this thread. They are disabled for a native node's
+    /// task, whose state is not thread-safe.
     pub(super) are_on: Cell<bool>,
     /// The waker of its task, while it is preempted.
     waker: RefCell<Option<Waker>>,

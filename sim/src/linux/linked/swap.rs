@@ -4,7 +4,8 @@
 
 use std::mem::MaybeUninit;
 
-/// Caches the detected CPU features, because feature detection itself uses a static variable.
+/// Swaps the contents of two memory regions. It caches the detected CPU features, because feature
+/// detection itself uses a static variable.
 #[derive(Clone, Copy)]
 pub(super) struct Swapper {
     #[cfg(target_arch = "x86_64")]
@@ -55,7 +56,8 @@ fn swap_chunks(one: &mut [u8], other: &mut [u8]) {
 const BLOCK: usize = 256;
 
 /// # Safety
-/// The CPU must have AVX2, and the slices one length, which is a positive multiple of [`BLOCK`].
+/// The CPU must support AVX2. Both slices must have the same length, a positive multiple of
+/// [`BLOCK`].
 #[cfg(target_arch = "x86_64")]
 unsafe fn swap_blocks(one: &mut [u8], other: &mut [u8]) {
     // SAFETY: the offset goes from the last block to the first, and only registers that a callee may change are used.

@@ -15,8 +15,8 @@ use crate::linux::syscall::Call;
 /// The longest sleep that counts as a nap: that of the monitor while its process has work.
 const MAX_NAP: Duration = Duration::from_micros(20);
 
-/// The delay that is added to a nap. It equals the time for which Go's monitor thread sleeps when it finds no
-/// work.
+/// The delay added to a nap (a sleep of at most [`MAX_NAP`]). It equals the time for which Go's
+/// monitor thread sleeps when it finds no work.
 const NAP_DELAY: Duration = Duration::from_millis(10);
 
 /// The most milliseconds by which a poll times out late: a tick of Linux at 250 Hz.
@@ -65,7 +65,7 @@ impl Naps {
         })
     }
 
-    /// Waits until a call of another thread blocks on I/O.
+    /// Returns `Ready` once another thread on the node is blocked in an I/O system call.
     pub(crate) fn poll_work(&self, waker: &Waker) -> Poll<()> {
         if self.working.get() > 0 {
             return Poll::Ready(());

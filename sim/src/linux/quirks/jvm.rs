@@ -13,13 +13,14 @@ const COMPILER_NAMES: [&[u8]; 2] = [b"C1 CompilerThre", b"C2 CompilerThre"];
 const FIRST_PAUSE: Duration = Duration::from_micros(2);
 const PAUSE_DOUBLINGS: u32 = 12;
 
-/// Returns whether the thread with this name gets priority.
+/// Returns whether a thread with this name is a JIT compiler thread that gets priority.
 pub(crate) fn has_priority(thread_name: &[u8]) -> bool {
     COMPILER_NAMES.iter().any(|name| thread_name.starts_with(name))
         && with_world(|world| world.executables.timing.jvm_workarounds)
 }
 
-/// Returns the pauses of a thread that waits for the compilers, about 16 ms in all.
+/// Returns the back-off delays for a thread that waits for the JIT compiler threads to finish. They
+/// add up to about 16 ms.
 pub(crate) fn pauses() -> impl Iterator<Item = Duration> {
     (0..=PAUSE_DOUBLINGS).map(|doublings| FIRST_PAUSE * (1 << doublings))
 }

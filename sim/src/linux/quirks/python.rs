@@ -1,7 +1,7 @@
 //! Keeps CPython's bytecode caches valid, and makes stalls long enough to release its global lock.
 //!
-//! Installed files have the same modification times on every node, which differ from those that
-//! the caches have recorded. Python would therefore compile each module at each start.
+//! A node sees a fixed modification time for installed files, which differs from the one recorded
+//! in their `.pyc` caches. Without a fix, Python would recompile every module at every start.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -31,7 +31,8 @@ pub(crate) fn source_of_cache(path: &str) -> Option<String> {
     (is_installed && is_enabled()).then(|| format!("{package}/{module}.py"))
 }
 
-/// Replaces the source's modification time in a cache. Returns `None` for a stale cache.
+/// Changes the source modification time recorded in a `.pyc` file from `on_host` to `on_node`.
+/// Returns `None` if the file does not record `on_host`, for example because it is stale.
 pub(crate) fn redate_cache(mut cache: Vec<u8>, on_host: Timestamp, on_node: Timestamp) -> Option<Vec<u8>> {
     let validation = |time: Timestamp| [0, time.seconds as u32].map(u32::to_le_bytes).concat();
     let header = cache.get_mut(VALIDATION_BYTES).filter(|header| **header == validation(on_host))?;

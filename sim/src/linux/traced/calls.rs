@@ -174,7 +174,7 @@ impl Thread {
             SET_FS => self.registers.fs_base = address,
             GET_FS => memory.put(address, &self.registers.fs_base)?,
             GET_GS => memory.put(address, &self.registers.gs_base)?,
-            // As on a CPU without shadow stacks and AMX.
+            // Reject all other options, as Linux does on a CPU without shadow stacks and AMX.
             _ => return errno(libc::EINVAL),
         }
         Ok(0)

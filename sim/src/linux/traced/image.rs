@@ -50,7 +50,7 @@ pub(super) struct SharedPage {
     pub(super) tick: AtomicU64,
     /// The number of readings that are left.
     pub(super) readings: AtomicI64,
-    /// The CPU of the running thread.
+    /// The index of the simulated CPU on which the current thread runs.
     pub(super) processor: AtomicU64,
     /// A `msghdr`, and the room for its descriptor.
     pub(super) message: [AtomicU64; 7],

@@ -96,7 +96,8 @@ impl Launcher {
         Ok(tracee)
     }
 
-    /// Makes a real process stop after each [`spin::TICK`] of its CPU time.
+    /// Starts a timer that interrupts the traced process each time it has used [`spin::TICK`] of
+    /// CPU time.
     pub(super) fn start_ticks(&self, tracee: &Tracee) -> Result<()> {
         let tick = spin::TICK.as_micros() as u64;
         self.page().timer.iter().zip([0, tick, 0, tick]).for_each(|(word, value)| word.store(value, Relaxed));

@@ -48,7 +48,7 @@ impl Load {
         self.busy_until.update(|until| until.max(time));
     }
 
-    /// Takes calls from the allowance for useful work. Returns whether that many were left.
+    /// Deducts `calls` from the node's work allowance. Returns whether enough of it was left.
     pub(super) fn spend_allowance(&self, calls: u64) -> bool {
         let spent = self.spent_calls.get() + calls;
         self.spent_calls.set(spent.min(self.allowance_calls));
@@ -61,7 +61,7 @@ impl Load {
         (self.paid_until.get() - now).saturating_sub(timing::BURST_CALLS * CALL_INTERVAL_NS)
     }
 
-    /// Subtracts calls from the count for the rate limit.
+    /// Exempts this many calls from the rate limit, by undoing what `charge_call` charges for them.
     pub(super) fn refund(&self, calls: u64) {
         self.paid_until.update(|until| until.saturating_sub(calls * CALL_INTERVAL_NS));
     }

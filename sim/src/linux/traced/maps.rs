@@ -78,8 +78,9 @@ pub(super) fn read(tracee: &Tracee, file: &str) -> io::Result<Vec<Area>> {
     Ok(areas)
 }
 
-/// Returns `/proc/self/maps` for a program, without the devices and inodes of the host. Equal neighbours are always
-/// joined: whether Linux joins them depends on its version, and on whether the process is a branch.
+/// Generates a program's `/proc/self/maps`, without the host's device and inode numbers. Adjacent
+/// compatible mappings are always merged, because Linux's own merging depends on its version and on
+/// whether the process was forked from a snapshot.
 pub(super) fn text(tracee: &Tracee) -> String {
     let mut text = String::new();
     for joined in read(tracee, "maps").unwrap_or_default().chunk_by(|one, next| next.continues(one)) {

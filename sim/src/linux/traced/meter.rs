@@ -1,5 +1,5 @@
-//! What real processes cost the host, and the limits on that. The samples depend on real time, so they never change a
-//! run except by ending it.
+//! Measures and limits the host CPU time and memory that traced processes use. The samples are not
+//! deterministic, so they may abort a run but never influence it otherwise.
 #![expect(unsafe_code, reason = "reads clocks of the operating system")]
 
 use std::cell::Cell;
@@ -63,7 +63,8 @@ fn sizes(tracee: &Tracee, file: &str, labels: &[&str]) -> Option<u64> {
 }
 
 impl Meter {
-    /// Continues with a copy of the process, whose CPU time begins at zero.
+    /// Resets the CPU time samples after the process was replaced by a fork, whose CPU time starts
+    /// at zero.
     pub(super) fn restart(&self) {
         self.time.take();
         self.memory_read_at.take();

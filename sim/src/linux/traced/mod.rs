@@ -1,4 +1,5 @@
-//! The entrance of executables into the simulated kernel. `docs/internals/executables.md` has an overview.
+//! Runs executables under `ptrace` and passes their system calls to the simulated kernel.
+//! `docs/internals/executables.md` has an overview.
 //!
 //! | files | subject |
 //! | --- | --- |

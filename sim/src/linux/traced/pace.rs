@@ -1,4 +1,4 @@
-//! Charges a running thread the virtual time that the [timing model](crate::linux::timing) demands.
+//! Advances virtual time as a thread runs, according to the [timing model](crate::linux::timing).
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const CALL_NS: u64 = nanos(timing::CALL_TIME);
 
 #[derive(Default)]
 pub(super) struct Pace {
-    /// The calls that are left of this time slice.
+    /// The number of system calls left in this time slice.
     calls_left: u64,
     /// The virtual time used in this time slice so far, excluding throttling.
     owed_ns: u64,
@@ -97,8 +97,8 @@ impl Thread {
         has_waited
     }
 
-    /// Charges the time of one ptrace stop, and ends the time slice after a number of stops that the seed
-    /// decides.
+    /// Accounts for the virtual time of one ptrace stop, such as a system call. Ends the thread's
+    /// time slice after a random number of stops, or once the slice has lasted too long.
     pub(super) async fn count_stop(&mut self) {
         let (pace, load, now) = (&mut self.pace, &self.machine.load, self.machine.now());
         load.note_rest(now);
@@ -145,7 +145,7 @@ impl Thread {
         pass(time).await;
     }
 
-    /// Lets time pass in a loop without calls.
+    /// Pauses a thread that spins without making system calls, so that virtual time advances.
     pub(super) async fn pause(&mut self) {
         let time = self.pace.paused.clamp(timing::MIN_SPIN_PAUSE, timing::MAX_SPIN_PAUSE);
         self.pace.paused += time;
@@ -164,7 +164,7 @@ impl Thread {
         }
     }
 
-    /// Lets virtual time pass that counts as CPU time.
+    /// Waits for `duration` of virtual time, and counts it as CPU time used by this thread.
     async fn compute(&self, duration: Duration) {
         self.process.add_processor_time(&self.kernel, duration);
         pass(duration).await;

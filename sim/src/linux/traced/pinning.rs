@@ -1,5 +1,5 @@
-//! Keeps the thread of a world and its real processes on one CPU. They take turns, and a hand-over to another CPU is
-//! several times slower.
+//! Pins a world's thread and its traced processes to one host CPU. Only one of them runs at a time,
+//! and switching between them is several times slower across CPUs.
 #![expect(unsafe_code, reason = "system calls")]
 
 use std::cell::{Cell, RefCell};
@@ -38,7 +38,7 @@ impl Pinned {
         pinned.pin(&[]).map(|()| pinned)
     }
 
-    /// Pins this thread and some processes to the CPU on which it is now.
+    /// Pins this thread and `processes` to the CPU on which this thread is running.
     pub(super) fn pin(&self, processes: &[libc::pid_t]) -> Result<()> {
         let mut processor = 0_u32;
         // SAFETY: room for a number.
@@ -50,7 +50,7 @@ impl Pinned {
         [0].iter().chain(processes).try_for_each(|pid| set(*pid as u64, &only).map(drop))
     }
 
-    /// Lets Linux choose the CPU of the thread again.
+    /// Unpins the thread by restoring its original CPU affinity.
     pub(super) fn release(&self) {
         _ = set(self.tid.get(), &self.before);
     }

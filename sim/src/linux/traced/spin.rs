@@ -17,9 +17,9 @@ use super::tracee::{Registers, Stop, Tracee, words};
 use super::{LARGEST_READ, PAGE};
 use crate::linux::kernel::Result;
 
-/// The CPU time between the interruptions of a real process.
+/// A traced process is interrupted each time it has used this much CPU time, to detect spin loops.
 pub(super) const TICK: Duration = Duration::from_millis(8);
-/// The CPU time for which a thread may run without a call.
+/// The maximum CPU time that a thread may use without making a system call.
 pub(super) const LIMIT: Duration = Duration::from_secs(10);
 
 /// The steps of a search for a loop, for each tick so far. This bounds the share of time that searches take.

@@ -27,8 +27,8 @@ impl Thread {
         }
     }
 
-    /// Prolongs a completed `nanosleep` if it was a nap of Go's monitor thread. Sleeps through glibc use
-    /// another system call, so they stay exact.
+    /// Extends a completed `nanosleep` if it looks like one of the very short sleeps of Go's
+    /// monitor thread. Sleeps through glibc use another system call, so they stay exact.
     pub(super) async fn prolong_nap(&self, call: Call) {
         if call.number != libc::SYS_nanosleep || !self.process.has_several_threads() {
             return;
@@ -36,7 +36,8 @@ impl Thread {
         let naps = &self.machine.naps;
         let caller = self.caller(&*self.space);
         if let Some(delay) = naps.prolong(|| caller.memory.duration(call.arguments[0]).ok().flatten()) {
-            // A signal ends the wait, but the sleep itself is complete.
+            // Ignore an interruption by a signal, because the requested sleep has already
+            // completed.
             _ = caller.wait(Some(delay), |cx| naps.poll_work(cx.waker()).map(Ok)).await;
         }
     }

@@ -1,5 +1,5 @@
-//! Lets a caller run the executables of a world in place of the simulated kernel, for
-//! `stormglass confirm`. The world only keeps their state. Not a stable interface.
+//! Lets `stormglass confirm` run a world's executables on the real kernel instead of the simulated
+//! one. The world only tracks their state. This is not a stable interface.
 
 use std::cell::Cell;
 use std::ffi::OsString;
@@ -16,8 +16,8 @@ use crate::linux::traced;
 use crate::process::options::write_file;
 use crate::{NodeId, World};
 
-/// A marker file on the simulated disk, which shows that the node has data on the caller's real
-/// disk.
+/// A marker file on the simulated disk that stands for the node's data on the real disk. If it
+/// disappears, the disk has been wiped.
 const DATA: &str = "/external-data";
 
 thread_local! {
@@ -37,13 +37,14 @@ pub(super) fn start(node: NodeId, handle: &Rc<Handle>) -> Pin<Box<dyn Runnable>>
     }))
 }
 
-/// A guard that ends the first program of a node when a fault stops the node.
+/// A drop guard that marks a node's main program as stopped when a fault takes the node down.
 struct Main(External);
 
 impl Drop for Main {
     fn drop(&mut self) {
         let life = CONTEXT.try_with(|context| context.world.borrow().nodes[self.0.node.index()].life);
-        // If the node is still up, its whole world is being dropped, and no fault has stopped it.
+        // Do nothing if the node is still up: then the guard is being dropped with the whole world,
+        // not because of a fault.
         if life.is_ok_and(|life| life != NodeStatus::Up) && !self.0.has_ended() {
             self.0.handle.finish(Exit::Stopped);
         }
@@ -70,7 +71,7 @@ pub struct Launch {
     pub user: u32,
     pub memory: u64,
     pub has_input: bool,
-    /// The contents of the node's first files, by their absolute paths.
+    /// The node's initial files, as a map from absolute path to contents.
     pub files: std::collections::BTreeMap<PathBuf, Rc<[u8]>>,
     pub readable: Vec<PathBuf>,
     /// All programs that the node may start.
@@ -117,8 +118,8 @@ impl External {
         self.handle.is_killed.get()
     }
 
-    /// Offers the pending standard input to `write`, which returns the number of bytes that it
-    /// took. Returns whether more may follow.
+    /// Passes the pending standard input to `write`, which returns how many bytes it consumed.
+    /// Returns whether more input may follow.
     pub fn feed(&self, write: impl FnOnce(&[u8]) -> usize) -> bool {
         let mut input = self.handle.input.borrow_mut();
         if !input.bytes.is_empty() {
@@ -165,7 +166,7 @@ impl World {
         IS_EXTERNAL.set(true);
     }
 
-    /// Returns the first program of a node, if it should be running.
+    /// Returns a node's main program, or `None` if it should not be running.
     pub fn external_program(self, node: NodeId) -> Option<External> {
         let is_started = self.is_executable(node) && self.is_up(node);
         is_started.then(|| External::new(node, self.executable(node))).filter(|it| !it.has_ended())
@@ -176,14 +177,15 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.was_terminated)
     }
 
-    /// Records that a node has data. Returns whether its disk was new or had been wiped.
+    /// Marks the node's disk as holding data outside the simulator. Returns `true` if it was not
+    /// marked yet, which means that the disk is new or has been wiped.
     pub fn claim_external_disk(self, node: NodeId) -> bool {
         self.disk(node, |disk| {
             disk.metadata(DATA).is_err() && write_file(disk, Path::new(DATA), b"data").is_ok()
         })
     }
 
-    /// Counts a message that was sent on the caller's network.
+    /// Adds a message that was sent over the real network to the world's message counts.
     pub fn count_external_message(self, from: NodeId, to: NodeId, bytes: u64) {
         with_world(|world| {
             let link = world.net.link_mut(from, to);

@@ -60,7 +60,7 @@ impl World {
         self.inspect(node, |machine| machine.call_handler(pid, signal))
     }
 
-    /// Returns whether a program has read the empty standard input that it gets by default.
+    /// Returns whether any program has tried to read standard input although it was given none.
     pub fn has_read_empty_stdin(self) -> bool {
         with_world(|world| world.executables.has_read_empty_stdin)
     }

@@ -50,9 +50,10 @@ pub fn check_tracing() -> Result<(), String> {
 impl World {
     /// Creates a node that runs an executable, and starts it. Every restart runs it again.
     ///
-    /// The program may be static or dynamic, have threads, and start other programs. It reads programs and libraries from
-    /// the host; all that it writes is on the node's disk. As in a container, the node goes down when its first
-    /// process ends. If that fails, [`errors`](World::errors) has its last lines of errors.
+    /// The program may be statically or dynamically linked, have threads, and start other programs.
+    /// It reads programs and libraries from the host; all writes go to the node's disk. As in a
+    /// container, the node goes down when its first process exits. If that process fails,
+    /// [`errors`](World::errors) has the last lines of its standard error.
     ///
     /// ```
     /// use stormglass_sim::process::{Exit, Program, check_tracing};

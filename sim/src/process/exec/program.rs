@@ -144,32 +144,33 @@ impl Program {
         self
     }
 
-    /// Sets the working directory, which is `/` by default. If the host has the folder, it is
-    /// [readable](Program::readable). A relative path begins at the working directory of the test.
+    /// Sets the working directory, which is `/` by default. If the folder exists on the host, it
+    /// becomes [readable](Program::readable). A relative path is resolved against the test's
+    /// working directory.
     pub fn current_dir(self, folder: impl AsRef<Path>) -> Program {
         Program { folder: Some(on_machine(folder.as_ref())), ..self }
     }
 
-    /// Lets the program read a file or folder of the host, at the same path. The node's own files lie over it, and
-    /// changes go to the node's disk. The system's folders, such as `/usr` and `/etc`, and the installation of the
-    /// program are always readable.
+    /// Lets the program read a host file or folder, at the same path. The node's own files take
+    /// precedence, and changes go to the node's disk. System folders, such as `/usr` and `/etc`,
+    /// and the program's installation folder are always readable.
     pub fn readable(mut self, path: impl AsRef<Path>) -> Program {
         self.readable.push(on_machine(path.as_ref()));
         self
     }
 
-    /// Hides a folder of the host, in which the test writes its results.
+    /// Hides a host folder from the program. Used for the folder where the test writes its results.
     #[doc(hidden)]
     pub fn hidden(self, folder: &Path) -> Program {
         Program { hidden: Some(on_machine(folder)), ..self }
     }
 
-    /// Sets the number of CPUs that the program sees, which is 1 by default. Its threads still take turns. With more
-    /// than one they are also preempted at accesses to memory that the seed chooses, for up to 16 ms, which finds
-    /// races. Runs are then slower.
+    /// Sets the number of CPUs that the program sees, which is 1 by default. Its threads still run
+    /// one at a time. With more than one CPU, they are also preempted for up to 16 ms at randomly
+    /// chosen memory accesses. This finds races, but makes runs slower.
     ///
     /// # Panics
-    /// Unless it is from 1 to 64.
+    /// If `processors` is not between 1 and 64.
     #[track_caller]
     pub fn processors(self, processors: u32) -> Program {
         assert!((1..=64).contains(&processors), "a node has from 1 to 64 processors, not {processors}");
@@ -263,9 +264,10 @@ impl Program {
         self
     }
 
-    /// Returns the absolute path of the file that will run: one that [`file`](Program::file) has added, or one of the
-    /// host. A name without a slash is searched in the test's `PATH`. A relative path begins at
-    /// [`current_dir`](Program::current_dir), or else at the working directory of the test.
+    /// Returns the absolute path of the file that will run, which was either added with
+    /// [`file`](Program::file) or is on the host. A name without a slash is looked up in the test's
+    /// `PATH`. A relative path is resolved against [`current_dir`](Program::current_dir), or else
+    /// the test's working directory.
     ///
     /// # Errors
     /// If there is no such file, or it is not executable.

@@ -6,7 +6,7 @@ use libc::*;
 
 use crate::calls::{Answer, Fd, answer};
 
-/// A multiple of the size of a page on every CPU.
+/// A multiple of the page size on every supported architecture.
 const PAGE: usize = 1 << 16;
 const BOTH: c_int = PROT_READ | PROT_WRITE;
 

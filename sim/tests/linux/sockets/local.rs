@@ -1,4 +1,4 @@
-//! Unix sockets.
+//! Compares simulated Unix sockets with those of real Linux.
 
 use std::io::Read;
 use std::os::fd::AsRawFd;

@@ -1,6 +1,7 @@
-//! `cargo xtask bench servers`: the CPU time of a seed in campaigns of real clusters.
+//! `cargo xtask bench servers` measures the CPU time per seed for clusters of real servers.
 //!
-//! The stories are the examples of the manual. Their faults are fixed here, so that other builds and Linux get the same.
+//! The stories are the manual's examples, but with a fixed fault schedule, so that other Stormglass
+//! builds and the run on real Linux get the same faults.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -29,7 +30,7 @@ pub(super) struct Servers {
     /// Measure only this cluster
     #[arg(long, value_parser = CLUSTERS.map(|cluster| cluster.example), conflicts_with = "write")]
     only: Option<String>,
-    /// Writes the table into docs/evaluation/performance.md, after this description of the machine
+    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
@@ -77,7 +78,8 @@ impl Cluster {
     }
 }
 
-/// Returns the seconds of CPU time for a seed. All must hold, since a failure ends its run early.
+/// Runs a campaign and returns the mean CPU time per seed, in seconds. Every seed must pass,
+/// because a failing run ends early and would distort the mean.
 fn campaign(stormglass: &Path, story: &Path, seeds: u32) -> Result<f64, String> {
     let ended = Command::new(stormglass)
         .arg("fuzz")
@@ -93,7 +95,7 @@ fn campaign(stormglass: &Path, story: &Path, seeds: u32) -> Result<f64, String> 
     }
 }
 
-/// Returns the seconds of CPU time of one run on Linux.
+/// Runs the story once on real Linux, without the simulator, and returns its CPU time in seconds.
 fn native(story: &Path) -> Result<f64, String> {
     let story = story.display().to_string();
     let namespaces = ["--map-root-user", "--net", "--mount-proc", "--pid", "--kill-child"];
@@ -121,7 +123,7 @@ impl Servers {
         let client = format!("{}_client.py", cluster.example);
         let [story, unshared] = ["story.toml", "unshared.toml"].map(|name| folder.path().join(name));
         program::write(&folder.path().join(&client), &read_example(&client)?)?;
-        // A sample of a long campaign, in which 32 seeds share each start.
+        // Imitate a long campaign, which boots the cluster once for every 32 seeds.
         program::write(&story, &format!("seeds_per_start = 32\n{}", cluster.story()?))?;
         program::write(&unshared, &format!("seeds_per_start = 1\n{}", cluster.story()?))?;
         let native = native(&story)?;

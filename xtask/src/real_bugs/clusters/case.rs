@@ -1,4 +1,5 @@
-//! The cases of `scenarios/external/cases/clusters/`, and the story files that they stand for.
+//! Loads the known bugs in `scenarios/external/cases/clusters/`, and generates a story file for
+//! each.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -18,8 +18,9 @@ const TABLE: Table = Table {
     key_cells: 1,
 };
 
-/// The CPU seconds for a case, and the least for its control.
+/// The default CPU time budget, in seconds, for finding one bug.
 const BUDGET: f64 = 120.0;
+/// The minimum default budget, in CPU seconds, for the control run, which should not find the bug.
 const CONTROL_BUDGET: f64 = 20.0;
 
 pub(super) struct Clusters(BTreeMap<String, Case>);

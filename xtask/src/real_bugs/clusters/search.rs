@@ -76,7 +76,8 @@ impl Search {
 }
 
 impl Story<'_> {
-    /// Runs seeds until the expected failure, which must repeat, or until they have used `budget` CPU seconds.
+    /// Runs seeds until one produces the expected failure, or `budget` seconds of CPU time are used
+    /// up. Returns an error if the failing seed does not fail again when it is rerun.
     pub(super) fn search(&self, seeds: impl Iterator<Item = u64>, budget: f64) -> Result<Search, String> {
         let used = || processor_time(Path::new("/proc/self"));
         let before = used();

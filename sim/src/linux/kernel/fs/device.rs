@@ -8,7 +8,8 @@ use crate::linux::kernel::identity::random_bytes;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Device {
     Null,
-    /// The default standard input. Programs see `/dev/null`, but the world notices a read.
+    /// The default standard input. It behaves like `/dev/null`, but the world records that a
+    /// program has tried to read it.
     EmptyInput,
     Zero,
     Full,

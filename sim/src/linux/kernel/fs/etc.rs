@@ -1,4 +1,5 @@
-//! The files of `/etc` that describe the node instead of the host: its name, its users and its time zone.
+//! Generates the files in `/etc` that must describe the node instead of the host: its name, users
+//! and time zone.
 
 use std::fmt::Write;
 
@@ -44,7 +45,8 @@ pub(super) fn setting(name: &str, user: Option<u32>) -> Option<Setting> {
     Some(Setting::Text(match name {
         "localtime" => return Some(Setting::Link("/usr/share/zoneinfo/Etc/UTC")),
         "mtab" => return Some(Setting::Link("/proc/self/mounts")),
-        // PAM rejects an account without an entry here, even when root runs `su`. No password is valid.
+        // Give each account an entry with no valid password. PAM rejects accounts that are missing
+        // from `/etc/shadow`, even when root runs `su`.
         "shadow" if user == Some(0) => {
             let users = accounts("/etc/passwd", user, |name, _| format!("{name}\n"));
             users
@@ -88,8 +90,8 @@ pub(super) fn setting(name: &str, user: Option<u32>) -> Option<Setting> {
     }))
 }
 
-/// Lists users or groups. A server that starts as root changes to the account that its package has created, so only such a
-/// node has those of the host.
+/// Generates `/etc/passwd` or `/etc/group`. A node that runs as root also gets the host's system
+/// accounts, because a server started as root switches to the account that its package created.
 fn accounts(path: &str, user: Option<u32>, line: impl Fn(&str, u32) -> String) -> String {
     let own = user.filter(|user| *user != 0);
     let others = ACCOUNTS.into_iter().filter(|(_, id)| Some(*id) != own);

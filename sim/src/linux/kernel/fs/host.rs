@@ -1,4 +1,5 @@
-//! Every read of the host's files: metadata, listings, links and contents. All pass through [`inputs`].
+//! Reads host files for the simulated kernel: metadata, directory listings, links and contents.
+//! Every read goes through [`inputs`].
 
 use std::fs;
 use std::io::Read;

@@ -1,4 +1,5 @@
-//! The lower layer of a container: the sources of its mounts, and nothing else of the host.
+//! Provides the read-only layer under a container's disk. It exposes the image and the other
+//! mounts, and no other host files.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -115,7 +116,8 @@ impl Sources {
                 Storage::Memory => (FileSystem::SharedMemory, Volume::Memory),
                 _ => (FileSystem::Data, Volume::Data),
             };
-            // The owners of the host's files mean nothing in an image.
+            // Only files from the image keep their owner. Host user ids mean nothing in a
+            // container.
             let is_owned = matches!(mount.source, Source::Image(_));
             status.attributes = Attributes {
                 is_owned,
@@ -171,7 +173,7 @@ impl Sources {
         }
     }
 
-    /// Returns the file of the host that has the content of a regular file.
+    /// Returns the host path that stores the contents of the container's regular file at `path`.
     fn stored(&self, path: &str) -> Result<String> {
         self.with_mount(path, |mount, rest| match &mount.source {
             Source::Empty => None,

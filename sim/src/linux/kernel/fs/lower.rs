@@ -1,4 +1,5 @@
-//! The lower layer of a node's files: the parts of the host that it sees, with its own settings in [`etc`].
+//! Provides the read-only layer under a node's disk: the host files that the node can see, and the
+//! generated files in [`etc`].
 //!
 //! Inode numbers and owners are the same on every machine, and so are the times of installed files.
 
@@ -22,7 +23,7 @@ const SYSTEM: [&str; 7] = ["/etc", "/usr", "/lib", "/lib64", "/bin", "/sbin", "/
 
 #[derive(Default)]
 pub(super) struct Lower {
-    /// What a container sees in place of the host.
+    /// A container's image and mounts, which replace the host's files. `None` for other nodes.
     pub(super) sources: Option<Sources>,
     /// What the test has named: the working directory and readable paths. It belongs to the node's user.
     pub(super) given: RefCell<Vec<String>>,
@@ -59,8 +60,9 @@ pub(crate) fn is_system(path: &str) -> bool {
 /// Converts a host file's timestamp to the timestamp shown in a world with this epoch. Without a
 /// host timestamp, returns the fixed time used for installed files.
 ///
-/// The world's clock may be years behind, so times are moved into its past by a fixed distance. That keeps their order, on
-/// which `make` relies. Times that would then be too old for a ZIP archive are compressed instead.
+/// The world's clock may be years behind the host's, so timestamps are shifted back by a fixed
+/// offset. That keeps their order, on which `make` relies. Those that would fall before 1980, which
+/// ZIP cannot represent, are scaled into a short range instead.
 pub(super) fn shown_time(real: Option<Timestamp>, epoch: Timestamp) -> Timestamp {
     const DAY: i128 = 86_400 * 1_000_000_000;
     const YEAR_1980: i128 = 3653 * DAY;
@@ -203,8 +205,8 @@ impl Lower {
         }
     }
 
-    /// Returns a bytecode cache of Python's library, patched with the modification time that its source file
-    /// has on the node.
+    /// Returns the contents of a `.pyc` file in Python's library, patched to record the
+    /// modification time that the node sees for its source file.
     fn python_bytecode(&self, path: &str) -> Option<Vec<u8>> {
         let source = python::source_of_cache(path)?;
         let on_host = self.metadata(&source, self.region(&source)?)?.modified;

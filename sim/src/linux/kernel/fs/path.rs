@@ -138,7 +138,8 @@ impl Caller<'_> {
         Ok(place)
     }
 
-    /// Returns what is at a path. Shared libraries are found anywhere on the host.
+    /// Looks up an existing file. A shared library that the node lacks is also looked up on the
+    /// host, even outside the directories that the node can see.
     pub(super) fn find(&self, dirfd: DirFd, path: &str, last: Last) -> Result<Place> {
         match self.walk(dirfd, path, last).and_then(Place::existing) {
             Err(Failure::Errno(libc::ENOENT)) => self.library(path).map_or(errno(libc::ENOENT), Ok),
@@ -166,7 +167,8 @@ impl Caller<'_> {
         Ok(flags.has(libc::AT_EMPTY_PATH) && self.memory.get_optional(path)?.is_none_or(|first| first == 0))
     }
 
-    /// Returns the shared library or the test's program that the host has at a path.
+    /// Looks up `path` on the host, but only if it names a shared library or, for a linked process,
+    /// the test executable.
     pub(super) fn library(&self, path: &str) -> Option<Place> {
         let (name, files) = (last_name(path), &self.kernel.files);
         let is_own =

@@ -15,7 +15,8 @@ use crate::linux::kernel::{Kernel, running_node};
 use crate::model::container::{REPORTS, ReportReader};
 use crate::model::disk::Volume;
 
-/// A major device number of pseudoterminals that no simulated terminal has.
+/// The major device number that makes the reports file look like a pseudoterminal. No simulated
+/// terminal uses it.
 const TERMINAL_MAJOR: u32 = 143;
 
 impl Kernel {
@@ -30,8 +31,8 @@ impl Files {
     pub(super) fn reports_at(&self, path: &str) -> Option<Place> {
         let reader = self.reports.get().filter(|_| path == REPORTS)?;
         let mut status = Status::new(Mount::Dev, ino_of_path(path), libc::S_IFREG | 0o666);
-        // Treat every user as the file's owner, because the C++ SDK writes nothing unless `fchmod`
-        // succeeds.
+        // Treat every user as the file's owner, because the Antithesis C++ SDK writes nothing
+        // unless `fchmod` succeeds.
         status.attributes.is_owned = false;
         Some(Place {
             path: path.to_owned(),
@@ -44,8 +45,8 @@ impl Files {
         // Each start of a node counts from 0 again.
         let starts = with_world(|world| world.nodes[running_node().index()].starts);
         let entry = Entry::Pseudo(Pseudo::Reports(reader.clone(), starts << 40 | self.next_serial()));
-        // The C++ SDK never flushes, so the file poses as a terminal, for which glibc flushes after each
-        // line.
+        // Present the file as a terminal, so that glibc flushes after each line. The Antithesis C++
+        // SDK never flushes by itself.
         let status =
             Status { file_type: libc::S_IFCHR, rdev: libc::makedev(TERMINAL_MAJOR, 0), ..place.status };
         PseudoFile::open(Place { entry, status, ..place.clone() }, flags)

@@ -22,7 +22,8 @@ pub(in crate::linux::kernel) enum Synced {
 }
 
 impl InodeFile {
-    /// Drops the clean pages of a range. After a failed sync they differ from what the disk has.
+    /// Evicts the clean pages in `range` from the simulated page cache. This matters after a failed
+    /// sync, when such pages differ from the data on disk.
     pub(super) fn evict(&self, range: Range<u64>) -> Result<()> {
         let Ok(file) = self.on_disk() else { return Ok(()) };
         if self.files.mappings.has(self.id) || with_world(|world| world.is_before_format_5()) {
@@ -33,9 +34,9 @@ impl InodeFile {
 
     /// Makes a part of the file durable.
     ///
-    /// For an executable in the POSIX model, a sync of a directory and the first one of a new file
-    /// also commit the directories above. POSIX does not promise this, but servers such as etcd
-    /// rely on it. In the ext4 model it follows from the order of the journal.
+    /// In the POSIX disk model, when an executable syncs a directory, or a new file for the first
+    /// time, its ancestor directories become durable too. POSIX does not promise this, but servers
+    /// such as etcd rely on it. In the ext4 model, journal ordering has the same effect.
     pub(in crate::linux::kernel) async fn sync(&self, part: Synced) -> Result {
         let attributes = self.status()?.attributes;
         let Backing::Disk(on_disk) = self.backing.borrow().clone() else { return Ok(0) };

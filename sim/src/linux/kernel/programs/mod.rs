@@ -37,7 +37,8 @@ pub(super) struct Programs {
     last_pid: Cell<pid_t>,
     /// The user of the first process.
     pub(super) user: Cell<u32>,
-    /// The number of CPUs; 0 in the kernel of linked processes, which see one.
+    /// The number of CPUs that executables see. For linked processes it stays 0, which is reported
+    /// as one CPU.
     pub(super) processors: Cell<u32>,
     pub(super) processor: std::cell::OnceCell<String>,
     /// The bytes of memory; `None` in the kernel of linked processes.

@@ -5,7 +5,7 @@ use super::row::calls;
 calls! { |_sys|
     /// Many hosts forbid io_uring, so programs fall back on epoll and threads.
     Absent(ENOSYS) io_uring_setup | io_uring_enter | io_uring_register;
-    /// A node has no message queues; Unix sockets do the same.
+    /// Message queues are not simulated. Use Unix sockets instead.
     Absent(ENOSYS) msgget | msgsnd | msgrcv | msgctl | mq_open | mq_unlink | mq_timedsend | mq_timedreceive | mq_notify
         | mq_getsetattr;
     /// The mounts and namespaces of a node are fixed, as in a container.

@@ -1,5 +1,5 @@
-//! The table of system calls: for each one its handler, or the error with which it is unsupported. A test generates
-//! `docs/reference/system-calls.md` from it.
+//! Maps each system call to its handler or, if it is unsupported, to the error that it returns. A
+//! test generates `docs/reference/system-calls.md` from this table.
 
 mod absent;
 mod files;

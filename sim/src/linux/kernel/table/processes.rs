@@ -10,7 +10,8 @@ use crate::linux::kernel::scheduling::priority_range;
 const ENTRANCE: Result = Err(Failure::Native);
 
 calls! { |sys|
-    /// Namespaces and `CLONE_PARENT` are unsupported, and threads with descriptors or a working directory of their own.
+    /// Namespaces, `CLONE_PARENT`, and threads with their own descriptor table or working directory
+    /// are unsupported.
     Exec clone(_flags: u64) => ENTRANCE;
     #[cfg(target_arch = "x86_64")]
     Exec fork | vfork() => ENTRANCE;
@@ -18,7 +19,8 @@ calls! { |sys|
     Exec execve | execveat(_path: u64) => ENTRANCE;
     Exec exit | exit_group | set_tid_address | set_robust_list | get_robust_list(_first: u64) => ENTRANCE;
     Exec rt_sigreturn() => ENTRANCE;
-    /// The bases of FS and GS. The CPU has neither shadow stacks nor AMX.
+    /// Gets and sets the FS and GS base registers. The simulated CPU has neither shadow stacks nor
+    /// AMX.
     #[cfg(target_arch = "x86_64")]
     Exec arch_prctl(_option: u64) => ENTRANCE;
     Full wait4(pid, status, options, usage).await;
@@ -35,8 +37,9 @@ calls! { |sys|
     Full getsid(pid) => Ok(i64::from(sys.process_of(pid)?.family.session.get()));
     Full setpgid(pid, group);
     Full setsid();
-    /// Names, the signal at a parent's death, subreapers, capabilities, timer slack, and the flags dumpable, no new
-    /// privileges and no huge pages. Other options, such as seccomp, are unsupported (`EINVAL`).
+    /// Supports thread names, the parent-death signal, subreapers, capabilities, timer slack, and
+    /// the dumpable, no-new-privileges and no-huge-pages flags. Other options, such as seccomp, are
+    /// unsupported (`EINVAL`).
     Partial prctl(option, second, third).await;
     /// Only `ADDR_NO_RANDOMIZE`, which always holds.
     Partial personality(persona);
@@ -66,7 +69,8 @@ calls! { |sys|
     Partial prlimit64(pid, resource, new, old);
     Full getrlimit(resource, out) => sys.prlimit64(0, resource, Ptr::NULL, out);
     Full setrlimit(resource, new) => sys.prlimit64(0, resource, new, Ptr::NULL);
-    /// CPU time, all of it as user time; waits; and the largest resident size that was read. Other counters are 0.
+    /// Reports CPU time (all as user time), voluntary context switches, and the largest resident
+    /// set size sampled so far. Other counters are 0.
     Partial getrusage(who, out).await;
     Full times(out).await;
     Full uname(out);
@@ -93,7 +97,8 @@ calls! { |sys|
     Full sched_rr_get_interval(tid, out);
 
     Full brk | membarrier(_first: u64) => ENTRANCE;
-    /// `MADV_FREE` takes the pages at once. Memory faults (`MADV_HWPOISON`) are unsupported.
+    /// `MADV_FREE` discards the pages immediately. Injecting memory errors (`MADV_HWPOISON`) is
+    /// unsupported.
     Partial madvise(_address: u64, _length: u64, advice) => sys.madvise(advice);
     /// No page is ever swapped out.
     Exec mincore(_address: u64, _length: u64) => ENTRANCE;
@@ -105,12 +110,12 @@ calls! { |sys|
         sys.process_vm(pid, &sys.memory.buffers(own, own_count)?, &sys.memory.buffers(other, other_count)?, flags, false);
     Exec process_vm_writev(pid, own: Ptr<_>, own_count, other: Ptr<_>, other_count, flags) =>
         sys.process_vm(pid, &sys.memory.buffers(own, own_count)?, &sys.memory.buffers(other, other_count)?, flags, true);
-    /// The objects of System V are lost when the node goes down. Listing them is unsupported.
+    /// System V IPC objects are lost when the node goes down. Listing them is unsupported.
     Exec shmget(key, length, flags);
     Exec shmat(id, address, flags);
     Exec shmdt(address);
     Exec shmctl(id, command, status);
-    /// The objects of System V are lost when the node goes down. Listing them is unsupported.
+    /// System V IPC objects are lost when the node goes down. Listing them is unsupported.
     Exec semget(key, count, flags);
     Exec semop(id, operations, count) => sys.semtimedop(id, operations, count, Ptr::NULL).await;
     Exec semtimedop(id, operations, count, timeout).await;

@@ -5,8 +5,8 @@ use crate::linux::kernel::memory::Buffer;
 use crate::linux::kernel::socket::{calls, messages, options};
 
 calls! { |sys|
-    /// TCP, UDP, Unix sockets, and for executables `NETLINK_ROUTE` to read links, addresses and routes. Other families and
-    /// protocols, and raw sockets, are unsupported.
+    /// Supports TCP, UDP and Unix sockets. Executables can also read links, addresses and routes
+    /// with `NETLINK_ROUTE`. Raw sockets and other families and protocols are unsupported.
     Partial socket(family, kind, protocol) => calls::socket(sys, family, kind, protocol);
     Full socketpair(family, kind, protocol, fds) => calls::socketpair(sys, family, kind, protocol, fds);
     Full bind(fd, address, length) => calls::bind(sys, fd, address, length).await;
@@ -22,7 +22,8 @@ calls! { |sys|
         messages::sendto(sys, fd, Buffer::new(from, count), flags, address, length).await;
     Full recvfrom(fd, to, count, flags, address, length) =>
         messages::recvfrom(sys, fd, Buffer::new(to, count), flags, address, length).await;
-    /// Control messages carry descriptors, credentials, and the source, class and hop limit of a datagram. Others are unsupported.
+    /// Control messages can carry descriptors, credentials, and a datagram's source address,
+    /// traffic class and hop limit. Other control messages are unsupported.
     Partial sendmsg(fd, header, flags) => messages::sendmsg(sys, fd, header, flags).await;
     Full recvmsg(fd, header, flags) => messages::recvmsg(sys, fd, header, flags).await;
     Full sendmmsg(fd, entries, count, flags) => messages::sendmmsg(sys, fd, entries, count, flags).await;
@@ -30,8 +31,8 @@ calls! { |sys|
     /// The options of `setsockopt`, the socket's kind and error, `SO_PEERCRED`, the MTU, and `TCP_INFO` up to
     /// `tcpi_total_retrans`.
     Partial getsockopt(fd, level, name, value, length) => options::get(sys, fd, level, name, value, length);
-    /// Reuse, buffers, low marks, timeouts, linger, keepalive, Nagle and cork, deferred accept, credentials, the queue of
-    /// errors, and the fields of IP headers. Others, such as filters, timestamps and `SO_BINDTODEVICE`, are unsupported
-    /// (`ENOPROTOOPT`).
+    /// Supports address and port reuse, buffer sizes, low-water marks, timeouts, linger, keepalive,
+    /// Nagle and cork, deferred accept, credentials, the error queue, and IP header fields. Other
+    /// options, such as filters, timestamps and `SO_BINDTODEVICE`, are unsupported (`ENOPROTOOPT`).
     Partial setsockopt(fd, level, name, value, length) => options::set(sys, fd, level, name, value, length);
 }

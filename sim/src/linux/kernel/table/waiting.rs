@@ -15,7 +15,7 @@ calls! { |sys|
     /// Reading only. The clock claims to be synchronised, also under a fault.
     Partial clock_adjtime(clock, timex);
     Full nanosleep(time, rest) => sys.clock_nanosleep(libc::CLOCK_MONOTONIC, Flags::NONE, time, rest).await;
-    /// Sleeping on a clock of CPU time is unsupported.
+    /// Sleeping on a CPU-time clock is unsupported.
     Partial clock_nanosleep(clock, flags, time, rest).await;
     #[cfg(target_arch = "x86_64")]
     Full alarm(seconds);
@@ -44,7 +44,8 @@ calls! { |sys|
     #[cfg(target_arch = "x86_64")]
     Full select(count, read, write, except, timeout) => sys.select(count, [read, write, except], timeout).await;
     Full pselect6(count, read, write, except, timeout, mask) => sys.pselect6(count, [read, write, except], timeout, mask).await;
-    /// Requeueing to a lock with priority inheritance is unsupported, and for linked processes such locks are.
+    /// Requeueing to a priority-inheritance lock is unsupported. Linked processes cannot use
+    /// priority-inheritance locks at all.
     Partial futex(word, operation, value, timeout, second, last).await;
 
     Full rt_sigaction(signal, new, old);

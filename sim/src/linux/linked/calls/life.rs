@@ -36,7 +36,8 @@ interpose! {
     if let Some(_calls) = process() => answer(|| faults::end_by_signal(libc::SIGABRT));
 }
 
-/// Ends a run in which a native node calls `exit`. The program must not exit as if its tests had passed.
+/// Fails the run when a native node calls `exit`. A real `exit(0)` would end the test executable as
+/// if all its tests had passed.
 fn leave() -> ! {
     let is_running = world().is_some();
     suspend(|| {

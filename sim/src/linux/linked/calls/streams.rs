@@ -1,4 +1,5 @@
-//! C's `FILE` streams. libc makes their system calls itself, so without the trap they would reach the host.
+//! Intercepts C's `FILE` functions. libc makes their system calls internally, so they would reach
+//! the host wherever raw system calls are not trapped.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::null_mut;

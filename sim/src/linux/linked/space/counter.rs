@@ -1,7 +1,9 @@
-//! The CPU's time-stamp counter. For a process it counts the nanoseconds of its node's monotonic clock.
+//! Simulates the CPU's time-stamp counter: a linked process reads its node's monotonic clock, in
+//! nanoseconds.
 //!
-//! Linux makes `rdtsc` and `rdtscp` fault. Reading a node's clock may let other threads run, which a handler on the one stack
-//! for signals must not. So the handler makes the interrupted code call a routine, which asks by a system call.
+//! Linux is told to raise a signal at `rdtsc` and `rdtscp`. The handler cannot read the node's
+//! clock itself, because that may switch threads while the only signal stack is in use. Instead, it
+//! redirects the interrupted code to a routine that reads the clock with a system call.
 
 use std::arch::naked_asm;
 use std::ffi::{c_int, c_void};
@@ -56,12 +58,12 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
     let (cause, registers) =
         unsafe { ((*info).si_code, &mut (*context.cast::<ucontext_t>()).uc_mcontext.gregs) };
     let address = registers[REG_RIP as usize] as usize;
-    // SAFETY: with this cause the CPU has fetched the instruction and refused it.
+    // SAFETY: `SI_KERNEL` means that the CPU fetched the instruction, so `address` is readable.
     let Some(length) = (cause == libc::SI_KERNEL).then(|| unsafe { length(address) }).flatten() else {
         return pass_on(PREVIOUS.get(), signal, info, context);
     };
     if length == 3 {
-        // The number of the CPU.
+        // The three-byte instruction is `rdtscp`, which also returns the CPU's index in `rcx`.
         registers[REG_RCX as usize] = 0;
     }
     if process().is_some() {

@@ -1,4 +1,4 @@
-//! Stalls that are aimed at the gap between two critical sections of a server's thread.
+//! Stalls a server's thread between two critical sections, so that another thread runs in between.
 //!
 //! Random stalls rarely put another thread into that gap. These two rules do, without extra stops:
 //! - A thread that was stalled and then wakes another has probably released a lock for which the
@@ -13,7 +13,8 @@ use super::stalls::{Interest, Place};
 use crate::linux::kernel::{Call, Result};
 use crate::linux::traced::thread::Thread;
 
-/// A thread counts as rarely active if its waker has waited this many times as often as it has.
+/// A thread counts as rarely active if the thread that wakes it has blocked at least this many
+/// times more often.
 const RARE_WAIT_RATIO: u64 = 3;
 /// A rarely active thread's wake-up is delayed by this long.
 const LATE_WAKE_NS: u64 = 15_000_000;
@@ -72,7 +73,8 @@ impl Thread {
         }
     }
 
-    /// Returns a rarely active thread that has waited at a futex.
+    /// Returns the id of the first thread waiting on the futex at `address`, if it is rarely
+    /// active.
     fn rare_waiter(&self, address: u64) -> Option<i32> {
         let threads = self.process.threads.borrow();
         let waiter = threads.iter().find(|it| it.is_waiting.get() && it.last_futex.get() == address)?;

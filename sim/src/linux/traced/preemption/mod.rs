@@ -1,11 +1,12 @@
-//! The preemption of unmodified programs.
+//! Preempts the threads of unmodified executables to expose races.
 //!
-//! [`sites`] finds the instructions of a file that may [`access`] shared memory, [`code`] sets breakpoints at some, and
-//! [`stalls`] decides what happens to a thread there and at its system calls. [`stacks`] and [`tracepoints`] tell
-//! the test where threads are. [`handoffs`] aims stalls at the moments when threads wake each other.
+//! [`sites`] finds the instructions in a binary that may [`access`] shared memory, and [`code`]
+//! sets breakpoints on some of them. [`stalls`] decides whether to stall (briefly suspend) a thread
+//! at a breakpoint or system call, and [`handoffs`] adds stalls when threads wake each other.
+//! [`stacks`] and [`tracepoints`] tell the test where threads are.
 //!
-//! Generated code has no sites. A thread gets there by a hardware breakpoint at a return address, and then *walks*: it makes
-//! a random number of single steps.
+//! JIT-compiled code cannot be analysed in advance. A thread is stopped there by a hardware
+//! breakpoint on a return address, and then *walks*: it is single-stepped a random number of times.
 
 mod access;
 mod code;
@@ -105,7 +106,8 @@ impl Thread {
         self.preemption.called_at.set(self.machine.now());
     }
 
-    /// Perhaps stalls a thread that has become ready in a system call, as if it had to wait for a CPU.
+    /// May stall a thread that has just woken in a blocking system call, as if it had to wait for a
+    /// free CPU.
     pub(super) async fn wake_up(&self, number: i64) {
         self.visit_call(Place::WakeUp { tid: self.kernel.tid, number }).await;
     }
@@ -247,7 +249,8 @@ impl Thread {
         let Some(visit) = self.parallel_stalls().map(|it| it.visit(place, interest)) else { return Ok(None) };
         self.trace_other_side(self.registers);
         let Some(time) = visit.stall else { return Ok(Some(visit)) };
-        // On one CPU an instruction is indivisible.
+        // Do not split a read-modify-write instruction if the thread is pinned to one CPU, where
+        // instructions are atomic.
         let is_pinned = self.caller(&*self.space).affinity(&self.kernel).is_power_of_two();
         let update = self
             .instruction_at(self.registers.rip)

@@ -20,7 +20,8 @@ use crate::schedule::strategy::{Dice, Schedule};
 /// The nanoseconds from which a stall is long. Only a busy machine has these.
 const LONG: u64 = 1 << 24;
 const LONGEST_SHORT: u64 = 16_000_000;
-/// A stall of this many nanoseconds outlasts an interpreter's time slice.
+/// The minimum stall, in nanoseconds, after which another Python thread has requested the global
+/// interpreter lock.
 const LASTING: u64 = timing::nanos(python::LOCK_HANDOFF_TIME);
 /// The nanoseconds of a stall for which the node has no credit. The others still run until they wait.
 const SHORTEST: u64 = 1000;

@@ -1,4 +1,5 @@
-//! The CPU that programs see: x86-64-v3 with AES, less what the host lacks.
+//! Emulates `cpuid`. Programs see an x86-64-v3 CPU with AES, minus any features that the host
+//! lacks.
 
 use std::arch::x86_64::{__cpuid_count, CpuidResult};
 use std::sync::LazyLock;
@@ -8,8 +9,8 @@ const VENDOR: &[u8; 12] = b"GenuineIntel";
 const BRAND: &[u8] = b"Stormglass x86-64-v3 @ 1.00GHz";
 /// Family 6, model 60: a Haswell.
 const SIGNATURE: u32 = 0x0003_06c3;
-/// The bytes of an `xsave` area. The instruction obeys the real CPU, so there is room for AVX-512, and its compact
-/// variants are not announced.
+/// The reported size of an `xsave` area, in bytes. `xsave` runs on the real CPU, so the size leaves
+/// room for AVX-512 state. The compact variants of `xsave` are not advertised.
 const XSAVE_SIZE: u32 = 2816;
 const LINE: u32 = 64;
 
@@ -40,7 +41,8 @@ fn host(leaf: u32) -> CpuidResult {
     unsafe { cpuid(leaf, 0) }
 }
 
-/// Returns the lines of `/proc/cpuinfo` that name the CPU and the features for which scripts look.
+/// Returns the lines of `/proc/cpuinfo` with the CPU model and the feature flags that scripts
+/// commonly check.
 pub(crate) fn describe_processor() -> String {
     let basic = [
         (0, "pni"),
@@ -89,7 +91,7 @@ pub(super) fn leaf(leaf: u32, index: u32, core: u32, count: u32) -> [u32; 4] {
     match (leaf, index) {
         (0, _) => [13, word(VENDOR, 0), word(VENDOR, 2), word(VENDOR, 1)],
         (1, _) => {
-            // What every CPU with x86-64 has, from the FPU to SSE2, and whether there are several cores.
+            // The baseline x86-64 feature bits, from FPU to SSE2. Bit 28 indicates multiple cores.
             let oldest =
                 bits((0..=9).chain(11..=17).chain([19, 23, 24, 25, 26])) | u32::from(count > 1) << 28;
             [SIGNATURE, core << 24 | count << 16 | (LINE / 8) << 8, FEATURES.basic, oldest]

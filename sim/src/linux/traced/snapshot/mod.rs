@@ -62,11 +62,12 @@ impl Snapshot {
         self.spaces.iter().map(|space| meter::processor_time(&space.tracee)).sum()
     }
 
-    /// Creates a branch, and returns its pid; `None` in the branch itself. It has only this thread, so others must be idle.
-    /// It ends with this thread, or at once if it cannot trace its processes.
+    /// Forks a branch from this snapshot. Returns the child's pid in the parent, and `None` in the
+    /// child. Only the calling thread is copied, so all other threads must be idle. The child exits
+    /// when the calling thread does, or immediately if it cannot trace its copies of the processes.
     ///
     /// # Errors
-    /// If the host refuses a process.
+    /// If the host cannot create a process.
     pub fn fork(&self) -> io::Result<Option<pid_t>> {
         let (mut reader, mut writer) = io::pipe()?;
         let parent = std::process::id();
@@ -120,7 +121,8 @@ impl Snapshot {
         };
         _ = branch.map(|branch| wait(branch, 0));
         while let Ok(pid @ 1..) = wait(-1, libc::WNOHANG) {
-            // The host may have killed one of the snapshot's original processes.
+            // If the reaped child was one of the snapshot's original processes, which the host may
+            // have killed, stop using its pid.
             let tracees = self.spaces.iter().map(|space| &space.tracee);
             tracees.filter(|tracee| i64::from(tracee.pid()) == pid).for_each(|tracee| tracee.disown());
         }

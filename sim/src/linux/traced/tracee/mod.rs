@@ -28,9 +28,9 @@ const XSTATE: u64 = 0x202;
 /// The flags that single steps and faults leave behind.
 const TRAP_FLAG: u64 = 0x100;
 const RESUME_FLAG: u64 = 0x1_0000;
-/// The results for which Linux would start a system call again: `ERESTARTSYS` and its relatives.
+/// The return values that make Linux restart a system call: `ERESTARTSYS` and related codes.
 const RESTART_ERRORS: RangeInclusive<c_int> = -516..=-512;
-/// The number of the CPU's breakpoints.
+/// The number of hardware breakpoints that the CPU provides.
 pub(super) const BREAKPOINTS: usize = 4;
 /// The debug register that enables them, with two bits for each.
 const CONTROL: usize = 7;
@@ -291,7 +291,8 @@ impl Tracee {
         if self.signal_info()?[1] as c_int != libc::TRAP_TRACE {
             return Ok(Some(stop));
         }
-        // CPUs differ in whether they report a breakpoint at which a step has ended.
+        // Check the address ourselves: when a single step lands on a hardware breakpoint, only some
+        // CPUs report that breakpoint.
         Ok((self.has_breakpoints() && self.breakpoints().contains(&registers.rip))
             .then_some(Stop::Breakpoint))
     }

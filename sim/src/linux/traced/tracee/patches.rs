@@ -1,4 +1,4 @@
-//! Changing the code of a real process.
+//! Overwrites bytes in a traced process's machine code, for example to set breakpoints.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -23,8 +23,8 @@ impl Tracee {
         }
     }
 
-    /// Patches strictly ascending addresses, with one write for each page if the host allows that.
-    /// Returns the old bytes, and `None` for each address that is not mapped.
+    /// Writes `byte` to each of `addresses`, which must be strictly ascending, using one write per
+    /// page if possible. Returns the old bytes, with `None` for each unmapped address.
     pub(in super::super) fn patch_all(&self, addresses: &[u64], byte: u8) -> Vec<Option<u8>> {
         let memory = (addresses.len() >= MIN_BATCH).then(|| self.open_memory()).flatten();
         let mut old = Vec::with_capacity(addresses.len());
@@ -38,7 +38,8 @@ impl Tracee {
     }
 
     fn open_memory(&self) -> Option<File> {
-        // In the procfs of an outer PID namespace, this pid would name an unrelated process.
+        // Give up if `/proc` belongs to an outer PID namespace, where the tracee's pid would name
+        // an unrelated process.
         let status = std::fs::read_to_string("/proc/self/status").ok()?;
         let own_pids = status.lines().find_map(|line| line.strip_prefix("NSpid:"))?;
         if own_pids.split_whitespace().count() != 1 || self.has_ended.get() {

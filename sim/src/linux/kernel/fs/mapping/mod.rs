@@ -80,7 +80,7 @@ fn with_disk_of<R>(node: NodeId, act: impl FnOnce(&mut Disk) -> R) -> R {
     with_world(|world| world.with_disk(node, |disk, _, _| act(disk)))
 }
 
-/// Creates a file in the memory of the host.
+/// Creates an anonymous in-memory file on the host.
 pub(crate) fn memory_file() -> Result<std::fs::File> {
     // SAFETY: a valid name.
     let number = unsafe { libc::memfd_create(c"mapped file".as_ptr(), libc::MFD_CLOEXEC) };

@@ -1,7 +1,8 @@
-//! The write-back of stores to mapped files.
+//! Periodically writes changes in memory-mapped files back to the simulated disk.
 //!
-//! The disk does not see a store when it happens. But no store happens while all threads wait, so it
-//! is enough to look for overdue stores before a thread resumes, and when its process ends.
+//! The disk cannot observe a memory write when it happens. But memory does not change while all
+//! threads are blocked, so it is enough to check for overdue write-backs before a thread resumes,
+//! and when its process exits.
 
 use super::{Mirror, with_disk_of};
 use crate::engine::{CONTEXT, with_world};
@@ -29,14 +30,16 @@ impl Mirror {
 }
 
 impl Files {
-    /// Returns the virtual time if any file is mapped. An allocator may call this at any moment.
+    /// Returns the current virtual time, or `None` if no file is mapped. It uses `try_borrow`
+    /// because a memory allocator can make a system call while the simulator's state is borrowed.
     pub(in crate::linux::kernel) fn time_if_mapped(&self) -> Option<u64> {
         self.mappings.regions.try_borrow().ok()?.first()?;
         CONTEXT.with(|context| context.world.try_borrow().ok().map(|world| world.now))
     }
 
-    /// Writes back the mapped files that are due, after a system call that began at `began`. It does nothing
-    /// if the call has not waited, because that call may come from an allocator.
+    /// Writes back the mapped files that are due, after a system call that started at time `began`.
+    /// Does nothing if no virtual time has passed: such a call may come from a memory allocator,
+    /// which must not be re-entered.
     pub(in crate::linux::kernel) fn write_back_mappings(&self, began: u64) {
         const SCAN_INTERVAL: u64 = 1_000_000_000;
         let next_scan = &self.mappings.next_scan;

@@ -197,8 +197,8 @@ fn status(caller: &Caller<'_>, task: &Task) -> String {
     lines.iter().flat_map(|(name, value)| [name, ":\t", value, "\n"]).collect()
 }
 
-/// Adds sizes to the lines of `maps`. The first writable pages are reported as resident, because
-/// real residency depends on the host.
+/// Generates `/proc/PID/smaps` by adding sizes to the lines of `maps`. The first writable pages are
+/// reported as resident, because real residency depends on the host.
 pub(super) fn smaps(task: &Task, maps: &[u8]) -> String {
     let mut left = task.process.memory_use().resident;
     let with_sizes = |line: &str| {

@@ -98,7 +98,7 @@ pub(super) fn ticks(time: Duration) -> u64 {
     time.as_millis() as u64 / 10
 }
 
-/// Returns a set of CPUs as ranges, such as `0-3,6`.
+/// Formats a CPU bit mask as a list of ranges, such as `0-3,6`.
 pub(super) fn cpu_list(set: u64) -> String {
     let members: Vec<u32> = (0..64).filter(|index| set >> index & 1 != 0).collect();
     let range = |run: &[u32]| {
@@ -144,7 +144,7 @@ fn meminfo(caller: &Caller<'_>) -> String {
         + &kilobytes(&[("Active", used), ("AnonPages", used), ("CommitLimit", total), ("Committed_AS", used)])
 }
 
-/// The time of each CPU.
+/// The busy and idle time of one CPU, in clock ticks. All CPUs report the same values.
 struct ProcessorTicks {
     busy: u64,
     idle: u64,

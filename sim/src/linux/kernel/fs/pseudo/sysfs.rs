@@ -1,4 +1,5 @@
-//! `/sys`: the CPUs, the memory and the interfaces of a node, which is the root of its cgroups.
+//! Generates `/sys`, which describes a node's CPUs, memory and network interfaces. The node appears
+//! to be in the root cgroup.
 
 use super::procfs::cpu_list;
 use super::{Computed, Pseudo};
@@ -46,7 +47,7 @@ fn all_processors(caller: &Caller<'_>) -> String {
     cpu_list(u64::MAX >> (64 - caller.processors())) + "\n"
 }
 
-/// Returns a set of CPUs as words of 32 bits.
+/// Formats a CPU bit mask as comma-separated 32-bit hexadecimal words, such as `f,ffffffff`.
 pub(super) fn cpu_mask(set: u64) -> String {
     if set >> 32 == 0 { format!("{set:x}") } else { format!("{:x},{:08x}", set >> 32, set as u32) }
 }

@@ -1,4 +1,4 @@
-//! The credentials that Unix sockets tell their peers.
+//! The process credentials (pid, uid and gid) that a Unix socket passes to its peer.
 
 use crate::linux::kernel::Caller;
 use crate::linux::kernel::abi::{c_struct, from_bytes};

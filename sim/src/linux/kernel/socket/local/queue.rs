@@ -1,4 +1,4 @@
-//! The data of Unix sockets: sending, receiving, and the events that follow from the queues.
+//! Sends and receives data on Unix sockets, and derives poll events from the state of their queues.
 
 use std::rc::Rc;
 use std::task::Poll;

@@ -76,7 +76,8 @@ impl Options {
         (2..=4).contains(&discovery) || (!is_v4 && self.is_on(Name::DontFragment))
     }
 
-    /// Returns the settings of a TCP connection. Its buffers begin with the sizes that they have on Linux.
+    /// Converts the socket options to TCP connection settings. Buffer sizes that the program has
+    /// not set get Linux's initial values.
     pub(super) fn settings(&self, is_within_node: bool) -> Settings {
         let size = |name, default| self.numbers.get(&name).map_or(default, |&size| size as u64);
         let number = |name| self.get(name) as u64;

@@ -1,4 +1,4 @@
-//! The options of sockets whose value is a number, and those that are unsupported.
+//! Lists the integer-valued socket options, and the unsupported options.
 
 use std::ffi::c_int;
 
@@ -18,7 +18,8 @@ pub(in crate::linux::kernel::socket) enum Name {
     Priority,
     /// Concerns urgent data, which nothing can send.
     InlineUrgent,
-    /// Go sets it on every UDP socket, and its old versions on TCP sockets too. A broadcast itself is unsupported.
+    /// `SO_BROADCAST` is accepted because Go sets it on every UDP socket (old versions on TCP
+    /// sockets too). Sending a broadcast is unsupported.
     Broadcast,
     NoDelay,
     Cork,
@@ -51,7 +52,8 @@ pub(in crate::linux::kernel::socket) enum Name {
     PassCredentials,
     ReceiveErrors,
     ReceiveErrorsV6,
-    /// Java sets some of these on every UDP socket. They only concern multicast, which itself is unsupported.
+    /// The multicast options are accepted because Java sets some of them on every UDP socket.
+    /// Multicast itself is unsupported.
     MulticastTimeToLive,
     MulticastLoop,
     MulticastAll,

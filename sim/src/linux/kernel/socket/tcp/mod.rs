@@ -99,7 +99,8 @@ impl Tcp {
         self.is_within_node.get()
     }
 
-    /// Returns the settings, with the sizes to which the buffers have grown.
+    /// Returns the connection's settings with its current buffer sizes, which may have grown
+    /// automatically.
     pub(super) fn settings(&self, options: &Options) -> Settings {
         let mut settings = options.settings(self.is_within_node());
         with_world(|world| self.endpoint(world).map(|it| it.connection.add_growth(&mut settings)));
