@@ -51,10 +51,11 @@ fn can_inject(fault: FaultName) -> bool {
     Injection::of(fault.noun) != Injection::None
 }
 
-/// The key under which the simulator counts the SIGTERM of a restart or an upgrade.
+/// The name under which an outcome's fault counts list the SIGTERM sent for a restart or an
+/// upgrade.
 const GRACEFUL_STOP: &str = "graceful stop";
 
-/// A kind of fault that the finding has and that real runs lack, fully or in part.
+/// A kind of fault in the finding that cannot be injected on the real kernel, or only in part.
 #[derive(Serialize, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MissingFault {
     /// The name of the fault, such as "power loss".
@@ -63,14 +64,14 @@ pub struct MissingFault {
     pub instead: Option<&'static str>,
 }
 
-/// The description of a real run.
+/// Everything that a process needs to repeat a finding's run on the real kernel.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct RealRun {
-    /// The story, with the seed and the decisions that give it the faults of the finding.
+    /// The story and seed to run, with overrides that reproduce the finding's faults.
     pub unit: Unit,
-    /// Whether any message of the finding took longer than the minimum of its link.
+    /// Whether any message in the simulated run took longer than its link's minimum latency.
     pub has_jitter: bool,
-    /// The shared libraries that the programs of the finding have loaded.
+    /// The shared libraries that the programs loaded in the simulated run.
     pub libraries: Vec<PathBuf>,
     script: Vec<Entry>,
 }
@@ -101,7 +102,7 @@ pub struct Confirmation {
     pub run: RealRun,
     /// The faults that cannot be injected.
     pub missing: BTreeSet<MissingFault>,
-    /// Whether the replay had the failure of the finding.
+    /// Whether the simulated replay reproduced the finding's failure.
     pub has_replayed: bool,
     finding: Finding,
 }
@@ -149,7 +150,8 @@ impl Confirmation {
         overrides.points.retain(|stream, _| !is_step(stream));
     }
 
-    /// Returns the faults that a real run has had, by kind.
+    /// Counts the faults injected in a run on the real kernel, by kind. Power losses count as
+    /// crashes, and kinds that cannot be injected are left out.
     pub fn real_faults(outcome: &Outcome) -> BTreeMap<String, u64> {
         let mut faults = outcome.tested().faults;
         if let Some(count) = faults.remove(Kind::PowerLosses.name().noun) {
@@ -159,7 +161,7 @@ impl Confirmation {
         faults
     }
 
-    /// Returns whether a real run has the failure of the finding.
+    /// Returns whether a run on the real kernel reproduced the finding's failure.
     pub fn recurs_in(&self, outcome: &Outcome) -> bool {
         let mut expected = self.finding.expected.iter().flat_map(Outcome::identities);
         self.finding.recurs_in(outcome)
@@ -172,8 +174,9 @@ fn is_library(path: &Path) -> bool {
     path.is_absolute() && (name.ends_with(".so") || name.contains(".so.")) && path.is_file()
 }
 
-/// Restricts a run to the injectable faults that `decisions` caused. A real run may last longer
-/// than the finding, and would otherwise get additional faults.
+/// Sets overrides so that a run gets only the faults in `decisions` that can be injected on the
+/// real kernel. A real run may last longer than the finding, and would otherwise get additional
+/// faults.
 fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
     use RandomStream::{Happens, Timing, Weather};
     overrides.redraws.clear();
@@ -185,17 +188,17 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
         }
     }
     overrides.points.retain(|stream, _| match stream.as_str().into() {
-        // Faults that events trigger have longer stream names. They are left out here, because the script has
-        // them.
+        // Drop event-triggered faults, recognisable by a suffix on the stream name, because
+        // `RealRun::script` already injects them.
         plain @ Happens(fault) => can_inject(fault) && *stream == plain.to_string(),
         other => other != REACTIONS,
     });
 }
 
-/// Returns the faults of a run that are not known to be injected in full.
+/// Returns the fault kinds of a simulated run that cannot be fully injected on the real kernel.
 fn missing_faults(outcome: &Outcome, taken: &[Decision]) -> BTreeSet<MissingFault> {
-    // Both sources are needed: the counts do not name the cause of a crash, and the weather's decisions omit
-    // faults of single messages.
+    // Collect faults from both the decisions and the outcome's counts: the counts do not say what
+    // caused a crash, and the `Happens` decisions omit faults that affect single messages.
     let decided = taken.iter().filter_map(|decision| match decision.stream.as_str().into() {
         RandomStream::Happens(fault) => Some(fault.noun.to_owned()),
         _ => None,
@@ -209,11 +212,13 @@ fn missing_faults(outcome: &Outcome, taken: &[Decision]) -> BTreeSet<MissingFaul
     decided.chain(counted).filter_map(describe).collect()
 }
 
-/// Compares two crashes without their stacks, which only the simulator can read from a process.
+/// Returns whether a simulated crash and a real one match. Stack frames are ignored, because only
+/// the simulator captures them.
 fn is_same_crash(mut expected: Identity, mut real: Identity) -> bool {
     fn origin(identity: &mut Identity) -> Option<&mut Origin> {
         match identity {
-            // A shell reports the signal of its child as 128 plus its number.
+            // Treat exit codes above 128 as crashes: a shell exits with 128 + N if signal N killed
+            // its child.
             Identity::Signal { origin, .. } | Identity::Exit { code: 129.., origin, .. } => Some(origin),
             _ => None,
         }

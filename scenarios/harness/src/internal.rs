@@ -43,7 +43,7 @@ pub mod verdict {
     };
 }
 
-/// The preparation of runs on the real kernel.
+/// Prepares findings to be repeated on the real kernel, for `stormglass confirm`.
 pub mod confirm {
     pub use crate::confirm::{Confirmation, MissingFault, RealRun, own_command};
 }

@@ -9,9 +9,11 @@ use crate::story::starts::SharedStarts;
 pub(super) struct Blocks<I: Iterator> {
     open: Peekable<I>,
     starts: Option<SharedStarts>,
-    /// Whether the next blocks are cut short, so that every start is tried before time runs out.
+    /// Whether the next blocks get only two seeds each. A campaign with a deadline begins this way,
+    /// so that it tries each shared startup phase before time runs out.
     is_sampling: bool,
-    /// The blocks of seeds that no worker has taken yet, keyed by their shared start.
+    /// The blocks that no worker has taken yet. A block holds the seeds that share one startup
+    /// phase, and the key identifies that phase.
     waiting: BTreeMap<u64, VecDeque<Unit>>,
     /// The rest of each worker's block.
     reserved: BTreeMap<u64, VecDeque<Unit>>,

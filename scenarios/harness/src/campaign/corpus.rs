@@ -11,7 +11,7 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
-/// The maximum real time for trying runs that are similar to one finding.
+/// The timeout for checking that one saved finding is fixed, by making runs similar to it.
 pub(crate) const SEARCH_TIME: Duration = Duration::from_secs(60);
 
 /// The findings of a folder that a campaign runs again.
@@ -142,7 +142,8 @@ impl Corpus {
     }
 }
 
-/// Returns whether the run of a finding can pass although its bug is still there.
+/// Returns whether replaying a finding could pass although its bug is still there, because this
+/// build, or an executable that the story runs, may have changed since the finding was saved.
 fn may_be_stale(finding: &Finding) -> bool {
     finding.is_of_bug() && (finding.stormglass != build() || finding.profile() != Profile::Linked)
 }
@@ -154,8 +155,9 @@ pub(super) fn is_same_story(one: &str, other: &str) -> bool {
         || file(one).is_some_and(|one| Some(one) == file(other))
 }
 
-/// Returns the story of a finding. If the story file is not at the recorded path, it is looked up relative to
-/// the folders above the finding, since this command may run in a different folder than the campaign did.
+/// Returns the name or path with which to load a finding's story. A story file that is not at its
+/// recorded path is looked up relative to each ancestor folder of the finding, since the campaign
+/// may have had a different working directory.
 pub(crate) fn story_near(finding: &Path, story: &str) -> String {
     if !names_story_file(story) || Path::new(story).is_file() {
         return story.to_owned();

@@ -17,9 +17,12 @@ use crate::support::inputs::Hashes;
 use crate::support::streams::{EARLY_FAULTS, STYLE};
 use crate::support::terminal::print_note;
 
-/// The format of findings. In format 1 no storm had episodes, and until format 2 each seed had its own start.
-/// In format 3 consecutive seeds shared a start, and the faults of a long storm could begin late.
-/// Until format 4 all disks had the POSIX model: see [`Overrides::BEFORE_FORMAT_5`].
+/// The version of the finding file format. Older files replay with the behaviour of their version:
+/// - 1: faults are not grouped into episodes.
+/// - Up to 2: seeds do not share a startup phase.
+/// - 3: the seeds that share a startup phase are consecutive.
+/// - Up to 3: the first fault of a long storm may come late.
+/// - Up to 4: all disks use the POSIX model; see [`Overrides::BEFORE_FORMAT_5`].
 const FORMAT: u32 = 5;
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
@@ -66,8 +69,8 @@ struct Stored<'a> {
     attachments: Attachments,
 }
 
-/// The keys of a finding's file that are not fields of [`Finding`]. Only story files have programs and
-/// inputs.
+/// Extra data that a finding's JSON file stores next to the fields of [`Finding`]. `programs` and
+/// `inputs` are set only if the story comes from a story file.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Attachments {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -84,7 +87,7 @@ impl Attachments {
         read_text(finding).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    /// Returns the attachments of a finding that has no recorded inputs.
+    /// Creates attachments that contain only a reproduction rate.
     pub(crate) fn of(reproduction: Baseline) -> Attachments {
         Attachments { reproduction, ..Attachments::default() }
     }
@@ -152,7 +155,8 @@ impl Finding {
         self.expected.as_ref().is_some_and(|it| matches!(it.verdict, Verdict::Safety | Verdict::Liveness))
     }
 
-    /// Returns whether a run, possibly of another build, has one of the recorded failures.
+    /// Returns whether `outcome`, which may come from another build, has one of this finding's
+    /// failures.
     pub(crate) fn recurs_in(&self, outcome: &Outcome) -> bool {
         let identities = self.expected.iter().flat_map(Outcome::identities);
         identities.into_iter().any(|identity| match identity {
@@ -165,8 +169,8 @@ impl Finding {
         })
     }
 
-    /// Like `recurs_in`, for an edited program. An exit that was recorded without a message still matches if
-    /// the program now logs one.
+    /// Like `recurs_in`, but allows for an edit to the program under test: an exit that was
+    /// recorded without an error message also matches the same exit with a message.
     pub(crate) fn recurs_after_edit(&self, outcome: &Outcome) -> bool {
         let was_silent = |identity: Identity| {
             let key = identity.without_message().key();
@@ -175,8 +179,8 @@ impl Finding {
         self.recurs_in(outcome) || outcome.identities().into_iter().any(was_silent)
     }
 
-    /// Returns whether a replay has the recorded failure. If the same check fails at the same event,
-    /// its claim may have been reworded.
+    /// Returns whether a replay reproduced this finding's failure. A failure of the same check at
+    /// the same event counts even if its text differs, because the claim may have been reworded.
     pub(crate) fn has_failure_of(&self, outcome: &Outcome) -> bool {
         let Some(expected) = &self.expected else { return false };
         match (&expected.fall, &outcome.fall) {
@@ -272,7 +276,7 @@ impl Finding {
     }
 }
 
-/// Reads a file without its byte order mark.
+/// Reads a text file and strips the byte order mark, if there is one.
 fn read_text(path: &Path) -> io::Result<String> {
     fs::read_to_string(path).map(|text| text.trim_start_matches('\u{feff}').to_owned())
 }

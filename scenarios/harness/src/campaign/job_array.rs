@@ -3,10 +3,12 @@
 use super::Shard;
 use super::shard::shard;
 
-/// The environment variable with the shard, as `2/4`, for all other schedulers.
+/// The environment variable that sets the shard directly, such as `2/4`. It is meant for job
+/// schedulers whose own variables are not recognised.
 const OWN: &str = "STORMGLASS_SHARD";
 
-/// The environment variable with the number of shards, for schedulers that do not say it.
+/// The environment variable that sets the total number of shards, for job schedulers that do not
+/// provide it.
 const PARTS: &str = "STORMGLASS_SHARDS";
 
 /// Environment variables with the number of a job, the lowest such number, and the variable with the number of
@@ -64,10 +66,10 @@ pub(crate) fn shard_of_environment(
     }
 }
 
-/// Returns the shard that a task of a job array of Slurm runs.
+/// Returns this task's shard if it is part of a Slurm job array.
 ///
-/// Slurm describes a task that is resubmitted alone as an array of one. The number of shards then comes from
-/// [`PARTS`], and the task's number is its shard.
+/// If [`PARTS`] is set, it gives the number of shards, and the task id is the shard index. This is
+/// needed to resubmit a single task, which Slurm describes as an array of size one.
 fn slurm(environment: Environment<'_>) -> Result<Option<(Shard, &'static str)>, String> {
     const TASK: &str = "SLURM_ARRAY_TASK_ID";
     let Some(task) = number(environment, TASK)? else { return Ok(None) };
@@ -92,7 +94,8 @@ fn slurm(environment: Environment<'_>) -> Result<Option<(Shard, &'static str)>, 
     Ok(Some((part(TASK, task / step, first / step, count)?, TASK)))
 }
 
-/// Returns the shard of job `number` if the lowest number is `first`.
+/// Converts a scheduler's job `number`, which counts from `first`, to one of `of` shards.
+/// `variable` is only used in the error message.
 fn part(variable: &str, number: u64, first: u64, of: u64) -> Result<Shard, String> {
     match number.checked_sub(first) {
         Some(before) if before < of => Ok(Shard { index: before + 1, of }),
@@ -105,7 +108,7 @@ fn part(variable: &str, number: u64, first: u64, of: u64) -> Result<Shard, Strin
     }
 }
 
-/// Returns the value of an environment variable that is not empty.
+/// Returns the value of an environment variable, or `None` if it is unset or empty.
 fn text(environment: Environment<'_>, name: &str) -> Option<String> {
     environment(name).filter(|text| !text.is_empty())
 }

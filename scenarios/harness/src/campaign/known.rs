@@ -1,4 +1,4 @@
-//! The file of known failures, which a campaign counts without failing.
+//! Reads the `--known` file, which lists failures that are counted but do not fail a campaign.
 
 use std::path::Path;
 
@@ -14,9 +14,9 @@ pub(crate) struct Known {
     entries: Vec<Entry>,
 }
 
-/// A line `ID STORY: REASON`.
+/// One known failure, parsed from a line of the form `ID STORY: REASON`.
 struct Entry {
-    /// The file and the number of the line.
+    /// The entry's location as `FILE:LINE`, for messages.
     place: String,
     id: String,
     story: String,
@@ -24,7 +24,7 @@ struct Entry {
 }
 
 impl Known {
-    /// Reads a file. A single invalid line is an error.
+    /// Reads a file of known failures. Fails if any line is invalid.
     pub(crate) fn load(path: &Path) -> Result<Known, CommandError> {
         let file = path.display();
         let text = std::fs::read_to_string(path)
@@ -40,8 +40,8 @@ impl Known {
         Ok(Known { entries })
     }
 
-    /// Returns why a failure of a run is accepted, if it is. An undecided run or an error of
-    /// Stormglass is never accepted.
+    /// Returns the reason that the file gives for this failure, or `None` if it is not listed. Only
+    /// safety and liveness violations can match, never an undecided run or an internal error.
     pub(crate) fn reason(&self, identity: &Identity, outcome: &Outcome) -> Option<&str> {
         if self.entries.is_empty() || !matches!(outcome.verdict, Verdict::Safety | Verdict::Liveness) {
             return None;
@@ -51,12 +51,12 @@ impl Known {
         Some(&entry.reason)
     }
 
-    /// Returns whether a run has a failure that is not listed.
+    /// Returns whether a run has a failure that is not in the file of known failures.
     pub(crate) fn is_unexpected(&self, outcome: &Outcome) -> bool {
         outcome.identities().iter().any(|identity| self.reason(identity, outcome).is_none())
     }
 
-    /// Returns a sentence for each entry of this story whose failure did not occur.
+    /// Returns a message for each known failure of the tally's story that did not occur in any run.
     pub(super) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
         let own = self.entries.iter().filter(|entry| is_same_story(&entry.story, &tally.story));
         let unseen = own.filter(|entry| !tally.failure_reports().any(|it| it.identity.id() == entry.id));

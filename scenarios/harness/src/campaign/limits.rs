@@ -37,7 +37,8 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Gives the option `--timeout` a fixed default, for a command whose runs have no story to set one.
+    /// Sets the default value and help text of the `--timeout` option, for commands that have no
+    /// story from which to take a timeout.
     #[cfg(not(lean))]
     pub fn with_default_timeout(option: clap::Arg, default: &'static str) -> clap::Arg {
         option
@@ -45,7 +46,7 @@ impl Limits {
             .help("Maximum CPU time of one run; the limit on real time is ten times this")
     }
 
-    /// Returns the maximum CPU time of a run whose story sets none.
+    /// Returns the maximum CPU time of a run, for stories that do not set their own.
     pub fn timeout(self) -> Duration {
         self.timeout.unwrap_or(Duration::from_secs(30))
     }

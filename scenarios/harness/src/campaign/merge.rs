@@ -1,4 +1,4 @@
-//! Merges the shards of a campaign into one result, also while some of them are running.
+//! Merges the results of a campaign's shards, including shards that are still running.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,11 +11,12 @@ use super::state::State;
 use super::{CampaignResult, Plan, Shard};
 use crate::support::error::CommandError;
 
-/// One shard of a campaign, from the file with its result or its state.
+/// The result of one shard, loaded from its result file or, if it is unfinished, its state file.
 pub(crate) struct Part {
     file: String,
     result: CampaignResult,
-    /// The number of runs that are done, if the shard is running or was interrupted.
+    /// The number of completed runs if the shard is running or was interrupted; `None` if it has
+    /// finished.
     unfinished: Option<u64>,
 }
 
@@ -106,7 +107,8 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
             return Err(CommandError::Usage(text));
         }
         match present.get(&part.shard()) {
-            // A shard that was killed just after writing its result also leaves its state.
+            // Prefer a shard's final result to its state file. Both exist if the shard was killed
+            // just after writing the result.
             Some(known) if known.unfinished.is_none() && part.unfinished.is_some() => {}
             Some(known) if known.unfinished.is_some() == part.unfinished.is_some() => {
                 let text = format!("{}: shard {} occurs twice", part.file, part.shard());

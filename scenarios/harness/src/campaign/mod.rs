@@ -246,7 +246,7 @@ impl Campaign {
         Ok(Some(summary))
     }
 
-    /// Runs every seed of the plan that is not done, until the plan's time is over or `stop` is set.
+    /// Runs the plan's remaining seeds. Stops early if the time budget is used up or `stop` is set.
     pub(crate) fn run(
         &mut self,
         pool: &mut Pool,

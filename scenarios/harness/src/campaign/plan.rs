@@ -31,7 +31,7 @@ pub(crate) struct Plan {
     /// Each shard stops once its runs have used this much CPU time, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cpu_budget_ms: Option<u64>,
-    /// The shard of the campaign that runs here.
+    /// The shard that this process runs, or `None` if the campaign is not sharded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shard: Option<Shard>,
     /// The name of the planted bug.

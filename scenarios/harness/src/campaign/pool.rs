@@ -257,7 +257,7 @@ impl Pool {
     }
 }
 
-/// Counts the CPU time of the runs, in milliseconds.
+/// Measures the total CPU time of a campaign's runs, including those made before it was resumed.
 pub(super) struct CpuClock {
     seconds: Rc<Cell<f64>>,
     before: f64,
@@ -271,7 +271,7 @@ impl CpuClock {
         CpuClock { before: seconds.get(), seconds, earlier_ms }
     }
 
-    /// Returns the CPU time until now.
+    /// Returns the CPU time used so far, in milliseconds.
     pub(super) fn read(&self) -> u64 {
         self.earlier_ms + ((self.seconds.get() - self.before) * 1e3) as u64
     }

@@ -27,7 +27,8 @@ impl Relay {
         Ok(Relay { child, answers })
     }
 
-    /// Returns the seconds of CPU time of a run, and its outcome. What the run prints goes to stdout.
+    /// Runs `unit` in the relay worker and forwards its output to stdout. Returns the CPU time in
+    /// seconds and the outcome.
     pub(super) fn run(&mut self, unit: &Unit) -> io::Result<(f64, Outcome)> {
         let units = self.child.stdin.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
         units.write_all(format!("{}\n", serde_json::to_string(unit)?).as_bytes())?;

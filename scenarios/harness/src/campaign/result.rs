@@ -35,7 +35,7 @@ pub(crate) struct CampaignResult {
     /// Only filled if this build ran the whole campaign with all stories.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unreached: Vec<String>,
-    /// A sentence for each known failure that occurred nowhere in the campaign.
+    /// A message for each entry of the `--known` file whose failure did not occur in the campaign.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unseen_known: Vec<String>,
 }
@@ -49,8 +49,8 @@ impl CampaignResult {
             stories.iter_mut().for_each(StoryTally::warn_of_missed_assertions);
         }
         let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);
-        // One shard of a campaign may have no runs of a story. If the whole campaign has none, nothing is
-        // known of the story.
+        // A story without any runs makes a whole campaign undecided. It does not affect a single
+        // shard, since other shards may have run the story.
         let untried = stories.is_empty() || stories.iter().any(StoryTally::is_untried);
         let verdict = if untried && plan.is_whole() { worst.max(Verdict::Undecided) } else { worst };
         let (missing, unfinished, unreached) = (Vec::new(), BTreeMap::new(), Vec::new());
@@ -67,7 +67,8 @@ impl CampaignResult {
         }
     }
 
-    /// Returns the result with exactly these failures marked as known.
+    /// Marks the failures listed in `known` as accepted, replacing earlier marks, and recomputes
+    /// the verdict.
     pub(crate) fn accepting(mut self, known: &Known) -> CampaignResult {
         self.stories.iter_mut().for_each(|tally| tally.accept(known));
         let mut result =

@@ -1,4 +1,4 @@
-//! One shard of a campaign that is split over several machines.
+//! Divides a campaign's seeds into shards, so that several machines can run it.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ impl Shard {
         n.checked_mul(self.of)?.checked_add(self.index - 1)
     }
 
-    /// Returns the number of seeds that this shard has if the campaign has `seeds`.
+    /// Returns how many seeds this shard runs if the whole campaign has `seeds` seeds.
     pub(crate) fn of_seeds(self, seeds: u64) -> u64 {
         seeds / self.of + u64::from(seeds % self.of >= self.index)
     }

@@ -1,4 +1,4 @@
-//! The state of a campaign on disk, with which it continues after an interruption.
+//! Saves a campaign's progress to disk, so that it can resume after an interruption.
 //!
 //! Each shard of each campaign has its own file, so that any number of them can share a folder.
 

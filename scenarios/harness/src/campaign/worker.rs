@@ -146,7 +146,7 @@ struct State {
     limits: Limits,
     has_run_worlds: bool,
     relay: Option<Relay>,
-    /// The CPU time that the relay has taken for this run.
+    /// The CPU time, in seconds, that the current run used in the `relay` worker process.
     relayed_seconds: f64,
 }
 

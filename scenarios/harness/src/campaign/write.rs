@@ -1,4 +1,4 @@
-//! Writes files at paths that Stormglass chooses. None of these functions writes through a link.
+//! Writes files whose paths Stormglass chooses, without following a symbolic link at such a path.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -8,8 +8,8 @@ use std::path::Path;
 use crate::support::claims::refuse_link;
 use crate::support::file_kind::FileKind;
 
-/// Writes a file atomically: neither a reader nor a crash sees a part of it. Creates the folder if
-/// necessary. Fails if a finding, a trace or a report would replace a file of another kind.
+/// Writes a file atomically, creating its folder if necessary. If `bytes` is a recognised kind of
+/// output (a finding, trace or report), refuses to overwrite a file of a different kind.
 pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
     match fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file) {
         Some(old) => {
@@ -35,7 +35,7 @@ pub fn write_below(folder: &Path, relative: &Path, bytes: &[u8]) -> io::Result<(
 
 fn create_afresh(path: &Path, mode: u32) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    // If the file cannot be removed, opening the path reports the error.
+    // Ignore a failure to remove the old file: `create_new` below then fails and reports it.
     _ = fs::remove_file(path);
     File::options().write(true).create_new(true).mode(mode).open(path)
 }

@@ -1,5 +1,5 @@
-//! Replaces the command line in the crate `stormglass-test`, where a test program can only start
-//! its own workers.
+//! A stub for the `cli` module in the `stormglass-test` crate, which has no subcommands except the
+//! internal `worker` command.
 
 use std::ffi::OsString;
 

@@ -1,4 +1,4 @@
-//! The HTML reports of a campaign: one for the whole, and one for each distinct failure.
+//! Writes a campaign's HTML reports: an overview, and one report for each distinct failure.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -46,7 +46,8 @@ pub(super) fn write_pages(
     save(&folder.join("index.html"), &page.html())
 }
 
-/// Writes the HTML report of a failure, reduced as far as a few runs allow. Returns the name of the file.
+/// Shrinks a failure with at most `RUNS_PER_PAGE` runs and writes its HTML report. Returns the
+/// report's file name.
 fn write_failure(
     folder: &Path,
     outcome: &Outcome,

@@ -260,8 +260,8 @@ fn digest_of(runs: &BTreeMap<Key, Outcome>) -> String {
     format!("{digest:#018x}")
 }
 
-/// Returns whether the story itself has ended a run. Two runs that were refused, lost their
-/// process or exceeded a limit of the host say nothing about determinism.
+/// Returns whether a run can be used to check determinism. It cannot if it was refused, its process
+/// died, or it hit a resource limit on the host.
 fn is_comparable(outcome: &Outcome) -> bool {
     outcome.digest.is_some() && outcome.verdict != Verdict::Broken && !outcome.is_cut_short()
 }

@@ -1,4 +1,5 @@
-//! The part of `stormglass replay` that asks whether a changed program still has a failure.
+//! Checks whether a finding is fixed, when `stormglass replay` no longer reproduces it with a
+//! changed program.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -21,19 +22,19 @@ use crate::{recording, report};
 /// A stored reproduction rate based on fewer failures than this is measured again, if possible.
 const FEW_FAILURES: u64 = 3;
 
-/// The options of the search around a finding.
+/// The `replay` options for verifying a fix with runs similar to the finding.
 #[derive(Args)]
 pub(super) struct FixSearch {
-    /// If the programs have changed: the number of similar runs that must pass; 0 only replays
-    /// [default: follows from how often they failed before]
+    /// Number of similar runs that must pass if the programs have changed; 0 only replays [default:
+    /// computed from how often such runs failed before the change]
     #[arg(long, value_name = "N")]
     tries: Option<u64>,
-    /// Real time for the runs of --tries, after which the result is undecided
+    /// Timeout for all runs of --tries together; if it expires, the result is undecided
     #[arg(long, value_name = "DURATION", default_value = "3m", value_parser = duration)]
     time: Duration,
 }
 
-/// The result of the search, which is the key `verification` of `replay --json`.
+/// The result of verifying a fix. `replay --json` prints it under the `verification` key.
 #[derive(Serialize)]
 pub(super) struct Verification {
     /// The headline of the failure that was searched for.
@@ -41,7 +42,7 @@ pub(super) struct Verification {
     failure: String,
     #[serde(flatten)]
     answer: Answer,
-    /// The finding of the try that has failed.
+    /// The path of the new finding, if one of the similar runs failed and was saved.
     #[serde(skip_serializing_if = "Option::is_none")]
     file: Option<PathBuf>,
 }
@@ -88,7 +89,8 @@ impl FixSearch {
     }
 }
 
-/// Measures a finding on its recorded programs, if it has an intact recording.
+/// Measures a finding's reproduction rate using the programs recorded with it. Returns `None` if
+/// the recording is missing or damaged.
 fn measure_recorded(path: &Path, workers: Workers, time: Duration) -> Result<Option<Baseline>, CommandError> {
     let Some(manifest) = manifest_of(path).ok().flatten().filter(|it| it.verify().is_ok()) else {
         return Ok(None);
@@ -98,7 +100,8 @@ fn measure_recorded(path: &Path, workers: Workers, time: Duration) -> Result<Opt
 }
 
 impl Verification {
-    /// Returns the verdict of the command. A replay that has failed in another way is never a pass.
+    /// Returns the overall verdict of `replay`. If the replayed run itself failed, even with a
+    /// different failure, the verdict is at least as severe as that run's.
     pub(super) fn verdict(&self, replayed: &Outcome) -> Verdict {
         let verdict = match &self.answer {
             Answer::StillFails { finding, .. } => {

@@ -27,7 +27,7 @@ use crate::support::units::span;
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;
 
-/// The remaining time above which a campaign prints its expected duration.
+/// A campaign prints its expected duration if it estimates that more than this much time remains.
 const LONG: Duration = Duration::from_secs(30);
 
 #[derive(Args)]
@@ -176,7 +176,7 @@ impl Fuzz {
         })
     }
 
-    /// Returns the shard of the campaign to run: by --shard, or else by the environment.
+    /// Returns the shard to run, taken from `--shard` or else from environment variables.
     fn shard(&self) -> Result<Option<Shard>, CommandError> {
         if self.shard.is_some() {
             return Ok(self.shard);

@@ -1,4 +1,4 @@
-//! The option `--html`: an HTML report that explains a run.
+//! Implements the `--html` option, which writes a report that explains a run.
 
 use std::fs;
 use std::io::Write;
@@ -108,8 +108,8 @@ fn with_trace(
 /// The label of the same run without faults.
 pub(super) const WITHOUT_FAULTS: &str = "the same run without its faults: it holds";
 
-/// Prepares the run without faults that an HTML report compares a failure with. The run that writes
-/// the trace also records its decisions, so that no further run is needed to learn its faults.
+/// Repeats a failed run without its faults, so that the HTML report can compare the two. The faults
+/// to remove are read from the decisions that the failed run records while it is traced.
 pub(super) struct Comparison {
     decisions: Option<NamedTempFile>,
 }
@@ -136,7 +136,7 @@ impl Comparison {
         Ok(trace.filter(|_| outcome.verdict == Verdict::Holds))
     }
 
-    /// Like `run`, but only if the failure's own trace does not explain it.
+    /// Like `run`, but returns `None` without running if the report needs no comparison run.
     pub(super) fn run_if_needed(
         &self,
         unit: &Unit,
@@ -177,7 +177,7 @@ pub(super) fn page_html(
     Page { trace, claim, replay: Some(&replay), ..page }.html().map_err(CommandError::Internal)
 }
 
-/// Makes an HTML report of a trace whose run is not known, such as that of a test.
+/// Writes an HTML report from a trace file alone, without a story or an outcome.
 pub(super) fn write_page_of_trace(path: &Path, trace: &Path) -> Result<(), CommandError> {
     let shown = trace.display().to_string();
     let text = fs::read_to_string(trace).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
@@ -186,7 +186,7 @@ pub(super) fn write_page_of_trace(path: &Path, trace: &Path) -> Result<(), Comma
     save(path, &html)
 }
 
-/// Writes an HTML report, and prints its address.
+/// Writes an HTML report and prints its `file://` URL, unless `path` stands for stdout.
 pub fn save(path: &Path, html: &str) -> Result<(), CommandError> {
     write_output(path, html.as_bytes())
         .map_err(|error| CommandError::usage(format!("--html {}: {error}", path.display())))?;

@@ -1,4 +1,4 @@
-//! The files that commands read and write. `-` stands for stdout.
+//! Parses file arguments and writes the output files of commands. `-` stands for stdout.
 //!
 //! Every argument that names an output uses [`output_file`], so a command that would replace an
 //! input or a file of another kind is refused while its arguments are parsed.
@@ -44,7 +44,8 @@ pub fn input_file() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| claim(&path, Role::Input).map(|()| path))
 }
 
-/// Parses an argument that may name an input file.
+/// Parses an argument that is either a name or a path. If such a file exists, it is registered as
+/// an input, so that no output can overwrite it.
 pub fn input_name(name: &str) -> io::Result<String> {
     claim(Path::new(name), Role::Input).map(|()| name.to_owned())
 }
@@ -65,7 +66,7 @@ pub fn is_stdout(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// Returns the file descriptor of this process for which a path stands.
+/// Returns the file descriptor that a path such as `-`, `/dev/stderr` or `/dev/fd/3` refers to.
 pub(super) fn descriptor(path: &Path) -> Option<u32> {
     match path.to_str()? {
         "-" | "/dev/stdout" => Some(1),
@@ -74,8 +75,8 @@ pub(super) fn descriptor(path: &Path) -> Option<u32> {
     }
 }
 
-/// Writes an output. A regular file is replaced atomically. A link, a pipe or a device is written
-/// to if the user has named it.
+/// Writes an output file, replacing a regular file atomically. Follows a symbolic link, or writes
+/// to a pipe or device, only if the user gave that path.
 pub fn write_output(path: &Path, bytes: &[u8]) -> io::Result<()> {
     match descriptor(path) {
         Some(1) => io::stdout().write_all(bytes).and_then(|()| io::stdout().flush()),

@@ -45,7 +45,8 @@ pub(crate) struct Publish {
 }
 
 impl Publish {
-    /// Writes the HTML reports, if they are wanted. `took` is the real time of the campaign.
+    /// Writes the HTML reports if `--html` was given. `took` is the campaign's duration in real
+    /// time.
     pub(crate) fn write_pages(
         &self,
         result: &CampaignResult,

@@ -131,9 +131,11 @@ impl Replay {
     }
 }
 
-/// Returns whether a replay lacks its finding's failure, and a changed program may be the reason.
+/// Returns whether to try runs similar to the finding: the replay did not reproduce its failure,
+/// and the program may have changed since.
 fn needs_search(path: &Path, finding: &Finding, source: &Source, outcome: &Outcome) -> bool {
-    // Without a recording, executables may read files whose changes are not known.
+    // Unless the replay uses recorded inputs, assume that executables or the files they read have
+    // changed, since not all changes can be detected.
     let may_have_changed = source.manifest.is_none() && finding.profile() != Profile::Linked;
     (may_have_changed || finding.stormglass != build())
         && finding.is_of_bug()

@@ -70,8 +70,9 @@ struct Report<'a> {
 pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
     let effort = Effort { workers, budget: 5000, time: Duration::MAX, costly: None };
     match profile {
-        // These profiles do not use the shrinker for costly runs. A command's only faults are
-        // stalls, spread over many small streams, and a Rust story also has operations to remove.
+        // Leave `costly` unset, because that search does not suit these profiles: a command's only
+        // faults are stalls, spread over many small streams, and a Rust story also has operations
+        // to remove.
         Profile::Command | Profile::Executables => Effort { time: Duration::from_secs(60), ..effort },
         Profile::Cluster => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
         Profile::Linked | Profile::Maelstrom => effort,

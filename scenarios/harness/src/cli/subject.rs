@@ -174,12 +174,13 @@ impl Named {
 }
 
 impl Subject {
-    /// Returns the name that a finding of this seed has.
+    /// Returns the file name under which this run would be saved as a finding.
     pub fn file_name(&self) -> String {
         self.unit.name() + ".json"
     }
 
-    /// Returns the profile of the run. A finding also knows whether a Rust story starts executables.
+    /// Returns the run's profile. Whether a Rust story starts executables is only known after
+    /// running it, so that part is taken from the finding, if there is one.
     pub fn profile(&self, stories: &Catalog) -> Profile {
         let stored = self.file.as_ref().map(|(_, finding)| finding.profile());
         stories.profile(&self.unit.story).of_run(stored == Some(Profile::Executables))

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::support::error::CommandError;
 
-/// The environment variable with the catalogue's path, in a program that has mutants.
+/// The environment variable that gives a program built with mutants the path of their catalogue.
 pub(crate) const CATALOGUE: &str = "STORMGLASS_MUTANTS";
 
 /// The format that this version reads.

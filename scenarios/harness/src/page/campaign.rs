@@ -1,5 +1,5 @@
-//! The HTML report of a campaign: stories with their results, distinct failures with links to their HTML reports, and how often
-//! each event was seen.
+//! Builds a campaign's HTML report: the result of each story, links to the reports of its distinct
+//! failures, and how often each event was seen.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::report;
 use crate::story::Story;
 use crate::support::units::{pace, span};
 
-/// A campaign, with the reports of its failures.
+/// The input for a campaign's HTML overview, which links to the reports of its failures.
 pub(crate) struct CampaignPage<'a> {
     pub(crate) result: &'a CampaignResult,
     pub(crate) stories: &'a [Story],

@@ -42,7 +42,8 @@ pub(super) fn cause(trace: &Trace<'_>, steps: &[Step], waits: &[String]) -> Stri
     lines.join("\n")
 }
 
-/// Returns the rows of a trail that the HTML report shows at first.
+/// Formats a trail (the events that involve a value from the failure) for the terminal. Includes
+/// only the rows that are initially visible in the HTML report.
 pub(super) fn trail(trace: &Trace<'_>, trail: &Trail) -> String {
     let row = |row: &Row| {
         let receiver = row.to.map(|to| format!("to {}: ", trace.called(to))).unwrap_or_default();

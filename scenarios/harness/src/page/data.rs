@@ -25,7 +25,8 @@ const MOST_IMPORTANT: usize = 500;
 /// The most characters of a payload.
 const LONGEST: usize = 400;
 
-/// Selects about `most` events of a run for the report, and renumbers them.
+/// Builds the data that the report draws for one run. Keeps at most about `most` events, and
+/// renumbers them.
 pub(super) fn run_data(
     name: &str,
     trace: &Trace<'_>,
@@ -82,7 +83,8 @@ pub(super) fn run_data(
     }
 }
 
-/// Returns the steps that the report contains: the most important ones, then the last ones, while there is room.
+/// Returns the indices of the steps that fit into a budget of `most` events. The highest-scoring
+/// steps are taken first, then those nearest to the failure or the end of the run.
 fn choose(steps: &[Step], past: &Past, most: usize) -> BTreeSet<usize> {
     let mut order: Vec<usize> = (0..steps.len()).collect();
     order.sort_by(|a, b| steps[*b].score.total_cmp(&steps[*a].score));

@@ -13,8 +13,8 @@ const PAUSE: u64 = 50_000_000;
 /// The most losses that are told of one power loss.
 const LOSSES: usize = 4;
 
-/// Returns the report's rows about disks: one for each piece of data that a power loss took, and one for each uninterrupted
-/// series of a node's disk operations.
+/// Returns the report's rows about disks: one for each piece of data lost in a power loss, and one
+/// for each uninterrupted series of a node's disk operations.
 pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
     let trace = run.trace;
     let mut steps: Vec<Step> = Vec::new();
@@ -41,7 +41,8 @@ pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
                 } else {
                     6.0
                 };
-                // In a trace, each line of a power loss begins with the path.
+                // Each line of a `power_loss` event's message begins with the path of the affected
+                // file.
                 let path = loss.split(' ').next().unwrap_or_default().to_owned();
                 let files = vec![FileUse { path, is_created: false }];
                 steps.push(Step { files, ..Step::new(Look::Loss, index, event.node, text, score) });

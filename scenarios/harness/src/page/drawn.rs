@@ -1,4 +1,5 @@
-//! What the scripts of an HTML report draw. Events are indices into the lists of [`Events`].
+//! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in
+//! the lists of [`Events`].
 
 use std::collections::BTreeSet;
 
@@ -38,7 +39,8 @@ pub(super) struct Events {
     pub(super) id: Vec<u64>,
     pub(super) at: Vec<u64>,
     pub(super) node: Vec<usize>,
-    /// The event in the report that led to this one, or -1.
+    /// For each event, the index of its nearest cause that the report includes, or -1 if there is
+    /// none.
     pub(super) cause: Vec<i64>,
     /// An index into `texts`.
     pub(super) text: Vec<usize>,

@@ -16,7 +16,7 @@ const LONGEST: usize = 240;
 /// The number of operations that are shown at first, if nothing is wrong.
 const FIRST_SHOWN: usize = 14;
 
-/// The number of faults before a violation that are shown at first.
+/// The maximum number of faults preceding a violation that are visible when the report opens.
 const FAULTS_SHOWN: usize = 3;
 
 /// A history, as `check` has read it, and the result.
@@ -63,7 +63,7 @@ pub struct Operation {
     pub state: Option<String>,
 }
 
-/// The events of the operations in the report, in the order of their times.
+/// The call and return events of the operations shown in the report, in chronological order.
 struct Timeline {
     /// The events of each operation: its call, and its return.
     of: BTreeMap<usize, (usize, Option<usize>)>,
@@ -98,15 +98,17 @@ impl HistoryPage<'_> {
         self.contradiction.iter().copied().chain(ends).collect()
     }
 
-    /// Returns the last faults that began before the wrong operations had ended.
+    /// Returns the indices of the last `FAULTS_SHOWN` faults that began before the last operation
+    /// involved in the violation returned.
     fn latest_faults(&self) -> Vec<usize> {
         let end = self.wrong().into_iter().filter_map(|index| self.operations[index].returned).max();
         let faults = (self.first_fault..self.operations.len()).rev();
         faults.filter(|index| Some(self.operations[*index].call) < end).take(FAULTS_SHOWN).collect()
     }
 
-    /// Selects and ranks the operations to show: first the wrong operations, then their neighbours.
-    /// If none is wrong, a passing history is shown from its start and any other from its end.
+    /// Maps the index of each operation to show to its rank. Operations involved in the violation
+    /// rank first, then those nearest in time. If there are none, a violated history is shown from
+    /// its end and any other from its start.
     fn ranks(&self) -> BTreeMap<usize, usize> {
         let mut first = self.wrong();
         first.extend(self.focus);
@@ -128,7 +130,8 @@ impl HistoryPage<'_> {
         let mut moments = Vec::new();
         for &index in ranks.keys() {
             let Operation { call, returned, .. } = self.operations[index];
-            // A fault without its own timestamp has the time of the previous event.
+            // Sort faults after operations with the same time, because a fault without a timestamp
+            // inherits the time of the event before it.
             let is_fault = index >= self.first_fault;
             moments.push((call - start, is_fault, false, index));
             // Operations that touch are concurrent, so calls come first.

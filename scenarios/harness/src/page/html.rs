@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// What a report shows.
+/// Whether an HTML report describes a single run or a whole campaign.
 #[derive(Clone, Copy)]
 pub(super) enum Kind {
     Run,
@@ -30,7 +30,8 @@ const RUN_SCRIPTS: [&str; 10] = [
 
 const CAMPAIGN_SCRIPTS: [&str; 2] = [include_str!("basics.js"), include_str!("campaign.js")];
 
-/// Returns a report with this data.
+/// Returns a self-contained HTML document with its styles, its scripts, and `data` embedded as
+/// JSON.
 pub(super) fn page(title: &str, data: &impl Serialize, kind: Kind) -> String {
     let (body, scripts) = match kind {
         Kind::Run => (include_str!("run.html"), &RUN_SCRIPTS[..]),

@@ -55,7 +55,7 @@ use crate::{report, shrink};
 /// The number of log lines from which a trace is taken for one of real servers.
 const MANY_LOG_LINES: usize = 30;
 
-/// What a report is made from. Only the trace is necessary.
+/// The input for a run's HTML report. Only `trace` is required.
 #[derive(Default)]
 #[doc(hidden)]
 pub struct Page<'a> {
@@ -77,14 +77,15 @@ pub struct Page<'a> {
     pub hides_other: bool,
 }
 
-/// The data of the report.
+/// The data that is embedded in the HTML report as JSON, for its scripts to display.
 #[derive(Default, Serialize)]
 struct Data<'a> {
     title: String,
     verdict: String,
     /// Whether the run failed.
     failed: bool,
-    /// The headlines that replace the first line of the evidence.
+    /// The failed tests or program exits. If there are any, they form the headline in place of the
+    /// first line of `witness`.
     failures: Vec<Failure>,
     /// The evidence, the most important line first.
     witness: &'a [String],
@@ -183,8 +184,8 @@ impl Page<'_> {
         Ok(html::page(&data.title, &data, html::Kind::Run))
     }
 
-    /// Returns the steps that matter most to the failure as lines for a terminal, such as `[248 ms a] power loss: …`. They are
-    /// those with which the report opens.
+    /// Formats the steps most relevant to the failure as terminal lines, such as
+    /// `[248 ms a] power loss: …`. The HTML report initially shows the same steps.
     ///
     /// # Errors
     /// If the text is not a trace.
@@ -200,7 +201,7 @@ impl Page<'_> {
         })
     }
 
-    /// Reads the trace, and passes the run to `look`.
+    /// Parses and analyses the trace, then calls `look` with the resulting `Run`.
     fn with_run<T>(&self, look: impl FnOnce(&Run<'_, '_>) -> T) -> Result<T, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
@@ -221,7 +222,7 @@ impl Page<'_> {
         Ok(look(&run))
     }
 
-    /// Returns whether the report needs a passing run to explain this one.
+    /// Returns whether the report of this failure should include a passing run for comparison.
     pub(crate) fn needs_comparison(&self) -> bool {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
         let is_explained =

@@ -163,7 +163,8 @@ fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
             *score /= 6.0;
             continue;
         }
-        // A partition has several steps if its nodes lose different links.
+        // One partition produces several simultaneous steps if its nodes lose different links.
+        // Lower the score of all but one.
         let at = run.trace.events[*first].at;
         if *outage == Some(Outage::CutOff) && !moments.insert(at) {
             *score /= 4.0;

@@ -20,7 +20,7 @@ pub(super) enum What {
     Exit,
 }
 
-/// The faults that are ranked or drawn differently from the others.
+/// How a fault makes a node unreachable. The report ranks and draws such faults specially.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outage {
     /// The node has crashed or lost its power.

@@ -1,4 +1,5 @@
-//! The steps of a run in words, each with its importance: the HTML report opens with the most important ones.
+//! Describes a run as a list of steps, each with a sentence and an importance score. The HTML
+//! report initially shows only the most important steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,7 @@ pub(super) struct Step {
     pub(super) first: usize,
     pub(super) last: usize,
     pub(super) node: usize,
-    /// The other nodes on the same side of a partition.
+    /// If this step is a partition, the other nodes on the same side as `node`.
     pub(super) other_nodes: Vec<usize>,
     pub(super) text: String,
     /// What its calls and their answers said.
@@ -60,7 +61,7 @@ pub(super) struct Step {
     /// Whether it is an operation that contradicts others.
     pub(super) is_wrong: bool,
     pub(super) outage: Option<Outage>,
-    /// The files that this step accesses or loses.
+    /// The files that this step accesses or, for a power loss, that lose data.
     pub(super) files: Vec<FileUse>,
 }
 

@@ -1,4 +1,4 @@
-//! Tests of whole HTML reports, by the data that their script gets.
+//! Tests that generate whole HTML reports and check the JSON data embedded in them.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use super::Page;
 use super::data::MAX_EVENTS;
 use crate::outcome::{Outcome, Verdict, Violation};
 
-/// Returns the data in a report.
+/// Renders the report and extracts its embedded JSON data.
 fn data(page: &Page<'_>) -> Value {
     let html = page.html().unwrap();
     let (_, data) = html.split_once("id=\"data\">").unwrap();

@@ -1,4 +1,4 @@
-//! The events of a trace, as far as an HTML report needs them.
+//! Parses a trace into events, keeping only the fields that an HTML report needs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -26,12 +26,14 @@ pub(crate) use self::trust::Trust;
 use crate::support::claims::{Role, claim};
 use crate::support::terminal::{print_note, printable};
 
-/// The environment variable that tells a worker where its journal is.
+/// The environment variable that gives a worker the path of the journal, the file that lists the
+/// host inputs that runs have read.
 const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
-/// The environment variable that tells a worker where its recording's manifest is.
+/// The environment variable that gives a worker the manifest path of the recording to replay.
 const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
 
-/// The environment variable with the only story whose host commands a worker may run.
+/// The environment variable that gives a worker the path of the only story file that may run
+/// commands on the host. If it is empty, no story may.
 const TRUSTED: &str = "STORMGLASS_WORKER_TRUSTED";
 
 /// The prefix of the names that [`mark_variable`] records.
@@ -47,9 +49,11 @@ struct State {
     /// The latest copy of each file, which later findings share.
     copies: BTreeMap<Query, Copied>,
     trust: Trust,
-    /// Whether workers load a story that the command has not checked against `trust`.
+    /// Whether workers must enforce `trust` themselves, because they load a recorded story that
+    /// this process has not checked.
     is_unchecked: bool,
-    /// The environment variables that the user has been told about.
+    /// The environment variables for which the user has already been warned that their values are
+    /// recorded.
     announced: BTreeSet<String>,
 }
 
@@ -77,7 +81,8 @@ impl State {
         Ok(())
     }
 
-    /// Tells the user, once for each name, which environment variables the inputs hold.
+    /// Warns, once per variable, that the recorded inputs contain the values of environment
+    /// variables, which may be secret.
     fn announce_variables(&mut self, answers: &BTreeMap<Query, Answer>) {
         let names = answers.iter().filter_map(|(query, answer)| match (query.kind, answer) {
             // PATH is not worth a notice, because every story that names a program reads it.
@@ -152,17 +157,20 @@ pub(crate) fn set_trust(trust: Trust) {
     state().trust = trust;
 }
 
-/// Returns whether a story with this text, in this folder, may run commands outside of the world.
+/// Returns whether the story file with this text, in this folder, may run commands on the host,
+/// outside the simulation.
 pub fn may_run_on_host(text: &[u8], folder: &Path) -> bool {
     state().trust.covers(text, folder)
 }
 
-/// Notes that a recorded file or value holds the value of an environment variable.
+/// Records that the inputs contain the value of the environment variable `name`, so that the user
+/// is warned before sharing them.
 pub fn mark_variable(name: &str) {
     _ = inputs::remember(&format!("{VARIABLE_MARK}{name}"), || Ok("its value is recorded".to_owned()));
 }
 
-/// Fails if an output of the command is one of the files that define the loaded stories.
+/// Registers the files that define the loaded stories as inputs. Fails if an output of this command
+/// would overwrite one of them.
 pub(crate) fn claim_definition() -> Result<(), String> {
     inputs::kept_paths().iter().try_for_each(|path| {
         claim(path, Role::Input).map_err(|error| printable(&format!("{}: {error}", path.display())))

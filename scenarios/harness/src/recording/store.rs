@@ -31,7 +31,7 @@ pub struct Store(PathBuf);
 pub struct Manifest {
     pub store: Store,
     pub hash: String,
-    /// The CPU and the kernel of the run.
+    /// The CPU model and kernel version of the host that made the recording.
     pub machine: String,
     pub answers: BTreeMap<Query, Answer>,
 }
@@ -76,7 +76,7 @@ pub(super) fn has_hash(path: &Path, hash: &str) -> bool {
     path.is_file() && File::open(path).and_then(hash_of).is_ok_and(|found| found == hash)
 }
 
-/// Describes the CPU and the kernel.
+/// Returns this host's CPU model and kernel version.
 pub(super) fn machine() -> String {
     let [processors, kernel] =
         ["/proc/cpuinfo", "/proc/sys/kernel/osrelease"].map(|it| fs::read_to_string(it).unwrap_or_default());
@@ -98,7 +98,7 @@ impl Store {
     pub(super) fn create(&self) -> io::Result<()> {
         refuse_link(&self.0)?;
         fs::create_dir_all(&self.0)?;
-        // Some file systems have no permissions.
+        // Ignore errors, because some file systems do not support permissions.
         _ = fs::set_permissions(&self.0, Permissions::from_mode(0o700));
         Ok(())
     }
@@ -120,7 +120,8 @@ impl Store {
         self.add(file)
     }
 
-    /// Stores the version of a host file that a run read.
+    /// Copies a host file into the store. `version` is its metadata when the run read it. Fails if
+    /// the file has changed since then and no copy was kept.
     pub(super) fn add_version(&self, query: &Query, version: Metadata) -> io::Result<Answer> {
         if version.size > MAX_FILE {
             return Err(io::Error::other(format!("it has more than {} GiB", MAX_FILE >> 30)));

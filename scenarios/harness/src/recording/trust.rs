@@ -1,15 +1,15 @@
-//! Decides whether a story may run commands on the host. A finding brings its own copy of the
-//! story, and it may come from anyone.
+//! Decides whether a story may run commands on the host. This needs checking because a finding
+//! includes a copy of its story, and may come from an untrusted source.
 
 use std::path::{Path, PathBuf};
 
 /// The stories that may run commands on the host.
 #[derive(Clone, Default)]
 pub(crate) enum Trust {
-    /// The user has named the story, or has given consent.
+    /// Any story may, because the user chose the story or passed `--allow-host-commands`.
     #[default]
     Any,
-    /// Only the story that this host has at this canonical path.
+    /// Only a story with the same text and folder as the host's file at this canonical path.
     Local(PathBuf),
     Nothing,
 }

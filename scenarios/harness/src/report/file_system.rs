@@ -1,10 +1,11 @@
-//! The line that names the file system model of a failure.
+//! Tells the user which file system model (POSIX or ext4) a failed run used.
 
 use stormglass_sim::fs::FileSystem;
 
 use crate::outcome::Outcome;
 
-/// Returns the line, if the run has failed after a loss of unsynced changes or a failed sync.
+/// Returns the `file system: …` line of a failure report. Returns `None` unless the run failed
+/// after losing unsynced changes or after a failed sync.
 pub(crate) fn file_system_line(outcome: &Outcome) -> Option<String> {
     let model = outcome.tested().file_system().filter(|_| outcome.verdict.is_failure())?;
     Some(match model {

@@ -1,4 +1,4 @@
-//! The headline of a distinct failure.
+//! Formats a one-line headline for each distinct failure.
 
 use stormglass_sim::process::Exit;
 
@@ -43,7 +43,8 @@ fn ended(role: &str, exit: Exit, origin: &Origin) -> String {
     text
 }
 
-/// A claim states the expected behaviour, so the headline must say that the claim did not hold.
+/// Returns the headline for a failed check. A claim states the expected behaviour, so it gets a
+/// prefix such as `violated:`.
 fn of_check(verdict: Verdict, violation: &Violation) -> String {
     use ViolationKind::*;
     let Violation { oracle, claim, witness, place, .. } = violation;

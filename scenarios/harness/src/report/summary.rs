@@ -19,7 +19,8 @@ use crate::support::units::{pace, span};
 /// The most stories of which each gets its own lines about what it has tested.
 const MAX_DETAILED: usize = 5;
 
-/// Returns the table: stories, runs, distinct failures and warnings. `folder` has the findings.
+/// Formats a campaign's summary table: stories, runs, distinct failures and warnings. `folder` is
+/// where its findings are saved.
 pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Duration>) -> String {
     let tallies = &result.stories[..];
     let width = tallies.iter().map(|tally| tally.story.len()).max().unwrap_or(0);
@@ -106,7 +107,7 @@ fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> S
     text
 }
 
-/// Returns a line for the shards of a campaign that are missing, and one for each that has not finished.
+/// Returns one line that lists a campaign's missing shards, and one line for each unfinished shard.
 pub(crate) fn open_parts(result: &CampaignResult) -> Vec<String> {
     let mut lines = Vec::new();
     if !result.missing.is_empty() {

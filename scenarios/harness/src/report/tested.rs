@@ -6,7 +6,8 @@ use crate::support::terminal::printable;
 use crate::support::units::plural;
 use crate::verdict::is_mostly_untested;
 
-/// Returns the indented lines about faults, operations and unsupported features.
+/// Formats what the runs tested as indented lines: the injected faults, the client operations and
+/// any unsupported Linux features.
 pub(crate) fn tested_lines(tested: &Tested) -> String {
     let count = |number: u64, noun: &str| {
         format!("{number} {}", if number == 1 { noun.into() } else { plural(noun) })
@@ -40,7 +41,7 @@ pub(crate) fn tested_lines(tested: &Tested) -> String {
         .collect()
 }
 
-/// Returns the lines about checks, tolerated exits and remarks.
+/// Returns report lines that list the checks performed, the tolerated process exits and any notes.
 fn evidence_lines(tested: &Tested) -> Vec<String> {
     let repeated =
         |text: &str, times: u64| if times == 1 { text.to_owned() } else { format!("{text} ({times} times)") };
@@ -65,7 +66,8 @@ pub(super) fn coverage_lines(tally: &StoryTally) -> String {
         count => format!(", from {count} distinct starts"),
     };
     let mut lines = format!("  {} of {runs} runs tested something{starts}\n", tally.tested_runs());
-    // If most runs tested nothing, the warnings of the campaign give the reasons.
+    // Omit the reasons if most runs tested nothing, because the campaign's warnings already list
+    // them.
     for (why, count) in tested.nothing.iter().filter(|_| !is_mostly_untested(runs, tested)) {
         lines.push_str(&format!("  {count} did not: {}\n", printable(why)));
     }
@@ -79,7 +81,8 @@ fn absent_line(tested: &Tested) -> Option<String> {
         .then(|| format!("unsupported, as in a kernel without them: {}", features.join(", ")))
 }
 
-/// Returns the notes of a result and its unsupported features, for commands that print no counts.
+/// Returns only the lines for notes and unsupported Linux features, for commands that do not print
+/// fault and operation counts.
 pub fn remark_lines(tested: &Tested) -> Vec<String> {
     tested.notes.keys().map(|note| format!("note: {}", printable(note))).chain(absent_line(tested)).collect()
 }

@@ -50,7 +50,8 @@ pub fn details(outcome: &Outcome) -> String {
     lines.chain(super::file_system_line(outcome)).map(|line| format!("\n  {}", printable(&line))).collect()
 }
 
-/// Returns a line for each of the first failed tests of a story file, with its assertion.
+/// Returns a line with the name and assertion of each failed test, up to `MAX_TESTS`. Empty unless
+/// the run has the `Cluster` profile.
 fn failed_tests(outcome: &Outcome) -> Vec<String> {
     let mut tests = outcome.identities();
     tests.retain(|it| matches!(it, Identity::Test { .. }) && outcome.profile() == Profile::Cluster);

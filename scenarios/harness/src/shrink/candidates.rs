@@ -73,7 +73,7 @@ impl Failure {
         Failure::among(outcome, &[])
     }
 
-    /// Returns the failure of a run. If any of its identities has one of these ids, only those identities are
+    /// Like `of`, but keeps only the run's failures whose id is in `ids`. If none matches, all are
     /// kept.
     fn among(outcome: &Outcome, ids: &[String]) -> Result<Failure, CommandError> {
         let verdict = outcome.verdict;
@@ -198,8 +198,8 @@ impl WorkerCandidates {
         finding.expected.iter_mut().for_each(|outcome| outcome.retain_identities(&self.failure.keys));
     }
 
-    /// Measures the reproduction rate of the result with the remaining runs, until `time` has passed since
-    /// shrinking began.
+    /// Measures the shrunk finding's reproduction rate, using what is left of the run budget. Stops
+    /// once `time` has passed since shrinking began.
     pub(super) fn measure(&mut self, finding: &Finding, time: Duration) -> Result<Baseline, CommandError> {
         measure(
             finding,
@@ -222,7 +222,8 @@ impl WorkerCandidates {
     fn recorded(&mut self, unit: Unit) -> Result<(Outcome, Vec<Decision>), CommandError> {
         let known = &self.latest.unit;
         let is_same = known.overrides == unit.overrides && known.until_ns == unit.until_ns;
-        // Repeating a cheap run shows whether the code under test is deterministic.
+        // Reuse the latest record only if runs are costly or time is up. Otherwise run again, which
+        // also reveals nondeterminism in the code under test.
         if !is_same || self.locate.is_none() && self.began.elapsed() < self.time {
             self.count_runs(1);
             self.latest = Record::make(&mut self.pool, unit, self.locate)?;

@@ -59,7 +59,7 @@ pub(crate) struct Effort {
 /// Finds the violation of a run in its trace.
 pub(crate) type Locate = fn(&str, &Outcome) -> Option<Moment>;
 
-/// A limit of an [`Effort`].
+/// Which budget of an [`Effort`] ran out: the number of runs or the real time.
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Limit {
@@ -85,8 +85,8 @@ pub(crate) struct Shrunk {
     pub(crate) faults_finished: bool,
     /// The limit that has ended the search, if one has.
     pub(crate) ended_by: Option<Limit>,
-    /// How often runs like the smallest one fail. It is measured with the budget that the search has not
-    /// used.
+    /// How often runs similar to the shrunk one reproduce its failure, measured with the budget
+    /// left over after shrinking.
     pub(crate) baseline: Baseline,
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn shrink(
 ) -> Result<Shrunk, CommandError> {
     let overrides = unit.overrides.clone();
     let until_ns = unit.until_ns;
-    // A sixth of the time is reserved for the baseline.
+    // Reserve a sixth of the time for measuring the reproduction rate of the result.
     let mut candidates = WorkerCandidates::new(unit, ids, &Effort { time: effort.time / 6 * 5, ..*effort })?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
@@ -171,8 +171,8 @@ struct Search<'a> {
     /// Whether every decision has an override, after redraws were replaced. Then single decisions of all
     /// parts are calmed, so that no unnecessary override is left.
     all_overridden: bool,
-    /// The latest of the runs with the fewest faults. It is kept because removing one fault may delay the
-    /// failure, so that more of the other faults occur before it.
+    /// The failing run with the fewest faults so far (the latest one on a tie), kept as a fallback.
+    /// Removing one fault may delay the failure, so a later candidate can end up with more faults.
     mildest: Option<Checkpoint>,
 }
 
@@ -213,8 +213,9 @@ impl<'a> Search<'a> {
         self.remove_unused_overrides();
         let (outcome, decisions) = self.candidates.record(&self.overrides)?;
         let last = self.checkpoint(outcome, &decisions);
-        // Prefer a minimal run to an earlier candidate even if it has one more fault, because it is easier to
-        // read.
+        // Keep the final run if its faults and operations are fully shrunk and it has no more
+        // faults than the original, since it is easier to read. Otherwise fall back to an earlier
+        // run with fewer faults, if any.
         let is_acceptable = environment_finished && last.size.faults() <= before.faults();
         let milder = self.mildest.filter(|it| !is_acceptable && it.size.faults() < last.size.faults());
         let is_last = milder.is_none();

@@ -1,4 +1,5 @@
-//! The files that the running command reads and writes. No file may have two roles.
+//! Tracks the files that the current command reads and writes, so that an output cannot overwrite
+//! an input or another kind of output.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -41,7 +42,8 @@ fn claims() -> MutexGuard<'static, Vec<Claim>> {
     CLAIMS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns where a path will lead once its missing folders have been created.
+/// Makes a path absolute and resolves its symbolic links. Unlike `canonicalize`, this works even if
+/// parts of the path do not exist yet.
 pub(crate) fn resolve(path: &Path) -> PathBuf {
     fn follow(resolved: &mut PathBuf, path: &Path, links_left: &mut u32) {
         for part in path.components() {
@@ -63,8 +65,8 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
     resolved
 }
 
-/// Notes the role of a file. Fails if it has another role, or if an output would replace a file
-/// of another kind.
+/// Registers a file as an input or an output of this command. Fails if it is already registered
+/// with another role, or if an output would overwrite a file of another kind.
 pub(crate) fn claim(path: &Path, role: Role) -> io::Result<()> {
     let resolved = resolve(path);
     let identity = match path.metadata().or_else(|_| resolved.metadata()) {
@@ -92,7 +94,7 @@ pub(crate) fn claim(path: &Path, role: Role) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns whether exactly this path has been accepted as an output.
+/// Returns whether this path, with exactly this spelling, was registered as an output by `claim`.
 pub(crate) fn is_claimed_output(path: &Path) -> bool {
     claims().iter().any(|claim| claim.path == path && claim.role != Role::Input)
 }

@@ -1,4 +1,4 @@
-//! Many random numbers from a single decision.
+//! Derives many random numbers from a single recorded decision, which seeds a small generator.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use std::time::Duration;
 pub struct Dice(pub u64);
 
 impl Dice {
-    /// Draws a number below `limit`, or 0 if that is 0.
+    /// Draws a number in `0..limit`. Returns 0 if `limit` is 0.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -32,7 +32,8 @@ impl Dice {
         count - 1 - halvings % count
     }
 
-    /// Draws a duration from `max / 2^octaves` to `max`. Each octave is equally likely.
+    /// Draws a duration from `max / 2^octaves` to `max` on a roughly logarithmic scale: the ranges
+    /// `max/2..max`, `max/4..max/2` and so on are equally likely.
     pub fn duration(&mut self, max: Duration, octaves: u64) -> Duration {
         max / (2000 << self.below(octaves)) * (1000 + self.below(1000) as u32)
     }

@@ -1,5 +1,6 @@
-//! The table of faults. A new kind needs a variant and a row here, and its effect in
-//! `weather/inject/effects.rs`. Episodes, sequences, `shrink` and reports take the rest from its row.
+//! Defines the fault kinds and their properties. To add a kind, add a `Kind` variant and a `TABLE`
+//! row here, and implement its effect in `weather/inject/effects.rs`. Fault planning, shrinking and
+//! reports read everything else from the row.
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::CrashPoint;
@@ -31,7 +32,8 @@ pub enum Kind {
     WriteErrors,
     /// A disk does not answer, for a moment or for seconds.
     Stalls,
-    /// Crashes right after an fsync and right before a reply; for executables also before any change of the disk.
+    /// A server crashes right after an fsync or right before a reply. An executable may also crash
+    /// before any change to its disk.
     CrashPoints,
     /// A server crashes, and restarts with a flipped bit in one of its files.
     BitRot,
@@ -53,21 +55,22 @@ pub enum Kind {
     Upgrades,
     /// The story's [own commands](crate::Stage::add_command), such as a change of membership.
     Commands,
-    /// The messages from one server to another arrive late, all at once. The other direction works.
+    /// Messages from one server to another are held back and then delivered all at once. The
+    /// opposite direction is unaffected.
     Delays,
-    /// One thread of a process or an executable waits before it changes the disk or after it prints a
-    /// line, while the others run.
+    /// One thread of a linked process or an executable is paused just before it changes the disk or
+    /// just after it prints a line, while the other threads keep running.
     Holds,
 }
 
-/// What a strike does to its server.
+/// How a fault affects the server that it hits, from the least to the most severe.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
 enum Impact {
     /// The fault has no duration.
     Instant,
     /// The server keeps working.
     Mild,
-    /// The server counts as down. This also applies to `Restart` and `DataLoss`.
+    /// The server counts as down, as it does for the more severe impacts below.
     Outage,
     /// The server stops, and starts again with the same program and its synced data.
     Restart,
@@ -75,7 +78,8 @@ enum Impact {
     DataLoss,
 }
 
-/// How a fault kind is scheduled in a run without episodes.
+/// How a fault kind is scheduled when the fault plan does not use episodes (groups of related
+/// faults).
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Occurs {
     /// The fault occurs with some probability, and is never scheduled as a `Strike`.
@@ -84,11 +88,12 @@ pub(crate) enum Occurs {
     DiskRate,
     /// The fault recurs periodically, independently of other kinds.
     Rhythm,
-    /// The fault occurs only in episodes, so enabling it forces the plan to use episodes.
+    /// The fault occurs only as part of an episode (a group of related faults), so enabling it
+    /// forces the fault plan to use episodes.
     Episode,
 }
 
-/// The names of a fault that `shrink` can remove.
+/// The stream name and the display name of a fault kind whose occurrences `shrink` can remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FaultName {
     /// The name of the fault's random streams. Saved findings contain this name, so it must not
@@ -113,7 +118,7 @@ const fn rate(kind: Kind) -> Row {
     row(kind, "", "fault", Impact::Mild, Occurs::Rate)
 }
 
-/// The rows are in the order of the variants.
+/// The properties of each fault kind. The rows must be in the same order as the variants of `Kind`.
 const TABLE: &[Row] = {
     use {Impact::*, Kind::*, Occurs::*};
     &[
@@ -166,12 +171,14 @@ impl Kind {
         TABLE.iter().filter(move |row| row.occurs == occurs).map(|row| row.kind)
     }
 
-    /// Returns whether a [`Strike`](crate::weather::Strike) can be of this kind. The others are rates, or stand for several kinds.
+    /// Returns whether this kind can be injected as a single fault, a
+    /// [`Strike`](crate::weather::Strike). The other kinds set a probability or stand for a group
+    /// of faults.
     pub fn can_strike(self) -> bool {
         self.row().occurs != Occurs::Rate
     }
 
-    /// Returns whether a strike of this kind has no duration.
+    /// Returns whether a fault of this kind is instantaneous, so that it has no duration.
     pub fn is_instant(self) -> bool {
         self.row().impact == Impact::Instant
     }
@@ -191,7 +198,8 @@ impl Kind {
         self.row().impact == Impact::DataLoss
     }
 
-    /// Returns the names of a kind that can strike.
+    /// Returns this kind's stream name and display name. They are placeholders unless `can_strike`
+    /// is true.
     pub(crate) fn name(self) -> FaultName {
         self.row().name
     }

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde::de::IgnoredAny;
 
-/// A kind of output. An output replaces only a file of its own kind.
+/// A type of file that Stormglass writes. An output may overwrite only a file of the same type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum FileKind {
@@ -26,11 +26,12 @@ pub enum FileKind {
     Prefixed(&'static str),
 }
 
-/// The header of a capture: nanosecond times, version 2.4, two unused words, the longest packet,
-/// and `LINKTYPE_RAW`.
+/// The pcap file header: the magic number for nanosecond timestamps, version 2.4, two unused words,
+/// the maximum packet length, and `LINKTYPE_RAW`.
 pub(crate) const PCAP_HEADER: [u32; 6] = [0xa1b2_3c4d, 4 << 16 | 2, 0, 0, 1 << 18, 101];
 
-/// The keys that the first JSON object of each kind has. The first match counts.
+/// Identifies JSON outputs: a file has the first kind whose keys all occur in its first JSON
+/// object.
 const JSON_KEYS: [(FileKind, &[&str]); 6] = [
     (FileKind::Trace, &["at", "node", "event"]),
     (FileKind::Mutants, &["stormglass", "mutants"]),
@@ -40,7 +41,8 @@ const JSON_KEYS: [(FileKind, &[&str]); 6] = [
     (FileKind::History, &["client", "call"]),
 ];
 
-/// For each kind, the text with which its files begin, and a text that follows within [`HEAD_BYTES`].
+/// Identifies text outputs. Each entry has a kind, the prefix of its files, and a marker that must
+/// occur in the first [`HEAD_BYTES`] bytes.
 const TEXTS: [(FileKind, &str, &str); 4] = [
     (
         FileKind::Html,
@@ -55,8 +57,9 @@ const TEXTS: [(FileKind, &str, &str); 4] = [
 const HEAD_BYTES: u64 = 64 << 10;
 
 impl FileKind {
-    /// Returns the kind of some content, if Stormglass writes such files. Any gzip file is taken
-    /// for a bundle: only the front end can read archives, and it looks inside before it writes.
+    /// Detects which kind of Stormglass output `content` is, if any. Every gzip file counts as a
+    /// bundle, because this crate cannot read archives; the front end inspects one before
+    /// overwriting it.
     pub(crate) fn of(mut content: impl Read) -> Option<FileKind> {
         let mut head = Vec::new();
         content.by_ref().take(HEAD_BYTES).read_to_end(&mut head).ok()?;
@@ -97,7 +100,7 @@ impl FileKind {
         Ok(())
     }
 
-    /// Returns the error for a file of another kind.
+    /// Returns the error that refuses to overwrite an existing file because it is not of this kind.
     pub fn refusal(self) -> io::Error {
         let noun = match self {
             FileKind::Trace => "a trace",

@@ -1,4 +1,4 @@
-//! Links to files, for the terminal.
+//! Formats paths as `file://` URLs that can be clicked in a terminal.
 
 use std::path::{Path, PathBuf};
 

@@ -6,30 +6,31 @@ use stormglass_sim::chance::StreamName;
 
 use super::fault_table::FaultName;
 
-/// The stream that chooses between periodic faults and episodes. If it is calm, a seed has the same faults as
-/// in findings of format 1.
+/// The stream that chooses between periodic faults and episodes (groups of related faults).
+/// Findings of format 1 predate episodes, so they replay with this stream disabled (calm).
 pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 
 /// The stream that makes the faults of a long storm begin early, in case the clients finish soon.
-/// Findings up to format 3 replay with this stream calm, which turns that off.
+/// Findings up to format 3 replay with this stream disabled (calm).
 pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("early faults");
 
-/// The stream that chooses the fault strategy when the servers are executables. If the stream is
-/// calm, the run has only episodes.
+/// The stream that chooses the fault strategy when the servers are executables. If it is disabled
+/// (calm), the run uses only episodes, which are groups of faults planned in advance.
 pub(crate) const STRATEGY: RandomStream<'static> = RandomStream::Weather("strategy");
 
-/// The stream that enables event-triggered faults. If the stream is calm, such a fault occurs only
-/// where an override requests it.
+/// The stream that enables event-triggered faults. If it is disabled (calm), such a fault occurs
+/// only where an override requests it.
 pub(crate) const REACTIONS: RandomStream<'static> = RandomStream::Weather("reactions");
 
-/// The stream that varies a generated workload. If it is calm, the workload is steady.
+/// The stream that varies a generated workload over time. If it is disabled (calm), the workload is
+/// steady.
 pub const WORKLOAD_PHASES: &str = "workload phases";
 
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
 
-/// The stream that shifts all episodes in time. A run uses this stream only if an override names
-/// it.
+/// The stream that shifts the planned fault episodes in time, to generate runs similar to a
+/// finding. It is used only if an override names it.
 pub(crate) const SHIFT: RandomStream<'static> = RandomStream::Weather("shift");
 
 /// A random stream. Findings name streams by their text form, so that never changes.
@@ -45,8 +46,8 @@ pub(crate) enum RandomStream<'a> {
     Step(&'a str),
     /// `weather/FAULT`: whether this fault exists in a run, and how often it strikes.
     Kind(FaultName),
-    /// `weather/FAULT/happens`: whether the fault takes place, each time. For a fault at an event
-    /// the name continues with the shape of the event.
+    /// `weather/FAULT/happens`: whether each occurrence of the fault is injected. For an
+    /// event-triggered fault, the name has a suffix that identifies the kind of event.
     Happens(FaultName),
     /// `weather/FAULT/when`: the time, place and duration of the fault, each time.
     Timing(FaultName),

@@ -1,7 +1,7 @@
-//! A test program that is used as the command line for its stories.
+//! Lets a test binary act as the Stormglass command line for its own stories.
 //!
-//! Its `main` belongs to Rust's test runner. So a command is passed in an environment variable, and the runner is told to run one of the
-//! stories, which carries out the command instead.
+//! Rust's test runner owns `main`, so the command is passed in an environment variable. The runner
+//! is told to run one story test, which sees the variable and executes the command instead.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The environment variable with the arguments of the command.
+/// The environment variable that passes a Stormglass command's arguments to the test binary.
 const VARIABLE: &str = "STORMGLASS_COMMAND";
 
 /// Separates the arguments in the environment variable.

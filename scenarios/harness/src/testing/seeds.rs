@@ -44,7 +44,7 @@ impl Seeds {
         Seeds { from: seed.0, count: self.count - skipped }
     }
 
-    /// Returns the seed that the environment variable sets, or else these seeds.
+    /// Returns only the seed in `STORMGLASS_SEED` if that variable is set, or else `self`.
     ///
     /// # Panics
     /// If the value of the environment variable is not a seed.

@@ -12,7 +12,8 @@ use crate::campaign::StoryTally;
 use crate::outcome::{Outcome, Verdict};
 use crate::support::terminal::printable;
 
-/// The maximum number of warnings of one test. Messages that contain values may differ in every run.
+/// The maximum number of warnings shown per test. Without a limit, a message that contains varying
+/// values would be printed for every run.
 const MAX_WARNINGS: usize = 5;
 
 /// The prefix of each warning.
@@ -32,14 +33,15 @@ pub(super) fn fails_test(outcome: &Outcome) -> bool {
     }
 }
 
-/// Ends a test in which no run has failed. Returns why it is undecided, if it is.
+/// Prints the warnings of a test in which no run failed. Returns the reason why the test is
+/// undecided, or `None` if it passes.
 pub(super) fn why_undecided(mut tally: StoryTally) -> Option<String> {
     show_warnings(&tally);
     tally.add_warnings(false);
     (!tally.warnings.is_empty()).then(|| tally.warnings.join("; "))
 }
 
-/// Shows the most frequent remarks of the runs.
+/// Prints the notes that the runs recorded as warnings, the most frequent first.
 pub(super) fn show_warnings(tally: &StoryTally) {
     let mut notes = Vec::from_iter(&tally.tested.notes);
     notes.order_by_key(|(_, runs)| Reverse(**runs));

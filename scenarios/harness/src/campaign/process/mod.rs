@@ -28,8 +28,8 @@ const STDERR_GRACE: Duration = Duration::from_millis(300);
 /// Real time in which a process that has closed its pipes must end.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A run may take this many times its maximum CPU time in real time. This second limit catches
-/// blocked runs, which use no CPU.
+/// A run's real-time timeout is its CPU timeout multiplied by this factor. It catches blocked runs,
+/// which use no CPU.
 const REAL_TIME_FACTOR: u32 = 10;
 
 /// Real time in which a worker must be ready.
@@ -106,7 +106,8 @@ impl Worker {
         events: &Sender<Event>,
         cpu_seconds: Rc<Cell<f64>>,
     ) -> io::Result<Worker> {
-        // Warn here, because the standard error of a worker is not shown.
+        // Print any platform warning from the parent process, because a worker's stderr is not
+        // shown.
         guard::warn_of_platform();
         let mut command = protocol::command(program, limits);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -283,8 +284,8 @@ impl Worker {
                 }
                 None => (Verdict::Safety, exit_status::ended(status, &output)),
             };
-            // The process can no longer report its CPU time. Charge its real time, so that a CPU budget still
-            // runs out.
+            // A dead worker cannot report the run's CPU time. Count the elapsed real time instead,
+            // so that a campaign with a CPU budget still ends.
             self.cpu_seconds.update(|sum| sum + self.waited.as_secs_f64());
             let outcome = exit_status::outcome(&unit, verdict, violation, &output);
             (unit, Cause::Run(Box::new(outcome)))

@@ -1,4 +1,4 @@
-//! The distinct failures of a story in a campaign.
+//! Groups a story's failed runs into distinct failures, and chooses the runs to save as findings.
 
 use std::collections::BTreeMap;
 
@@ -20,14 +20,14 @@ pub(super) const MAX_FAILURES: usize = 1000;
 /// The number of findings that are saved for one failure, those with the lowest seeds.
 pub(crate) const FILES_PER_FAILURE: usize = 3;
 
-/// One distinct failure: all runs that have one identity.
+/// One distinct failure, with statistics about all runs that failed with the same identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Failure {
     pub(crate) count: u64,
-    /// The number of these runs under each schedule.
+    /// The number of runs with this failure, per schedule.
     #[serde(deserialize_with = "read_counts")]
     pub(crate) schedules: BTreeMap<Schedule, u64>,
-    /// The number of these runs under each fault strategy.
+    /// The number of runs with this failure, per fault strategy.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) strategies: BTreeMap<String, u64>,
     /// The lowest seeds that failed.
@@ -38,11 +38,11 @@ pub(crate) struct Failure {
     pub(crate) findings: Vec<Sample>,
 }
 
-/// A run that is saved as a finding. Samples sort by their fields, so the one that is easiest to debug comes
-/// first.
+/// A failing run that was saved as a finding. The derived order puts the run that is easiest to
+/// debug first: fewest other failures, then fewest faults, then fewest events.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Sample {
-    /// The number of other failures of the run.
+    /// The number of other distinct failures that occurred in the same run.
     others: usize,
     faults: u64,
     events: u64,
@@ -71,7 +71,8 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) kept: Vec<&'a str>,
     /// A phrase that says how often the failure occurred.
     pub(crate) frequency: String,
-    /// The seeds that have this failure; `None` if it only occurred in the corpus.
+    /// The statistics of the campaign's runs with this failure, or `None` if only findings from the
+    /// corpus had it.
     pub(crate) runs: Option<&'a Failure>,
     /// The reason that the file of known failures gives for accepting this failure.
     pub(crate) known: Option<&'a String>,
@@ -98,7 +99,7 @@ impl Failure {
 }
 
 impl StoryTally {
-    /// Counts a run once for each of its identities.
+    /// Adds a run to the statistics of each distinct failure that occurred in it.
     pub(super) fn count_failures(&mut self, outcome: &Outcome) -> Counted {
         let mut counted = Counted::default();
         let identities = outcome.identities();
@@ -153,8 +154,8 @@ impl StoryTally {
         }
 
         let of_seeds = self.failures.iter().filter_map(|(key, failure)| {
-            // Prefer the identity with this key, but accept another, since earlier versions computed keys
-            // differently.
+            // Pick the run's identity that matches `key`. If none does, take its first identity:
+            // the result may come from an older version, which computed keys differently.
             let identity = failure.first.identities().into_iter().min_by_key(|it| it.key() != *key)?;
             Some(FailureReport {
                 known: self.known.get(&identity.key()),
@@ -170,7 +171,7 @@ impl StoryTally {
         of_corpus.into_values().chain(of_seeds)
     }
 
-    /// Marks exactly the listed failures as known.
+    /// Marks the failures listed in `known` as accepted, replacing any earlier marks.
     pub(crate) fn accept(&mut self, known: &Known) {
         let listed = self.failure_reports().filter_map(|failure| {
             Some((failure.identity.key(), known.reason(&failure.identity, failure.outcome)?.to_owned()))
@@ -178,7 +179,8 @@ impl StoryTally {
         self.known = listed.collect();
     }
 
-    /// Warns if one entry accepts several failures, since one of them may be new.
+    /// Warns if one entry in the `--known` file matches several distinct failures, since it could
+    /// hide a new bug.
     pub(super) fn warn_of_shared_ids(&mut self) {
         let mut counts = BTreeMap::<String, u64>::new();
         for failure in self.failure_reports().filter(|failure| failure.known.is_some()) {

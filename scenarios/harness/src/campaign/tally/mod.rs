@@ -57,7 +57,8 @@ pub(crate) struct StoryTally {
     /// above.
     #[serde(default, rename = "again", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) corpus_failures: BTreeMap<String, Outcome>,
-    /// The reason for each known failure that occurred, by the key of its identity.
+    /// The known failures that occurred: maps each identity key to the reason in the `--known`
+    /// file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
     /// The reasons why the story is undecided although no run failed.
@@ -68,7 +69,8 @@ pub(crate) struct StoryTally {
     /// The number of runs after which an event that never occurred causes a warning.
     #[serde(rename = "enough")]
     pub(crate) min_runs: u64,
-    /// The profile of the runs. It is absent for linked stories and in files of earlier versions.
+    /// The kind of system that the runs tested. `None` for `Profile::Linked` and in results written
+    /// by older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     profile: Option<Profile>,
 }
@@ -122,7 +124,8 @@ impl StoryTally {
         add(&mut self.seen, &other.seen);
         self.tested.add(&other.tested);
         add(&mut self.schedules, &other.schedules);
-        // A failure stays known only if every shard that had it has accepted it.
+        // After merging, a failure counts as known only if it was marked as known in every shard
+        // where it occurred.
         let rejected = self.failure_reports().chain(other.failure_reports()).filter(|it| it.known.is_none());
         let rejected = Vec::from_iter(rejected.map(|failure| failure.identity.key()));
         self.known.extend(other.known.clone());
@@ -151,7 +154,8 @@ impl StoryTally {
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
         if outcome.violation_kind() == Some(ViolationKind::Untested) && tested.untested_runs() > 0 {
-            // A run that tested nothing affects the verdict only if most runs did the same.
+            // Do not count a run that tested nothing as undecided. Such runs affect the story's
+            // verdict only if they are the majority.
             return Counted::default();
         }
         *match outcome.verdict {

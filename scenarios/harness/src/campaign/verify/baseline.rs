@@ -1,13 +1,14 @@
-//! How often runs that are similar to a finding fail with the original program.
+//! Stores how often runs similar to a finding (*tries*) failed before a fix, and computes how many
+//! must pass to confirm the fix.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// The accepted probability that all tries miss a bug that is still there.
+/// The accepted probability of declaring a bug fixed although it is still there.
 const RISK: f64 = 0.01;
 
-/// The factor by which the true rate may be below the measured one: the sample is small, and an
+/// The measured failure rate is divided by this safety factor, because the sample is small and an
 /// edit may make a bug rarer without fixing it.
 const MARGIN: f64 = 3.0;
 
@@ -15,10 +16,10 @@ const MARGIN: f64 = 3.0;
 /// value means that the rate was not measured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Baseline {
-    /// The number of tries that had the finding's failure.
+    /// How many of the `tries` runs reproduced the finding's failure.
     pub(crate) failed: u64,
     pub(crate) tries: u64,
-    /// The ids of the other failures that the tries had.
+    /// The ids of any other failures that occurred during the measurement.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) others: BTreeSet<String>,
 }
@@ -28,12 +29,13 @@ impl Baseline {
         self.tries == 0
     }
 
-    /// Returns the number of passing tries after which the failure counts as fixed, or `None` if
-    /// the search has never reproduced it.
+    /// Returns how many similar runs must pass before the failure counts as fixed, or `None` if the
+    /// measurement never reproduced it.
     pub(crate) fn needed_tries(&self) -> Option<u64> {
         // Adding 2 to the number of tries keeps a tiny sample from giving a rate of 100 %.
         let rate = self.failed as f64 / (self.tries as f64 + 2.0) / MARGIN;
-        // All of n tries pass with a probability below exp(-n * rate).
+        // If the bug is still there, n runs all pass with a probability below exp(-n * rate).
+        // Choose the smallest n for which that bound is at most `RISK`.
         (self.failed > 0).then(|| (-RISK.ln() / rate).ceil() as u64)
     }
 }

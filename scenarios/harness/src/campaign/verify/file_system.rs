@@ -1,4 +1,4 @@
-//! Finds out whether a failure of the POSIX file system model also occurs on ext4.
+//! Checks whether a failure found with the POSIX file system model also occurs with the ext4 model.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -13,10 +13,11 @@ use crate::campaign::{Finding, Workers};
 use crate::outcome::Verdict;
 use crate::support::error::CommandError;
 
-/// The real time after which no further try begins.
+/// The timeout for the ext4 check. Runs that have already started still finish.
 const MAX_TIME: Duration = Duration::from_secs(30);
 
-/// The fewest tries that must pass, since a failure may be rarer under ext4 than its baseline says.
+/// The minimum number of runs that must pass on ext4, where the failure may be rarer than the rate
+/// measured with the POSIX model.
 const MIN_TRIES: u64 = 20;
 
 /// The result of trying a finding under the ext4 model.
@@ -24,7 +25,7 @@ const MIN_TRIES: u64 = 20;
 #[serde(rename_all = "snake_case", tag = "result")]
 pub(crate) enum OnExt4 {
     Fails,
-    /// The failure did not occur in as many tries as are needed to verify a fix.
+    /// The failure did not occur, and enough runs passed to meet the standard for verifying a fix.
     NotSeen {
         passed: u64,
     },
@@ -34,7 +35,8 @@ pub(crate) enum OnExt4 {
 }
 
 impl OnExt4 {
-    /// Runs the tries. Returns `None` if the finding does not rely on the POSIX model.
+    /// Makes runs similar to the finding with the ext4 model. Returns `None` if the finding does
+    /// not rely on the POSIX model.
     pub(crate) fn of(
         finding: &Finding,
         baseline: &Baseline,

@@ -26,41 +26,42 @@ use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
 pub(crate) use file_system::OnExt4;
 
-/// A measurement ends after this many failures, or after [`MAX_MEASURED`] tries.
+/// Measuring a reproduction rate stops after this many reproductions or [`MAX_MEASURED`] runs.
 const ENOUGH_FAILURES: u64 = 8;
 const MAX_MEASURED: u64 = 200;
 
-/// The number of tries for a finding whose rate is unknown.
+/// The number of passing runs at which verification stops if the reproduction rate is unknown.
 const BLIND_TRIES: u64 = 60;
 
-/// A search gives up if fewer than one in this many tries reach a verdict.
+/// Verification makes at most this many runs per required pass. The extra runs replace those that
+/// count neither as a pass nor as a reproduction.
 const MAX_WASTE: u64 = 4;
 
-/// The answer to the question whether a failure is fixed.
+/// The result of checking whether a finding's failure is fixed.
 #[derive(Serialize)]
 #[serde(tag = "answer", rename_all = "snake_case")]
 pub(crate) enum Answer {
-    /// A try has the same failure.
+    /// A similar run reproduced the finding's failure.
     StillFails {
         #[serde(skip)]
         finding: Box<Finding>,
         tries: u64,
     },
-    /// No try has the same failure, but one has a failure that the original program is not known to have. It
-    /// may be the same bug with another symptom.
+    /// No run reproduced the failure, but one failed in a way that was not seen with the original
+    /// program. It may be the same bug with another symptom.
     FailsDifferently {
         #[serde(skip)]
         finding: Box<Finding>,
         tries: u64,
     },
-    /// Enough tries have passed.
+    /// Enough similar runs passed to consider the failure fixed.
     NotSeen { passed: u64, baseline: Baseline },
-    /// Too few tries have passed, or it is unknown how many are enough.
+    /// Too few similar runs passed, or the required number is unknown.
     Undecided { passed: u64, needed: Option<u64> },
 }
 
 impl Answer {
-    /// Returns the try that has failed, if one has.
+    /// Returns the finding of the run that failed during verification, if any.
     pub(crate) fn finding(&self) -> Option<&Finding> {
         match self {
             Answer::StillFails { finding, .. } | Answer::FailsDifferently { finding, .. } => Some(finding),
@@ -93,7 +94,8 @@ impl fmt::Display for Answer {
     }
 }
 
-/// Measures how often the search reproduces a failure. `pool` must run the original program.
+/// Measures how often runs similar to `finding` reproduce its failure. `pool` must run the program
+/// that produced the finding.
 pub(crate) fn measure(
     finding: &Finding,
     pool: &mut Pool,
@@ -101,7 +103,7 @@ pub(crate) fn measure(
     time: Duration,
 ) -> Result<Baseline, CommandError> {
     let mut baseline = Baseline::default();
-    // Every reproduction of a hang would take the whole timeout.
+    // Do not measure hangs, because each reproduction would run until the timeout.
     let hangs = |it: &Outcome| it.is_cut_short() || it.digest.is_none() && it.verdict == Verdict::Liveness;
     if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
         return Ok(baseline);
@@ -130,7 +132,8 @@ pub(crate) fn verify(
 ) -> Result<Answer, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
-    // A try without faults says nothing about a failure that occurred under faults.
+    // If the original failure involved faults, a run that tested nothing (for example, because no
+    // fault was injected) does not count as a pass.
     let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested().faults.is_empty());
     let mut tries = 0;
     let mut passed = 0;
@@ -159,8 +162,8 @@ pub(crate) fn verify(
     })
 }
 
-/// Runs tries until `visit` stops the search or a limit is reached. `visit` receives the tries in
-/// index order, so the result does not depend on the number of workers.
+/// Makes runs similar to `finding` until `visit` breaks or a limit is reached. `visit` receives the
+/// runs in index order, so the result does not depend on the number of workers.
 fn search(
     finding: &Finding,
     pool: &mut Pool,

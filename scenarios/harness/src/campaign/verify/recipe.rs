@@ -7,20 +7,20 @@ use crate::campaign::{Unit, seed_of};
 use crate::support::streams::{REACTIONS, RandomStream, SHIFT, WORKLOAD_PHASES};
 use crate::weather::SHIFTS;
 
-/// The decisions that a try copies from the finding. All other decisions come from a new seed,
-/// including delays, preemptions and the schedule, which any program edit would also change.
+/// Which of the finding's decisions a generated run copies. All others come from a new seed,
+/// including delays, preemptions and scheduling choices, which any program edit would also change.
 #[derive(Clone, Copy, PartialEq)]
 enum Keeps {
     /// The workload and the faults that remain after shrinking.
     Everything,
-    /// The faults that shrinking has left.
+    /// The faults that remain after shrinking, but not the workload.
     Faults,
     /// The original fault plan, including the faults that shrinking removed.
     Plan,
     Nothing,
 }
 
-/// Successive tries cycle through these variants.
+/// Successive generated runs cycle through these choices of what to copy from the finding.
 const TURNS: [Keeps; 4] = [Keeps::Everything, Keeps::Plan, Keeps::Faults, Keeps::Nothing];
 
 impl Keeps {
@@ -31,22 +31,22 @@ impl Keeps {
             Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Keeps::Nothing,
             Happens(_) | StoryFault(_) | Servers => matches!(self, Keeps::Everything | Keeps::Faults),
             Timing(_) | Clients | Step(_) => self == Keeps::Everything,
-            // The speed of a node belongs to its schedule.
+            // Node speeds are never copied: like scheduling choices, they come from the new seed.
             Other(StreamName::Named(name)) => self == Keeps::Everything && !name.starts_with("speed/"),
             Lie { .. } | Switches(_) | Other(_) => false,
         }
     }
 }
 
-/// A generator of tries. A fault plan names its targets by role, so the tries do too.
+/// Generates runs similar to one finding. Faults select their targets by role, so a copied fault
+/// may hit a different node than it did in the finding.
 pub(super) struct Recipe {
-    /// The run of the finding, with an override for each decision that a try may keep.
+    /// The finding's run, with an override for each decision that a generated run may copy.
     unit: Unit,
 }
 
 impl Recipe {
-    /// Creates a recipe from a run and the decisions that the run made with the programs under
-    /// test.
+    /// Creates a recipe from a finding's run and the `decisions` recorded while replaying it.
     pub(super) fn new(mut unit: Unit, decisions: &[Decision]) -> Recipe {
         for decision in decisions.iter().filter(|it| Keeps::Everything.stream(&it.stream)) {
             if !unit.overrides.calms(&decision.stream) {
@@ -56,8 +56,8 @@ impl Recipe {
         Recipe { unit }
     }
 
-    /// Returns the try with this index, tagged with the index. The try does not stop at the
-    /// finding's end time, since the failure may now occur later.
+    /// Generates the similar run number `index`, and sets its tag to `index`. The run does not stop
+    /// at the finding's end time, since the failure may occur later.
     pub(super) fn nth(&self, index: usize) -> Unit {
         let Unit { story, seed, bug, schedule, overrides: all, .. } = &self.unit;
         let keeps = TURNS[index % TURNS.len()];

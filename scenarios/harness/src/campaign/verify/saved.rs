@@ -9,8 +9,8 @@ use crate::campaign::{Attachments, Campaign, Finding, Pool, build, write_atomica
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
 
-/// The minimum real-time budget for all measurements. The budget is otherwise a tenth of the
-/// campaign's duration.
+/// Measuring all findings may take a tenth of the campaign's real time, or this long if that is
+/// more.
 const MIN_TIME: Duration = Duration::from_secs(1);
 
 impl Campaign {
@@ -22,7 +22,8 @@ impl Campaign {
         }
         let failures = self.state.tallies.iter().flat_map(|tally| tally.failures.values());
         let failures = failures.filter(|failure| !failure.first.profile().is_loaded_from_file());
-        // The best finding of every failure comes first.
+        // Time may run out, so measure the best finding of every failure before any second-best
+        // one.
         let mut ranked = Vec::from_iter(failures.flat_map(|failure| failure.findings.iter().enumerate()));
         ranked.order_by_key(|(rank, _)| *rank);
         let time = MIN_TIME.max(self.elapsed() / 10);
@@ -31,7 +32,7 @@ impl Campaign {
             let Some(left) = time.checked_sub(began.elapsed()) else { break };
             let path = self.folder.join(&sample.file);
             let finding = Finding::load(&path).map_err(CommandError::Usage)?;
-            // A resumed campaign may have findings of another build.
+            // Skip findings saved by another build, which a resumed campaign may contain.
             if finding.stormglass == build() {
                 let baseline = measure(&finding, pool, MAX_MEASURED, left)?;
                 write_atomically(&path, &finding.text(Some(Attachments::of(baseline)))?)?;

@@ -24,8 +24,8 @@ pub(in crate::page) struct Entry {
     pub(in crate::page) message: String,
     /// The lines as they were printed.
     pub(in crate::page) lines: Vec<String>,
-    /// Whether this entry reports an operation or a test. Such entries are shown elsewhere, so they
-    /// are never chosen as key lines.
+    /// Whether this entry reports a client operation or a test result. The report shows those
+    /// separately, so they are never chosen as the most relevant log lines.
     #[serde(skip)]
     pub(in crate::page) is_shown_elsewhere: bool,
 }

@@ -33,11 +33,11 @@ pub(super) struct Cluster {
     /// The indices in `logs` of the lines that matter.
     key_lines: Vec<usize>,
     logs: Vec<Entry>,
-    /// The number of entries that are not in the report.
+    /// The number of log entries omitted because there were more than `MAX_ENTRIES`.
     left_out: usize,
     pub(super) trails: Vec<Trail>,
-    /// Whether a client's failure names a value that has a trail. The report then shows the trail instead of
-    /// the key lines.
+    /// Whether a client failed with a message that names a value, such as an order id, that could
+    /// be traced through the run. The report then shows that trail instead of `key_lines`.
     pub(super) is_explained_by_trail: bool,
 }
 
@@ -66,7 +66,8 @@ impl Cluster {
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
         if let Some(Identity::Test { .. }) = identities.first() {
-            // The headline already shows the important part of a test runner's report.
+            // Exclude the test runner's output from the key lines, because the headline already
+            // shows the important part.
             logs.iter_mut().filter(|it| it.node == run.past.node).for_each(|it| it.is_shown_elsewhere = true);
         }
         let chosen = match is_explained_by_trail {

@@ -1,4 +1,5 @@
-//! The readable actions of the nodes: their log lines and the text of their messages.
+//! Collects the texts in which a value is searched for: the nodes' log entries and network
+//! messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,16 +9,16 @@ use crate::page::steps::Run;
 use crate::page::trace::Detail;
 use crate::support::log_line::Level;
 
-/// The maximum time between the segments of one message, in nanoseconds.
+/// TCP segments are joined into one message if they are at most this many nanoseconds apart.
 const SEGMENT_GAP: u64 = 1_000_000;
 
-/// The maximum time between the head of an HTTP message and its body, in nanoseconds.
+/// An HTTP body is joined to its headers if it follows within this many nanoseconds.
 const BODY_GAP: u64 = 100_000_000;
 
 /// Once a message reaches this length, no more segments are appended to it.
 const MAX_LENGTH: usize = 4000;
 
-/// A log entry, or a message with all its segments.
+/// Something that a node wrote: a log entry, or a network message reassembled from its segments.
 pub(super) struct Action {
     pub(super) event: usize,
     pub(super) node: usize,
@@ -50,13 +51,14 @@ struct Socket {
     port: u64,
 }
 
-/// Returns the messages, and then the log entries, until the failure.
+/// Returns all actions up to the failure: first the network messages, then the log entries.
 pub(super) fn actions(run: &Run<'_, '_>, logs: &[Entry]) -> Vec<Action> {
     let mut actions = messages(run);
     actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| Action {
         event: entry.event,
         node: entry.node,
-        // A structured log has its ids in fields next to the message.
+        // For a JSON log entry, include the raw line, because ids may be in fields other than the
+        // message.
         text: match entry.lines[0].starts_with('{') && !entry.message.starts_with('{') {
             true => format!("{} {}", entry.message, entry.lines[0]),
             false => entry.message.clone(),
@@ -74,7 +76,8 @@ fn messages(run: &Run<'_, '_>) -> Vec<Action> {
     // segment to the action that contains it.
     let mut latest: BTreeMap<[Socket; 2], usize> = BTreeMap::new();
     let mut lost = BTreeMap::new();
-    // The directions from clients to servers, assuming that a client speaks first.
+    // The `[client, server]` sockets of each connection. The side that sends data first is assumed
+    // to be the client.
     let mut clients = BTreeSet::new();
     let all = run.messages.all.iter().filter(|it| it.sent <= run.past.end && !it.is_copy);
     for message in all.filter(|it| matches!(it.role, Role::Data | Role::Resent | Role::Reset)) {

@@ -21,13 +21,14 @@ use crate::outcome::{Identity, Verdict};
 
 /// The maximum number of values to search for in logs and messages.
 const MAX_CANDIDATES: usize = 40;
-/// The maximum number of values that get a trail.
+/// The maximum number of values for which the report shows a trail.
 const MAX_TRAILS: usize = 10;
 
 /// A word that is mentioned more often than this is too common to be an identifier.
 const MAX_MENTIONS: usize = 500;
 
-/// If a program has no error message, this many of its last output lines are used instead.
+/// If a failed client has no error message that names a value, values are taken from this many of
+/// its last log entries.
 const LAST_LINES: usize = 3;
 
 #[derive(Serialize)]
@@ -38,7 +39,8 @@ pub(super) struct Trail {
     pub(super) rows: Vec<Row>,
 }
 
-/// Returns the trails of a failure, the most promising one first.
+/// Returns a trail for each value in the failure messages that can be traced through the run, the
+/// most promising one first.
 pub(super) fn trails(run: &Run<'_, '_>, logs: &[Entry], identities: &[Identity]) -> Vec<Trail> {
     let candidates = candidates(run, logs, identities);
     let is_of_client = is_failure_of_client(run, identities);
@@ -55,7 +57,8 @@ pub(super) fn trails(run: &Run<'_, '_>, logs: &[Entry], identities: &[Identity])
     trails
 }
 
-/// Returns whether the run failed because a program that serves no other node reported an error.
+/// Returns whether the failure was reported by a client: a test runner, or a program that has not
+/// answered any request from another node.
 pub(super) fn is_failure_of_client(run: &Run<'_, '_>, identities: &[Identity]) -> bool {
     let serves = || {
         run.messages.all.iter().any(|it| it.from == run.past.node && it.is_answer && it.role == Role::Data)
@@ -67,8 +70,8 @@ pub(super) fn is_failure_of_client(run: &Run<'_, '_>, identities: &[Identity]) -
     }
 }
 
-/// Returns the values that the run's failures mention, interleaved so that each failure gets a
-/// trail.
+/// Returns the values named in the run's failure messages. Takes one from each failure in turn, so
+/// that a single failure cannot use up the limit.
 fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identity]) -> Vec<&'a str> {
     let witness = run.violation.map_or("", |violation| &violation.witness);
     let of_last_lines = || {
@@ -101,17 +104,20 @@ fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identit
     all
 }
 
-/// Returns the trail of a value, unless only the failing program itself has printed it.
+/// Builds the trail of `value`. Returns `None` if it is mentioned too often, or nowhere except in
+/// the failing program's own log.
 fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
     let failed = run.past.node;
     let mut mentions = Vec::from_iter(actions.iter().filter(|it| values::find(&it.text, value).is_some()));
     mentions.order_by_key(|action| action.event);
-    // The report of the failure is already in the headline.
+    // Drop the failing program's final log entries, which report the failure and so repeat the
+    // headline.
     while mentions.pop_if(|last| last.node == failed && last.transfer.is_none()).is_some() {}
     if !(1..=MAX_MENTIONS).contains(&mentions.len()) {
         return None;
     }
-    // The final reads of the failing program show the damage, but not when it happened.
+    // Ignore the final reads when choosing which faults to suspect: they reveal that the value is
+    // wrong, but not when it went wrong.
     let is_read = |it: &&&Action| {
         let is_listing =
             |transfer: Transfer| transfer.request.is_some() && values::has_sibling(&it.text, value);

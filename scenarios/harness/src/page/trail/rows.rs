@@ -1,4 +1,5 @@
-//! The rows of a trail, and which of them are shown at first.
+//! Builds the table rows that show what happened to a value, and chooses those that are visible
+//! when the report opens.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,28 +14,29 @@ use crate::page::steps::{Run, describe_fault};
 use crate::page::words::{cut, time};
 use crate::support::log_line::Level;
 
-/// The number of rows that fit on the first screen.
+/// The maximum number of rows that are visible when the report opens; about one screenful.
 const SHOWN: usize = 17;
 
 /// The maximum length of a row, in characters.
 const MAX_TEXT: usize = 400;
-/// The maximum number of characters before the value in a row.
+/// If more than this many characters precede the traced value in a row, they are abbreviated.
 const MAX_LEAD: usize = 80;
 
-/// Shorter messages, such as the replies of a handshake, say too little to count as a last step.
+/// The minimum text length, in bytes, for an action to be shown as a node's last step before a
+/// fault. This skips uninformative messages such as handshake replies.
 const MIN_STEP: usize = 4;
 
 /// An error that a node logs within this many nanoseconds of mentioning a value is attributed to that value.
 const ERROR_GAP: u64 = 10_000_000;
 
-/// The delay from which a message counts as late, in nanoseconds.
+/// A message is marked as late if its delivery takes at least this many nanoseconds.
 const LATE: u64 = 200_000_000;
 
 #[derive(Serialize)]
 pub(in crate::page) struct Row {
     pub(in crate::page) at: u64,
     pub(in crate::page) node: usize,
-    /// The receiver of a message.
+    /// The receiving node, or `None` if the row is not a message.
     pub(in crate::page) to: Option<usize>,
     pub(in crate::page) text: String,
     pub(in crate::page) remarks: Vec<String>,
@@ -49,7 +51,7 @@ pub(in crate::page) struct Row {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Rank {
-    /// At least two earlier rows have the same text.
+    /// The row repeats the text of an earlier row from the same node.
     Repetition,
     /// The row is a reply that repeats the value from its request.
     Echo,
@@ -60,7 +62,7 @@ enum Rank {
     Fault,
 }
 
-/// Returns the rows in the order of time. `mentions` must be in that order, too.
+/// Builds the rows of a trail in chronological order. `mentions` must be in that order too.
 pub(super) fn rows(
     run: &Run<'_, '_>,
     actions: &[Action],
@@ -92,13 +94,15 @@ pub(super) fn rows(
         };
         row.remarks.extend((total > 1).then(|| format!("{} of {total} times", earlier + 1)));
         rows.insert(mention.event, row);
-        // A delayed request explains why its answer came too late.
+        // If this is a reply, also show its request if that has a remark. A delayed request, for
+        // example, explains a late reply.
         let request = request.map(|request| Row::of(run, &actions[request], value));
         if let Some(request) = request.filter(|request| !request.remarks.is_empty()) {
             rows.entry(request.event).or_insert(request);
         }
     }
-    // A stack trace rarely contains the value, but it follows a line that does.
+    // Add errors that a node logged just after mentioning the value. They are probably related,
+    // although a stack trace rarely contains the value itself.
     let mut errors = BTreeSet::new();
     for error in actions.iter().filter(|it| it.level >= Level::Error && it.node != run.past.node) {
         let is_near = |event: usize| event < error.event && at(error.event).abs_diff(at(event)) <= ERROR_GAP;
@@ -155,7 +159,7 @@ impl Row {
     }
 }
 
-/// Shortens a text so that its beginning and the value remain.
+/// Shortens `text` for display, keeping its beginning and the part that contains `value`.
 fn excerpt(text: &str, value: Option<&str>) -> String {
     let lead = &text[..value.and_then(|value| find(text, value)).unwrap_or(0)];
     match lead.char_indices().nth_back(MAX_LEAD / 4).filter(|_| lead.chars().count() > MAX_LEAD) {

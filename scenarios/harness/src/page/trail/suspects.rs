@@ -1,4 +1,5 @@
-//! Chooses the faults that disturbed a node while it worked on a value.
+//! Selects the faults that most likely disrupted the processing of a value named in a failure, such
+//! as an order id.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -28,19 +29,19 @@ const COINCIDES: f64 = 0.2;
 
 pub(super) struct Suspect<'a> {
     pub(super) fault: &'a Span,
-    /// The node whose last step before the fault is of interest.
+    /// The affected node. The trail shows the last thing that it did before the fault.
     pub(super) node: usize,
     score: f64,
 }
 
-/// The period in which a node works on a value: from its mention until the node turns to another value or
-/// goes down.
+/// The period in which a node is assumed to process a value. It begins when the node mentions the
+/// value, and ends when it mentions a similar one, goes down, or `MAX_WORK` has passed.
 struct Work {
     node: usize,
     events: Range<usize>,
 }
 
-/// A message that a partition dropped, or that found its receiver down.
+/// A message that was not delivered because of a partition or because its receiver was down.
 struct Blocked {
     ends: [usize; 2],
     event: usize,
@@ -78,7 +79,8 @@ pub(super) fn latest<'a>(run: &Run<'_, 'a>) -> Vec<Suspect<'a>> {
     best(faults(run).map(|fault| Suspect { fault, node: fault.node, score: score(fault) }).collect())
 }
 
-/// Returns the faults that are closest to the mentions of a value.
+/// Returns the faults that most likely disrupted the processing of `value`, judging by how soon
+/// they followed a mention of it.
 pub(super) fn of_value<'a>(
     run: &Run<'_, 'a>,
     actions: &[Action],
@@ -117,11 +119,13 @@ pub(super) fn of_value<'a>(
         }
         let coincides = mentions.iter().any(|it| it.event <= *during.end())
             && mentions.iter().any(|it| it.event >= fault.first);
-        // A node may lose a value long after it has stored it.
+        // Also suspect any later crash of a node that handled the value, since a crash can lose
+        // data that was stored long before.
         let may_lose = fault.outage == Some(Outage::Down)
             && work.iter().any(|it| it.node == fault.node && it.events.start < fault.first);
         suspect.score += COINCIDES * f64::from(coincides || may_lose);
-        // After shrinking, every remaining fault is probably needed.
+        // In a shrunk run, raise every fault's score, since the failure probably needs all that
+        // remain.
         suspect.score += ENDS_WORK * f64::from(run.is_reduced);
         suspect
     };
@@ -132,7 +136,8 @@ fn best(mut suspects: Vec<Suspect<'_>>) -> Vec<Suspect<'_>> {
     suspects.order_by_key(|suspect| Reverse(suspect.fault.first));
     suspects.sort_by(|a, b| b.score.total_cmp(&a.score));
     let least = suspects.first().map_or(0.0, |best| best.score / 4.0);
-    // A partition has a span for each node of one side.
+    // Keep one suspect per starting event, because a single partition has a span for each node that
+    // it cuts off.
     let mut seen = BTreeSet::new();
     suspects.retain(|suspect| suspect.score > least && seen.insert(suspect.fault.first));
     suspects.truncate(MAX_FAULTS);

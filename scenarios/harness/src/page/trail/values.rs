@@ -2,7 +2,8 @@
 
 use std::cmp::Reverse;
 
-/// Words after which a number is an amount or a place, and not an id.
+/// A number that follows one of these words is a quantity or a position (`expected 3`, `line 42`),
+/// so it is not treated as an id.
 const BEFORE_AMOUNTS: &str = "assert got want wanted expected actual received left right of line code status \
     errno index length len count total sum than but was is be to and or not only after in at for with found \
     has have contains equal port element lost missing assertionerror error";
@@ -32,14 +33,15 @@ pub(super) fn is_number(word: &str) -> bool {
     word.chars().all(is_digit)
 }
 
-/// Returns the position of a word that was taken from this text.
+/// Returns the byte offset of `word`, which must be a subslice of `text`.
 fn offset(text: &str, word: &str) -> usize {
     word.as_ptr().addr() - text.as_ptr().addr()
 }
 
-/// Returns the position at which a text mentions a value.
+/// Returns the byte offset of the first occurrence of `value` as a whole word in `text`.
 pub(super) fn find(text: &str, value: &str) -> Option<usize> {
-    // In binary data, other bytes may look like letters next to a value. A long id is unambiguous.
+    // A hexadecimal id of at least this length matches even without word boundaries, because
+    // adjacent bytes in binary data may look like letters.
     const UNAMBIGUOUS: usize = 24;
     let first = text.find(value)?;
     if is_number(value) {
@@ -57,18 +59,20 @@ fn is_hexadecimal(word: &str) -> bool {
     word.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }
 
-/// Returns whether a text mentions another value of the same form, such as another order.
+/// Returns whether `text` contains a different id of the same form as `value`, such as `order-107`
+/// for `order-106`.
 pub(super) fn has_sibling(text: &str, value: &str) -> bool {
     let prefix = value.split(is_digit).next().unwrap_or_default();
     let is_alike = |word: &str| match is_hexadecimal(value) {
         true => word.len() == value.len() && is_hexadecimal(word),
         false => word.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(is_digit)),
     };
-    // A numeric id cannot be distinguished from other numbers.
+    // A purely numeric id has no siblings, because any unrelated number would look like one.
     !is_number(value) && words(text).any(|word| word != value && is_alike(word))
 }
 
-/// Returns whether a word has letters and digits, and is no amount like `20ms`.
+/// Returns whether a word looks like an id: it has letters and digits, and is not a quantity such
+/// as `20ms`.
 pub(super) fn is_id(word: &str) -> bool {
     let is_named = word.len() >= 2 && word.starts_with(char::is_alphabetic);
     let is_random = word.len() >= 8 && word.contains(char::is_alphabetic) && !word.contains([':', '.']);
@@ -121,7 +125,8 @@ pub(super) fn of_assertion(assertion: &str) -> Vec<&str> {
     values
 }
 
-/// Skips the operands of an `and` that were true. pytest shows none after the one that was false.
+/// Returns the part of a pytest `assert (a and b)` message from the false operand on. That is the
+/// last operand shown, since pytest omits those that were not evaluated.
 fn failed_operand(assertion: &str) -> &str {
     let first = assertion.lines().next().filter(|line| line.contains("assert (")).unwrap_or_default();
     &assertion[first.rfind(" and ").unwrap_or(0)..]
@@ -136,7 +141,8 @@ fn lists(text: &str) -> Vec<Vec<&str>> {
             open.push(at + 1);
         } else if let Some(start) = open.pop().filter(|_| open.is_empty()) {
             let content = &text[start..at];
-            // Go separates items by spaces.
+            // Split at spaces if there are no commas or quotes, because Go prints slices as
+            // `[a b c]`.
             let separator = if content.contains([',', '\'', '"']) { ',' } else { ' ' };
             if !content.starts_with("Errno ") && !content.starts_with("ERR_") {
                 lists.push(content.split(separator).map(str::trim).collect());

@@ -29,13 +29,15 @@ pub(super) struct Call {
     pub(super) earlier: Vec<Option<String>>,
     /// Its place in the source, and the type of its closure.
     pub(super) place: String,
-    /// The [fingerprint](super::inputs) of its inputs; `None` if they cannot be compared.
+    /// The [fingerprint](super::inputs) of the test closure's inputs, or `None` if they cannot be
+    /// compared across processes.
     pub(super) inputs: Option<u64>,
     settings: String,
 }
 
 impl Call {
-    /// Begins a call that runs a story.
+    /// Describes the `check` call that is about to run `story`, so that a re-executed test binary
+    /// can recognise the same call.
     #[track_caller]
     pub(super) fn begin(story: &Story) -> Call {
         let path = story.function_path;

@@ -1,5 +1,5 @@
-//! A fingerprint of the inputs of a closure, which tells whether another start of this program has
-//! arrived at a call with the same values.
+//! Hashes the inputs of a test closure, to tell whether a re-executed test binary has reached a
+//! `check` call with the same values as its parent.
 //!
 //! Rust cannot compare closures, so this compares their bytes. Padding may make equal values look
 //! different. That is harmless: the seeds then run in forks of this process.
@@ -15,7 +15,7 @@ use super::rerun::{CALL, REQUEST};
 
 const WORD: usize = size_of::<usize>();
 
-/// The size in bytes of the largest value that is compared.
+/// The maximum size, in bytes, of a closure or static variable that can be fingerprinted.
 const MAX_SIZE: usize = 1 << 16;
 
 /// Hashes what a closure has captured, the static variables of the functions and modules around
@@ -62,7 +62,7 @@ fn is_in_scope(variable: &str, path: &str) -> bool {
 #[derive(Hash)]
 enum Word {
     Number(usize),
-    /// The offset in the program of a function or a constant.
+    /// A pointer to a function or constant, stored as an offset within this executable.
     Constant(usize),
 }
 

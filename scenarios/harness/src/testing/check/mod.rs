@@ -119,7 +119,8 @@ struct Progress {
 }
 
 impl Progress {
-    /// Returns the result of a call in which no seed has failed.
+    /// Returns the result of a `check` call in which no seed failed: an error if the runs tested
+    /// too little.
     fn finish(self) -> Result<(), String> {
         tally::why_undecided(self.tally).map_or(Ok(()), |why| Err(format!("UNDECIDED: {why}")))
     }

@@ -1,13 +1,14 @@
-//! Reruns of a test in a fresh process.
+//! Reruns a test in a fresh process.
 //!
-//! A world with processes needs a fork of this process for each seed. A test program has other threads, which
-//! may hold locks while it forks, and other addresses in each run, from which some crates derive random
-//! numbers. So the test executes its own binary again, with fixed addresses and only this test, and reports
-//! the child's result. A failure of any other world is repeated there, too.
+//! A world with linked processes needs a fork for each seed. Forking the test binary directly is
+//! unreliable: its other threads may hold locks, and its addresses, from which some crates derive
+//! random numbers, differ on every launch. So the test re-executes its binary with fixed addresses
+//! and only this test selected, and reports the child's result. Failures of other worlds are
+//! repeated in such a child too.
 //!
-//! That program finds the call by the name of its thread, which must be the main thread or that of a test. A call on any other
-//! thread could be mistaken for another one, so its seeds run in forks of this program.
-//! So do those of a call whose [inputs](super::inputs) are not known to be the same there.
+//! The child identifies the `check` call by its thread name, which is unambiguous only for the main
+//! thread and test threads. For a call on any other thread, or one whose [inputs](super::inputs)
+//! may differ in the child, the seeds run in forks of the original process instead.
 
 use std::cell::Cell;
 use std::io::Write;
@@ -25,14 +26,15 @@ use crate::testing::tally;
 /// The environment variable that tells a re-executed test program which `check` call to run.
 pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
 
-/// The environment variable with a [`Request`].
+/// The environment variable that passes a [`Request`], as JSON, to the re-executed test binary.
 pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
 
 /// What the child needs to run a call of `check` for its parent.
 #[derive(Serialize, Deserialize)]
 struct Request {
     call: Call,
-    /// The seeds to run, since `Seeds::fresh` would draw others in the child.
+    /// The parent's seeds and its tally so far. The seeds are passed on because `Seeds::fresh`
+    /// would draw different ones in the child.
     progress: Progress,
     /// The outcome of the first seed that has not held in the parent.
     first: Option<Outcome>,
@@ -43,8 +45,8 @@ const BEGIN: &str = "\u{2}stormglass\n";
 const END: &str = "\u{3}stormglass\n";
 
 thread_local! {
-    /// Whether this test made different calls when it was started again. If so, further starts would be
-    /// wasted.
+    /// Whether the re-executed test binary made different `check` calls than this test did. If so,
+    /// it is not re-executed again.
     static VARIES: Cell<bool> = const { Cell::new(false) };
 }
 

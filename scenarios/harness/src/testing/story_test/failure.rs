@@ -41,7 +41,8 @@ impl Failure {
                 && self.unit.schedule == settings.schedules.of(self.unit.seed);
             let kept = if self.kept.is_none() { self.reduce_and_keep(settings, &mut lines) } else { None };
             let replay = match self.kept.as_ref().filter(|_| !is_plain_seed) {
-                // There is no `replay` command, but the test runs its saved failures first.
+                // The `stormglass-test` crate has no `replay` command. Suggest rerunning the test,
+                // which replays its saved findings first.
                 Some(_) if cfg!(lean) => format!("{} {}", test.program.cargo_test(), test.program.test()),
                 Some(kept) => {
                     report::command(&format!("replay {}", shell_word(&kept.path.to_string_lossy())))
@@ -74,7 +75,8 @@ impl Failure {
         };
         let mut saved = save(&finding, Baseline::default());
         if self.outcome.verdict.is_failure() {
-            // Print now: if the runner kills the test during shrinking, captured output is lost.
+            // Report the failure before shrinking, in case the test runner kills the test meanwhile
+            // and its captured output is lost.
             let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
             print_note(format!(
                 "{} fails with seed {}{place}; shrinking it",
@@ -110,7 +112,8 @@ self.outcome = finding.expected.clone()?;
         Some(line)
     }
 
-    /// Writes the HTML report of the run. Returns the lines about it.
+    /// Repeats the run with a trace and writes its HTML report. Returns the lines to add to the
+    /// test's failure message.
     fn explain(&mut self, settings: &Settings, replay: &str) -> Result<Vec<String>, CommandError> {
         let summary = self.kept.as_ref().and_then(|kept| kept.finding.summary.as_deref());
         let mut lines = Vec::from_iter(summary.map(|summary| format!("all it takes: {summary}")));
@@ -144,7 +147,8 @@ self.outcome = finding.expected.clone()?;
     }
 }
 
-/// Returns the folder for HTML reports: in cargo's target folder, if the test program is there.
+/// Returns the folder for HTML reports: `stormglass` in Cargo's target folder, or in the temporary
+/// folder if the test binary is not under a target folder.
 fn pages() -> PathBuf {
     let program = std::env::current_exe().unwrap_or_default();
     let is_in_target = program.parent().is_some_and(|folder| folder.ends_with("deps"));

@@ -78,7 +78,7 @@ pub(super) fn run_command(test: &StoryTest) {
     std::process::exit(report_error(run()).into());
 }
 
-/// Returns the tests of this program.
+/// Returns all `#[stormglass::story]` tests registered in this test binary.
 pub(super) fn tests() -> impl Iterator<Item = &'static StoryTest> {
     let last = *LAST.lock().unwrap_or_else(PoisonError::into_inner);
     std::iter::successors(last, |test| test.next.get().copied())

@@ -51,7 +51,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     let units = whole.chain(seeds.or_from_environment().iter().map(|seed| of_seed(seed.0)));
     let mut tally = StoryTally::new(story);
     if let Some(failure) = first_failure(&mut pool, units, &mut |outcome| _ = tally.count(outcome))? {
-        // A caught panic may be the cause of the failure.
+        // Show warnings on failure too: one may report a caught panic that caused the failure.
         show_warnings(&tally);
         return Ok(End::Fails(failure));
     }
