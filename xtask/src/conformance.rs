@@ -39,7 +39,7 @@ pub(crate) struct Conformance {
     states: u64,
 }
 
-/// The variable that names a folder of histories for CI.
+/// The environment variable that names a folder of histories for CI.
 const FOLDER: &str = "STORMGLASS_HISTORIES";
 
 /// The Knossos test histories in which no operation succeeded. Knossos calls them linearizable,

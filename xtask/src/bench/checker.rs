@@ -24,7 +24,7 @@ pub(super) struct Checker {
     /// Prints the rows as JSON
     #[arg(long)]
     json: bool,
-    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
+    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }
@@ -121,7 +121,7 @@ impl Checker {
         }
     }
 
-    /// Runs the programs in turn, so that changes of the machine's speed affect all of them.
+    /// Runs the programs in turn, so that changes of the host's speed affect all of them.
     fn measure(&self, case: &Case, ours: &Path, files: &[String]) -> Result<Row, String> {
         let run = |program: &Path| {
             let arguments: Vec<&str> =

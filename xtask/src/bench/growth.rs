@@ -17,7 +17,7 @@ pub(super) struct Growth {
     /// Only these models
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
+    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
     #[arg(long, value_name = "TEXT")]
     write: Option<String>,
 }

@@ -14,7 +14,7 @@ pub(super) struct Instructions {
     /// Another program to compare with, on the same workloads
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
+    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }

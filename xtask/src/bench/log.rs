@@ -17,7 +17,7 @@ pub(super) struct Log {
     /// The same servers on another simulator. The program takes the virtual seconds and prints a RESULT line
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
+    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }

@@ -19,7 +19,7 @@ pub(super) struct Sim {
     /// Another program to run in turn with ours. It takes a workload's name and numbers and prints a RESULT line
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
+    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }

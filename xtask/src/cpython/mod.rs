@@ -14,14 +14,14 @@ const EACH: &str = include_str!("each.py");
 const MODULES: [&str; 10] =
     ["os", "socket", "select", "epoll", "mmap", "fcntl", "threading", "signal", "subprocess", "time"];
 
-/// Runs a command with only loopback, as the user of a node, so that it cannot change the machine's name or clock.
+/// Runs a command with only loopback, as the user of a node, so that it cannot change the host's name or clock.
 const ISOLATED: &str =
     "ip link set lo up && exec timeout 15m unshare --map-user=1000 --map-group=1000 \"$@\"";
 
 const PASSED: &str = "passed";
 const REFUSED: &str = "refused";
 
-/// The tests that pass only on a machine: on each line a part of their names, a tab and the reason.
+/// The tests that pass only on the host: on each line a part of their names, a tab and the reason.
 const KNOWN: &str = include_str!("differences.tsv");
 
 /// Run CPython's tests on the host and in a world, and print those that pass only on the host
@@ -78,7 +78,7 @@ impl Cpython {
 
 #[derive(Default)]
 struct Comparison {
-    /// The number of tests that pass on the machine, and of those that also pass in a world.
+    /// The number of tests that pass on the host, and of those that also pass in a world.
     all: usize,
     passed: usize,
     surprises: Vec<String>,

@@ -30,7 +30,7 @@ pub(super) struct Servers {
     /// Measure only this cluster
     #[arg(long, value_parser = CLUSTERS.map(|cluster| cluster.example), conflicts_with = "write")]
     only: Option<String>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the machine description
+    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
     #[arg(long, value_name = "MACHINE")]
     write: Option<String>,
 }
