@@ -41,11 +41,8 @@ fn invalid_arguments_of_kv_are_64_and_name_their_flag() {
         ("serve kv --listen taken:1", "--listen taken:1: "),
         ("client kv --server garbage get k", "'garbage' for '--server <ADDR>': 'garbage' is not an address"),
         ("client kv --server no..host:7000 get k", "--server no..host:7000: "),
-        (
-            "client kv --patience 5x get k",
-            "'5x' for '--patience <TIME>': '5x' is not a duration: write 500ms",
-        ),
-        ("client kv --patience 0s get k", "'0s' is not a duration"),
+        ("client kv --timeout 5x get k", "'5x' for '--timeout <TIME>': '5x' is not a duration: write 500ms"),
+        ("client kv --timeout 0s get k", "'0s' is not a duration"),
         ("client kv lock l --hold soon", "'soon' for '--hold <TIME>': 'soon' is not a duration"),
         ("client kv load --time -1s", "unexpected argument '-1'"),
         ("client kv put k v --version x", "'x' for '--version <VERSION>'"),
@@ -141,14 +138,14 @@ fn without_an_answer_the_outcome_is_unknown() {
         ("put k v --version 0", "; perhaps installed"),
         ("load --time 100ms", "; nothing was measured"),
     ] {
-        alone(&format!("client kv --server {address} --patience 200ms {line}"))
+        alone(&format!("client kv --server {address} --timeout 200ms {line}"))
             .code(3)
-            .stdout(&format!("unknown: no answer from {address} in 200 ms (--server, --patience)"))
+            .stdout(&format!("unknown: no answer from {address} in 200 ms (--server, --timeout)"))
             .stdout(text);
     }
-    alone(&format!("client kv --server {address} --patience 200ms lock l"))
+    alone(&format!("client kv --server {address} --timeout 200ms lock l"))
         .code(3)
-        .stdout(&format!("unknown: the lock was not acquired in 200 ms (--server {address}, --patience)"));
+        .stdout(&format!("unknown: the lock was not acquired in 200 ms (--server {address}, --timeout)"));
 }
 
 #[test]
@@ -157,7 +154,7 @@ fn ctrl_c_releases_a_lock() {
     let server = Server::start(folder.path(), "");
     let holder = server.client("lock l --hold 1h");
     until("the lock", || holder.out().contains("held as").then_some(()));
-    server.client("--patience 300ms lock l").wait().code(3).stdout("the lock was not acquired in 300 ms");
+    server.client("--timeout 300ms lock l").wait().code(3).stdout("the lock was not acquired in 300 ms");
     holder.interrupt();
     holder.wait().code(0).stdout("released, held until");
     server.client("lock l --hold 1ms").wait().code(0);
@@ -218,7 +215,7 @@ fn invalid_arguments_of_shardkv_are_64_and_name_their_flag() {
 fn without_a_controller_writes_are_certainly_not_done() {
     let (address, group) = (free_address(), free_address());
     for (line, code, text) in [
-        ("join 1=a:1", 1, "no answer in 200 ms (--patience)"),
+        ("join 1=a:1", 1, "no answer in 200 ms (--timeout)"),
         ("join 1=a:1", 1, "; certainly nothing was done"),
         ("join 1=a:1 --unchecked", 1, "; certainly nothing was done"),
         ("leave 1", 1, "; certainly nothing was done"),
@@ -232,7 +229,7 @@ fn without_a_controller_writes_are_certainly_not_done() {
         ("load --time 100ms", 3, "; unknown: nothing was measured"),
     ] {
         let line =
-            format!("client shardkv --controller {address} --patience 200ms {}", line.replace("a:1", &group));
+            format!("client shardkv --controller {address} --timeout 200ms {}", line.replace("a:1", &group));
         let who = format!("the controller at {address} does not answer (--controller)");
         alone(&line).code(code).stdout(text).stdout(&who);
     }
@@ -249,9 +246,9 @@ fn without_a_leader_writes_are_certainly_not_done() {
         ("members add 4", 1, "; certainly nothing was done"),
         ("transfer", 1, "; certainly nothing was done"),
     ] {
-        alone(&format!("client raft --servers {address} --patience 200ms {line}"))
+        alone(&format!("client raft --servers {address} --timeout 200ms {line}"))
             .code(code)
-            .stdout(&format!("no leader of {address} answered in 200 ms (--servers, --patience)"))
+            .stdout(&format!("no leader of {address} answered in 200 ms (--servers, --timeout)"))
             .stdout(text);
     }
     alone(&format!("client raft --servers {address} status")).code(3).stdout("no answer");

@@ -27,7 +27,7 @@ pub fn print_result(text: &str, code: u8) -> CommandResult {
 #[group(skip)]
 pub struct Timeout {
     /// Time after which an operation is given up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
+    #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub patience: Duration,
 }
 
@@ -67,7 +67,7 @@ impl OneServer {
     pub fn no_answer(&self, consequence: &str) -> CommandResult {
         let OneServer { server, timeout } = self;
         let text =
-            format!("unknown: no answer from {server} in {timeout} (--server, --patience); {consequence}");
+            format!("unknown: no answer from {server} in {timeout} (--server, --timeout); {consequence}");
         print_result(&text, UNKNOWN)
     }
 }
@@ -89,7 +89,7 @@ impl Replicas {
     pub fn no_answer(&self, consequence: &str, code: u8) -> CommandResult {
         let (servers, timeout) = (self.servers.join(","), self.timeout);
         let text =
-            format!("no leader of {servers} answered in {timeout} (--servers, --patience); {consequence}");
+            format!("no leader of {servers} answered in {timeout} (--servers, --timeout); {consequence}");
         print_result(&text, code)
     }
 }

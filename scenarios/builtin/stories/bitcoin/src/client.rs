@@ -62,12 +62,12 @@ impl Execute for Client {
             match &self.command {
                 Command::Balance => match wallet.balance().await {
                     Ok(value) => print_result(&value.to_string(), 0),
-                    Err(_) => print_result("no node answered (--servers, --patience)", UNKNOWN),
+                    Err(_) => print_result("no node answered (--servers, --timeout)", UNKNOWN),
                 },
                 Command::Pay { to, value, fee } => match wallet.pay(*to, *value, *fee).await {
                     Ok(id) => print_result(&format!("paid in transaction {id}"), 0),
                     Err(PayError::Unconfirmed) => print_result(
-                        "unknown: not confirmed in time, but it may be later (--patience)",
+                        "unknown: not confirmed in time, but it may be later (--timeout)",
                         UNKNOWN,
                     ),
                     Err(error) => print_result(&error.to_string(), NO),

@@ -34,7 +34,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let (all, owners) =
         (nodes.join(","), keys.iter().map(|key| key.public().to_string()).collect::<Vec<_>>());
     let line = format!(
-        "client bitcoin --servers {all} --patience 30s --key keys --confirmations 2 payments --count 3"
+        "client bitcoin --servers {all} --timeout 30s --key keys --confirmations 2 payments --count 3"
     );
     cluster.job(&format!("{line} --output payments.jsonl"), |directory| {
         payments::check(&directory.join("payments.jsonl"), NODES)

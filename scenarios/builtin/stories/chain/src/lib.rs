@@ -38,7 +38,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         cluster.server(&format!("server-{index}"), &line);
     }
     cluster.server("master", &format!("serve chain master --listen {master} --servers 3"));
-    cluster.load = format!("client chain --servers {all} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client chain --servers {all} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "kv";
     Ok(())
 }

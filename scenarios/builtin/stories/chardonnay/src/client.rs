@@ -91,7 +91,7 @@ impl Options for Client {
     }
 
     fn silence(&self, _: usize) -> String {
-        format!("in {} (--epochs, --store, --range, --patience)", self.timeout)
+        format!("in {} (--epochs, --store, --range, --timeout)", self.timeout)
     }
 
     async fn run(&self, command: &Command) -> CommandResult {

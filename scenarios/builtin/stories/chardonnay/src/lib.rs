@@ -55,7 +55,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         let servers = cluster.replicas(name, &format!("serve chardonnay range {services}"), 3)?;
         ranges.push_str(&format!(" --range {start}={servers}"));
     }
-    cluster.load = format!("client chardonnay {services}{ranges} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client chardonnay {services}{ranges} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "list-append --level strict-serializable";
     Ok(())
 }

@@ -24,7 +24,7 @@ pub fn system() -> System {
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let server = cluster.address()?;
     cluster.server("server", &format!("serve dfs --listen {server}"));
-    cluster.load = format!("client dfs --server {server} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client dfs --server {server} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "kv";
     // After its start the server changes no file until all earlier promises have ended.
     cluster.kill_every = Some(2 * PROMISE);

@@ -128,7 +128,7 @@ impl Client {
     fn no_answer(&self, consequence: &str) -> CommandResult {
         let nodes = self.nodes.servers.join(",");
         let text = format!(
-            "unknown: too few nodes of {nodes} answered in time (--servers, --patience); {consequence}"
+            "unknown: too few nodes of {nodes} answered in time (--servers, --timeout); {consequence}"
         );
         print_result(&text, UNKNOWN)
     }

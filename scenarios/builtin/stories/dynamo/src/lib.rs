@@ -31,8 +31,8 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         cluster.server(&format!("node-{index}"), &line);
     }
     let all = nodes.join(",");
-    cluster.setup.push(format!("client dynamo --servers {all} --patience 2s join {all}"));
-    cluster.load = format!("client dynamo --servers {all} --patience 30s load --keys 8 --pause 5ms");
+    cluster.setup.push(format!("client dynamo --servers {all} --timeout 2s join {all}"));
+    cluster.load = format!("client dynamo --servers {all} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "set";
     Ok(())
 }

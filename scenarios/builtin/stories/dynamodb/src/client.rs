@@ -170,7 +170,7 @@ impl Clients {
             return print_result(&text, NO);
         }
         let text =
-            format!("unknown: no answer from {routers} in {patience} (--routers, --patience); {consequence}");
+            format!("unknown: no answer from {routers} in {patience} (--routers, --timeout); {consequence}");
         print_result(&text, UNKNOWN)
     }
 

@@ -47,7 +47,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     }
     cluster.server_in_memory("auto-admin", &format!("serve dynamodb auto-admin --split-above 50 {groups}"));
     let routers = routers.join(",");
-    cluster.load = format!("client dynamodb --routers {routers} --patience 30s load --keys 8 --pause 10ms");
+    cluster.load = format!("client dynamodb --routers {routers} --timeout 30s load --keys 8 --pause 10ms");
     cluster.model = "list-append --level serializable";
     Ok(())
 }

@@ -36,6 +36,6 @@ impl Options for Client {
     }
 
     fn silence(&self, _: usize) -> String {
-        format!("from {} in {} (--machines, --patience)", self.machines.join(","), self.timeout)
+        format!("from {} in {} (--machines, --timeout)", self.machines.join(","), self.timeout)
     }
 }

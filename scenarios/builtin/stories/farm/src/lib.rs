@@ -29,7 +29,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         let line = format!("serve farm machine --index {index} --listen {address} --machines {all}");
         cluster.server(&format!("machine-{index}"), &format!("{line} --config {config}"));
     }
-    cluster.load = format!("client farm --machines {all} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client farm --machines {all} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "list-append --level strict-serializable";
     Ok(())
 }

@@ -33,7 +33,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     }
     let line = format!("serve gfs master --listen {master} --chunk-size 16384 --lease 2s");
     cluster.server("master", &line);
-    cluster.load = format!("client gfs --server {master} --patience 30s load --pause 5ms");
+    cluster.load = format!("client gfs --server {master} --timeout 30s load --pause 5ms");
     cluster.model = "kv";
     Ok(())
 }

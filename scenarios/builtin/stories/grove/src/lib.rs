@@ -38,7 +38,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     }
     let line = format!("serve grove reconfigurer --servers {all} --config {config_service}");
     cluster.server_in_memory("reconfigurer", &line);
-    cluster.load = format!("client grove --servers {all} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client grove --servers {all} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "kv";
     Ok(())
 }

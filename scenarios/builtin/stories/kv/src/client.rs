@@ -106,7 +106,7 @@ impl Client {
         let Ok(grant) = timeout(self.target.timeout.patience, lock.acquire()).await else {
             let (server, patience) = (&self.target.server, self.target.timeout);
             let text = format!(
-                "unknown: the lock was not acquired in {patience} (--server {server}, --patience); \
+                "unknown: the lock was not acquired in {patience} (--server {server}, --timeout); \
                  the last attempt may have taken it, and then it is never released"
             );
             return print_result(&text, UNKNOWN);

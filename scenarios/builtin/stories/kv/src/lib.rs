@@ -22,7 +22,7 @@ pub fn system() -> System {
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let address = cluster.address()?;
     cluster.server("server", &format!("serve kv --listen {address}"));
-    cluster.load = format!("client kv --server {address} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client kv --server {address} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "versioned-kv";
     Ok(())
 }

@@ -23,7 +23,7 @@ pub fn system() -> System {
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let address = cluster.address()?;
     cluster.server_in_memory("server", &format!("serve kvonce --listen {address}"));
-    cluster.load = format!("client kvonce --server {address} --patience 30s load --pause 5ms");
+    cluster.load = format!("client kvonce --server {address} --timeout 30s load --pause 5ms");
     cluster.model = MODEL;
     Ok(())
 }

@@ -23,7 +23,7 @@ pub fn system() -> System {
 
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let servers = cluster.replicas("server", "serve kvraft", 3)?;
-    cluster.load = format!("client kvraft --servers {servers} --patience 30s load --pause 10ms");
+    cluster.load = format!("client kvraft --servers {servers} --timeout 30s load --pause 10ms");
     cluster.model = "kv";
     Ok(())
 }

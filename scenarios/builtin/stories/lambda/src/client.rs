@@ -117,7 +117,7 @@ impl Client {
     fn no_answer(&self, consequence: &str) -> CommandResult {
         let (origin, workers, patience) = (&self.origin, self.workers.join(","), self.timeout);
         let text = format!(
-            "unknown: {origin} (--origin) or {workers} (--workers) did not answer in {patience} (--patience); \
+            "unknown: {origin} (--origin) or {workers} (--workers) did not answer in {patience} (--timeout); \
              {consequence}"
         );
         print_result(&text, UNKNOWN)

@@ -41,7 +41,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     }
     let workers = workers.join(",");
     cluster.load = format!(
-        "client lambda --origin {origin} --workers {workers} --patience 30s --chunk 1024 load --keys 8 --pause 5ms"
+        "client lambda --origin {origin} --workers {workers} --timeout 30s --chunk 1024 load --keys 8 --pause 5ms"
     );
     cluster.model = "kv";
     Ok(())

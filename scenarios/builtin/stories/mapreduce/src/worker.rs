@@ -40,7 +40,7 @@ pub(crate) struct Worker {
     #[arg(long, value_name = "SIZE", default_value = "64M", value_parser = size)]
     memory: u64,
     /// Time after which the worker gives up a coordinator that does not answer
-    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = duration)]
+    #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "60s", value_parser = duration)]
     patience: Duration,
     /// The coordinator's input files are on this host, at the same paths
     #[arg(long, hide = true)]
@@ -68,7 +68,7 @@ impl Worker {
         if !self.near {
             let Worker { join, patience, .. } = &self;
             print_note(format_args!(
-                "asking the coordinator at {join} for work, for at most {patience:?} (--patience)"
+                "asking the coordinator at {join} for work, for at most {patience:?} (--timeout)"
             ));
         }
         let coordinator = self.join.clone();
@@ -106,7 +106,7 @@ impl Worker {
             }
             None => Ok(1),
             Some(Err(error @ Error::Alone(_))) => {
-                print_note(format_args!("{error} (--join, --patience)"));
+                print_note(format_args!("{error} (--join, --timeout)"));
                 Ok(1)
             }
             Some(Err(error @ Error::Directory { .. })) => {

@@ -103,7 +103,7 @@ impl Options for Client {
     fn no_answer(&self, consequence: &str) -> CommandResult {
         let (master, patience) = (&self.master, self.timeout);
         let text =
-            format!("unknown: no answer from {master} in {patience} (--master, --patience); {consequence}");
+            format!("unknown: no answer from {master} in {patience} (--master, --timeout); {consequence}");
         print_result(&text, UNKNOWN)
     }
 }

@@ -41,7 +41,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     cluster.server_without_data("gutter", &format!("serve memcache memcached --listen {gutter}"));
     // Rows of a former failure must have left the gutter.
     cluster.load = format!(
-        "client memcache --master {database} --cluster {all} --gutter {gutter} --gutter-time 500ms --patience 30s \
+        "client memcache --master {database} --cluster {all} --gutter {gutter} --gutter-time 500ms --timeout 30s \
          load --keys 8 --pause 5ms"
     );
     cluster.model = "kv --level read-your-writes";

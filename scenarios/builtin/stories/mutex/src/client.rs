@@ -46,7 +46,7 @@ impl Options for Client {
     fn no_answer(&self, consequence: &str) -> CommandResult {
         let (members, resource, patience) = (self.members.join(","), &self.resource, self.timeout);
         let text = format!(
-            "unknown: {members} (--members) or {resource} (--resource) did not answer in {patience} (--patience), or \
+            "unknown: {members} (--members) or {resource} (--resource) did not answer in {patience} (--timeout), or \
              another client has entered; {consequence}"
         );
         print_result(&text, UNKNOWN)

@@ -34,7 +34,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         cluster.server_without_data(&format!("member-{index}"), &line);
     }
     cluster.server("resource", &format!("serve mutex resource --listen {resource}"));
-    cluster.load = format!("client mutex --members {all} --resource {resource} --patience 30s load --keys 8");
+    cluster.load = format!("client mutex --members {all} --resource {resource} --timeout 30s load --keys 8");
     cluster.model = "kv";
     Ok(())
 }

@@ -21,7 +21,7 @@ pub fn system() -> System {
 
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let servers = cluster.replicas("server", "serve paxos", 3)?;
-    cluster.load = format!("client paxos --servers {servers} --patience 30s load --pause 10ms");
+    cluster.load = format!("client paxos --servers {servers} --timeout 30s load --pause 10ms");
     cluster.model = "kv";
     Ok(())
 }

@@ -31,8 +31,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
             format!("serve pbft replica --index {index} --servers {all} --keys keys --secret secret-{index}");
         cluster.server(&format!("replica-{index}"), &line);
     }
-    cluster.load =
-        format!("client pbft --servers {all} --keys keys --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client pbft --servers {all} --keys keys --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "kv";
     Ok(())
 }

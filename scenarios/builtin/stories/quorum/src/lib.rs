@@ -33,8 +33,8 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         cluster.server(&format!("replica-{index}"), &line);
     }
     cluster.server("store", &format!("serve kv --listen {store}"));
-    cluster.setup.push(format!("client quorum --server {store} --patience 2s replace {all}"));
-    cluster.load = format!("client quorum --server {store} --patience 30s load --keys 8 --pause 5ms");
+    cluster.setup.push(format!("client quorum --server {store} --timeout 2s replace {all}"));
+    cluster.load = format!("client quorum --server {store} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "kv";
     Ok(())
 }

@@ -29,7 +29,7 @@ pub fn system() -> System {
 
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let servers = cluster.replicas("server", "serve raft", 3)?;
-    cluster.load = format!("client raft --servers {servers} --patience 30s load --pause 20ms");
+    cluster.load = format!("client raft --servers {servers} --timeout 30s load --pause 20ms");
     cluster.model = "append-list";
     Ok(())
 }

@@ -32,7 +32,7 @@ pub(crate) struct Client {
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     /// Time after which the program is given up
-    #[arg(long, value_name = "TIME", default_value = "10min", value_parser = duration)]
+    #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "10min", value_parser = duration)]
     patience: Duration,
     /// Write the result to FILE, too
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed("height ")))]
@@ -55,7 +55,7 @@ impl Client {
         let program = Program { height: self.height, seed: self.seed };
         let Ok(result) = timeout(self.patience, driver.run(program)).await else {
             let text = format!(
-                "unknown: no result in {} (--patience); does the control store run at {} (--control), with workers?",
+                "unknown: no result in {} (--timeout); does the control store run at {} (--control), with workers?",
                 span(self.patience),
                 self.control
             );

@@ -108,7 +108,7 @@ impl Client {
     fn no_answer(&self, reason: &str, consequence: &str, code: u8) -> CommandResult {
         let patience = self.timeout;
         print_result(
-            &format!("no answer in {patience} (--patience): {reason} (--controller); {consequence}"),
+            &format!("no answer in {patience} (--timeout): {reason} (--controller); {consequence}"),
             code,
         )
     }

@@ -31,7 +31,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         cluster.replicas(&format!("group-{gid}"), &line, 3)
     };
     let (first, second) = (group(1)?, group(2)?);
-    let client = format!("client shardkv --controller {controller} --patience 30s");
+    let client = format!("client shardkv --controller {controller} --timeout 30s");
     cluster.setup = vec![format!("{client} join 1={first} 2={second}")];
     cluster.changes = vec![format!("{client} leave 2"), format!("{client} join 2={second}")];
     cluster.load = format!("{client} load --pause 10ms");

@@ -131,7 +131,7 @@ impl Client {
     fn no_answer(&self, consequence: &str) -> CommandResult {
         let (branches, patience) = (self.branches.join(","), self.timeout);
         let text = format!(
-            "unknown: {branches} did not answer in {patience} (--branches, --patience); {consequence}"
+            "unknown: {branches} did not answer in {patience} (--branches, --timeout); {consequence}"
         );
         print_result(&text, UNKNOWN)
     }

@@ -31,7 +31,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         let line = format!("serve snapshots branch --index {index} --listen {address} --branches {all}");
         cluster.server_in_memory(&format!("branch-{index}"), &line);
     }
-    cluster.load = format!("client snapshots --branches {all} --patience 30s load");
+    cluster.load = format!("client snapshots --branches {all} --timeout 30s load");
     cluster.model = "kv";
     Ok(())
 }

@@ -74,6 +74,6 @@ impl Options for Client {
 
     fn silence(&self, _: usize) -> String {
         let patience = self.timeout;
-        format!("in {patience} (--servers, --patience, or a clock outside of --uncertainty)")
+        format!("in {patience} (--servers, --timeout, or a clock outside of --uncertainty)")
     }
 }

@@ -49,7 +49,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
             cluster.server(&format!("group-{group}-{id}"), &line);
         }
     }
-    cluster.load = format!("client spanner{all} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client spanner{all} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "list-append --level strict-serializable";
     Ok(())
 }

@@ -35,7 +35,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let secrets: Vec<String> = (0..USERS).map(|user| format!("secret-{user}")).collect();
     let secrets = secrets.join(",");
     cluster.load = format!(
-        "client sundr --server {address} --keys keys --secret {secrets} --data users --patience 30s load --keys 8 --pause 5ms"
+        "client sundr --server {address} --keys keys --secret {secrets} --data users --timeout 30s load --keys 8 --pause 5ms"
     );
     cluster.model = "kv";
     Ok(())

@@ -64,7 +64,7 @@ impl Client {
                 return Ok(0);
             }
         }
-        print_result("no member answered (--servers, --patience)", UNKNOWN)
+        print_result("no member answered (--servers, --timeout)", UNKNOWN)
     }
 
     async fn leave(&self) -> CommandResult {

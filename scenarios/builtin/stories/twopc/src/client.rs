@@ -39,6 +39,6 @@ impl Options for Client {
 
     fn silence(&self, clients: usize) -> String {
         let asked = &self.coordinators[..clients.min(self.coordinators.len())];
-        format!("from {} in {} (--coordinators, --patience)", asked.join(","), self.timeout)
+        format!("from {} in {} (--coordinators, --timeout)", asked.join(","), self.timeout)
     }
 }

@@ -40,7 +40,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         }
     }
     cluster.load = format!(
-        "client twopc --coordinators {} --patience 30s load --keys 8 --pause 5ms",
+        "client twopc --coordinators {} --timeout 30s load --keys 8 --pause 5ms",
         coordinators.join(",")
     );
     cluster.model = "list-append --level strict-serializable";

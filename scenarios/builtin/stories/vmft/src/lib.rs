@@ -37,7 +37,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         cluster.server_without_data(&format!("host-{index}"), &line);
     }
     cluster.server("disk", &format!("serve vmft disk --listen {disk}"));
-    cluster.load = format!("client vmft --servers {all} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client vmft --servers {all} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "kv";
     Ok(())
 }

@@ -31,7 +31,7 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
         let line = format!("serve zookeeper --id {id} --servers {addresses}");
         cluster.server(&format!("server-{id}"), &line);
     }
-    cluster.load = format!("client zookeeper --servers {addresses} --patience 30s load --keys 8 --pause 5ms");
+    cluster.load = format!("client zookeeper --servers {addresses} --timeout 30s load --keys 8 --pause 5ms");
     cluster.model = "versioned-kv";
     Ok(())
 }
