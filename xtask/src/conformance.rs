@@ -1,27 +1,20 @@
 //! `cargo xtask conformance DIR`: checks recorded histories whose verdicts are known.
 //!
 //! Every `expected.tsv` below DIR lists files in its folder or below, one per line, tab-separated, after a line
-//! with the names of the columns. The columns say how a list is checked:
+//! with the names of the columns. Each file is given to `stormglass check`, and the columns say what it must answer:
 //!
-//! | columns besides `file` | checked by | expected |
-//! | --- | --- | --- |
-//! | `model`, `flags`, `expected` | `stormglass check` | the verdict of its `--json` |
-//! | `arguments`, `exit code` | `stormglass check` | the exit code |
-//! | `workload`, `verdict …` | `stormglass check --workload` | `valid`, `invalid` or `unknown` |
-//! | `model`, `verdict` | the library | `ok` or `illegal`; `model` may be missing for folders whose name says it |
+//! | columns besides `file` | expected |
+//! | --- | --- |
+//! | `model`, `flags`, `expected` | the verdict in its JSON output |
+//! | `arguments`, `exit code` | the exit code |
+//! | `workload`, `verdict …` | `valid`, `invalid` or `unknown` |
+//! | `model`, `verdict` | `ok` or `illegal`; `model` may be missing for folders whose name says it |
 
 use std::env;
 use std::fs;
-use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
-
-use stormglass_checker::format::{FailedCas, Options, fields::Lines};
-use stormglass_checker::models::{
-    cas_register, counter, kv, lock, queue, register, set, stack, versioned_kv,
-};
-use stormglass_checker::{Budget, Paths, Verdict, check_by};
 
 use crate::ci::now;
 use crate::program;
@@ -35,16 +28,17 @@ pub(crate) struct Conformance {
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
     /// States that the search may explore for one history
-    #[arg(long, default_value_t = Budget::default().states)]
-    states: u64,
+    #[arg(long)]
+    states: Option<u64>,
 }
 
 /// The environment variable that names a folder of histories for CI.
 const FOLDER: &str = "STORMGLASS_HISTORIES";
 
-/// The Knossos test histories in which no operation succeeded. Knossos calls them linearizable,
+/// The test histories in which no operation succeeded. Porcupine and Knossos call them linearizable,
 /// whereas `check` gives no verdict.
-const WITHOUT_OPERATIONS: [&str; 4] = [
+const WITHOUT_OPERATIONS: [&str; 5] = [
+    "etcd/etcd_095.log",
     "cas-register/good/mongodb-v0-ack-rollback-.edn",
     "cas-register/good/mongodb-v0-ack-rollback-9.edn",
     "cas-register/good/mongodb-v0-ack-rollback-10.edn",
@@ -53,7 +47,7 @@ const WITHOUT_OPERATIONS: [&str; 4] = [
 
 /// Checks the histories that the environment names, if it does.
 pub(crate) fn beside_the_repository() -> Result<(), String> {
-    Conformance { dir: None, program: None, states: Budget::default().states }.run()
+    Conformance { dir: None, program: None, states: None }.run()
 }
 
 /// One line of an `expected.tsv`.
@@ -66,9 +60,9 @@ struct Expected {
 
 /// How a file is checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum By {
-    Library { model: String },
-    Command { arguments: Vec<String>, answer: Answer },
+struct By {
+    arguments: Vec<String>,
+    answer: Answer,
 }
 
 /// The part of the command's answer that a list has.
@@ -78,6 +72,8 @@ enum Answer {
     ExitCode,
     /// The exit code in Jepsen's words.
     Validity,
+    /// The exit code in Porcupine's words.
+    Legality,
 }
 
 /// The result of one history.
@@ -100,11 +96,7 @@ impl Conformance {
         if all.is_empty() {
             return Err(format!("SKIPPED: no expected.tsv below {} lists a history", dir.display()));
         }
-        let needs_command = all.iter().any(|expected| matches!(expected.by, By::Command { .. }));
-        let command = match &self.program {
-            None if needs_command => program::build_debug()?,
-            given => given.clone().unwrap_or_default(),
-        };
+        let command = self.program.clone().map_or_else(program::build_debug, Ok)?;
         println!("{:<52} {:>16} {:>16}  {:<28} {:>10}", "file", "verdict", "expected", "", "ms");
         let (mut total, mut wrong) = (Duration::ZERO, Vec::new());
         for expected in &all {
@@ -130,69 +122,33 @@ impl Conformance {
         }
     }
 
+    /// Checks a file as a user would.
     fn check(&self, expected: &Expected, command: &Path) -> Result<Found, String> {
-        let model = match &expected.by {
-            By::Command { arguments, answer } => {
-                return by_command(command, &expected.file, arguments, *answer);
-            }
-            By::Library { model } => model,
-        };
-        match model.as_str() {
-            "register" => self.check_as(&register::Register, expected),
-            "cas-register" => self.check_as(&cas_register::CasRegister, expected),
-            "kv" => self.check_as(&kv::Kv::default(), expected),
-            "kv-lab" => self.check_as(&kv::Kv::lab(), expected),
-            "versioned-kv" => self.check_as(&versioned_kv::VersionedKv, expected),
-            "set" => self.check_as(&set::Set, expected),
-            "counter" => self.check_as(&counter::Counter, expected),
-            "queue" => self.check_as(&queue::Queue, expected),
-            "stack" => self.check_as(&stack::Stack, expected),
-            "lock" => self.check_as(&lock::Lock, expected),
-            unknown => Err(format!("{}: there is no model \"{unknown}\"", expected.file.display())),
-        }
-    }
-
-    fn check_as<M: Lines>(&self, model: &M, expected: &Expected) -> Result<Found, String> {
-        let name = expected.file.display().to_string();
-        let file = fs::File::open(&expected.file).map_err(|error| format!("{name}: {error}"))?;
-        let mut options = Options::default();
-        // The verdicts of these lists are Porcupine's, whose model takes a failed compare-and-set for one
-        // that compared.
-        options.failed_cas = FailedCas::Compared;
-        let imported = options.read::<M>(&name, BufReader::new(file)).map_err(|error| error.to_string())?;
-        let budget = Budget { states: self.states, ..Budget::default() };
+        let By { arguments, answer } = &expected.by;
+        let budget = self.states.filter(|_| *answer == Answer::Legality);
         let start = now();
-        let found = check_by(model, &imported.history.operations, budget, Paths::All);
-        let verdict = match found.verdict {
-            Verdict::Linearizable { .. } => "ok",
-            Verdict::NotLinearizable(_) => "illegal",
-            Verdict::Undecided { .. } => "undecided",
+        let output = Command::new(command)
+            .args(["check", "--json"])
+            .args(arguments)
+            .args(budget.map(|states| format!("--budget={states}")))
+            .arg(&expected.file)
+            .output()
+            .map_err(|error| format!("{}: {error}", command.display()))?;
+        let took = start.elapsed();
+        let results: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let verdict = match (answer, output.status.code()) {
+            (Answer::ExitCode, Some(code)) => code.to_string(),
+            (Answer::Validity, Some(0)) => "valid".to_owned(),
+            (Answer::Validity, Some(1)) => "invalid".to_owned(),
+            (Answer::Validity, Some(3)) => "unknown".to_owned(),
+            (Answer::Legality, Some(0)) => "ok".to_owned(),
+            (Answer::Legality, Some(1)) => "illegal".to_owned(),
+            _ => results[0]["verdict"].as_str().unwrap_or("no result").to_owned(),
         };
-        Ok(Found { verdict: verdict.to_owned(), decided_by: found.to_string(), took: start.elapsed() })
+        let ways = results[0]["decided_by"].as_object();
+        let ways = ways.map(|ways| ways.keys().cloned().collect::<Vec<_>>().join(", "));
+        Ok(Found { verdict, decided_by: ways.unwrap_or_default(), took })
     }
-}
-
-/// Checks a file as a user would.
-fn by_command(command: &Path, file: &Path, arguments: &[String], answer: Answer) -> Result<Found, String> {
-    let start = now();
-    let output = Command::new(command)
-        .args(["check", "--json"])
-        .args(arguments)
-        .arg(file)
-        .output()
-        .map_err(|error| format!("{}: {error}", command.display()))?;
-    let took = start.elapsed();
-    let results: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-    let verdict = match (answer, output.status.code()) {
-        (Answer::ExitCode, Some(code)) => code.to_string(),
-        (Answer::Validity, Some(0)) => "valid".to_owned(),
-        (Answer::Validity, Some(1)) => "invalid".to_owned(),
-        (Answer::Validity, Some(3)) => "unknown".to_owned(),
-        _ => results[0]["verdict"].as_str().unwrap_or("no result").to_owned(),
-    };
-    let ways = results[0]["decided_by"].as_object();
-    let ways = ways.map(|ways| ways.keys().cloned().collect::<Vec<_>>().join(", "));
-    Ok(Found { verdict, decided_by: ways.unwrap_or_default(), took })
 }
 
 fn find(dir: &Path, lists: &mut Vec<PathBuf>) -> Result<(), String> {
@@ -237,13 +193,11 @@ fn parse(text: &str, folder: &Path) -> Result<Vec<Expected>, String> {
         let (file, verdict) = (field(file), field(verdict));
         let by = by(file, |name| column(name).map(field));
         let by = by.ok_or_else(|| format!("{}: expected a model, or a file below etcd or kv", index + 1))?;
-        let known: &[&str] = match by {
-            By::Library { .. } => &["ok", "illegal"],
-            By::Command { answer: Answer::Verdict, .. } => {
-                &["linearizable", "not_linearizable", "holds", "violated"]
-            }
-            By::Command { answer: Answer::ExitCode, .. } => &["0", "1", "3", "64"],
-            By::Command { answer: Answer::Validity, .. } => &["valid", "invalid", "unknown"],
+        let known: &[&str] = match by.answer {
+            Answer::Legality => &["ok", "illegal"],
+            Answer::Verdict => &["linearizable", "not_linearizable", "holds", "violated"],
+            Answer::ExitCode => &["0", "1", "3", "64"],
+            Answer::Validity => &["valid", "invalid", "unknown"],
         };
         if !known.contains(&verdict) {
             let known = known.join(" or ");
@@ -257,7 +211,7 @@ fn parse(text: &str, folder: &Path) -> Result<Vec<Expected>, String> {
 /// Returns how a row is checked, by its fields; `None` if it lacks a model.
 fn by<'a>(file: &str, field: impl Fn(&str) -> Option<&'a str>) -> Option<By> {
     let command = |line: &str, answer| {
-        Some(By::Command { arguments: line.split_whitespace().map(str::to_owned).collect(), answer })
+        Some(By { arguments: line.split_whitespace().map(str::to_owned).collect(), answer })
     };
     if let Some(arguments) = field("arguments") {
         return command(arguments, Answer::ExitCode);
@@ -276,7 +230,11 @@ fn by<'a>(file: &str, field: impl Fn(&str) -> Option<&'a str>) -> Option<By> {
     };
     match field("flags") {
         Some(flags) => command(&format!("--model {model} {flags}"), Answer::Verdict),
-        None => Some(By::Library { model: model.to_owned() }),
+        // These verdicts are Porcupine's, whose model assumes that a failed compare-and-set did compare.
+        None => {
+            let model = if model == "kv-lab" { "kv --missing-is-empty" } else { model };
+            command(&format!("--model {model} --failed-cas compared"), Answer::Legality)
+        }
     }
 }
 
@@ -290,8 +248,8 @@ mod tests {
         let all = parse(text, Path::new("x")).unwrap();
         let read: Vec<_> = all.iter().map(|e| (e.file.to_str().unwrap(), e.verdict.as_str())).collect();
         assert_eq!(read, [("x/a.jsonl", "ok"), ("x/b.jsonl", "illegal")]);
-        assert_eq!(all[1].by, By::Library { model: "set".to_owned() });
         for (text, line, answer) in [
+            (text, "--model kv --failed-cas compared", Answer::Legality),
             (
                 "file\tmodel\tflags\texpected\na\tkv\t--initial 0\tviolated\n",
                 "--model kv --initial 0",
@@ -301,7 +259,7 @@ mod tests {
             ("file\tworkload\tverdict of Maelstrom\na\techo\tinvalid\n", "--workload echo", Answer::Validity),
         ] {
             let arguments = line.split(' ').map(str::to_owned).collect();
-            assert_eq!(parse(text, Path::new("")).unwrap()[0].by, By::Command { arguments, answer });
+            assert_eq!(parse(text, Path::new("")).unwrap()[0].by, By { arguments, answer });
         }
     }
 
@@ -316,25 +274,17 @@ mod tests {
 
     #[test]
     fn a_wrong_expectation_is_a_failure() {
-        let dir = std::env::temp_dir().join(format!("conformance-{}", std::process::id()));
-        fs::create_dir_all(&dir).unwrap();
-        fs::write(dir.join("expected.tsv"), "file\tmodel\tverdict\n").unwrap();
-        let empty = Conformance { dir: Some(dir.clone()), program: None, states: 0 }.run();
-        assert!(empty.unwrap_err().starts_with("SKIPPED"));
-        let line = "{\"client\":0,\"op\":\"get\",\"key\":\"k\",\"output\":\"1\",\"call\":1,\"return\":2}\n";
-        fs::write(dir.join("a.jsonl"), line).unwrap();
-        let run = |verdict: &str, states: u64| {
-            fs::write(dir.join("expected.tsv"), format!("file\tmodel\tverdict\na.jsonl\tkv\t{verdict}\n"))
-                .unwrap();
-            Conformance { dir: Some(dir.clone()), program: None, states }.run()
+        let folder = tempfile::tempdir().unwrap();
+        // `true` and `false` stand in for a command that accepts or rejects the history.
+        let run = |rows: &str, program: &str| {
+            fs::write(folder.path().join("expected.tsv"), format!("file\tmodel\tverdict\n{rows}")).unwrap();
+            Conformance { dir: Some(folder.path().into()), program: Some(program.into()), states: None }.run()
         };
-        assert_eq!(run("illegal", 1000), Ok(()));
-        assert!(run("ok", 1000).unwrap_err().contains("a.jsonl: illegal, and not ok"));
-        // The value is written twice, so only the search can decide.
-        let put = "{\"client\":0,\"op\":\"put\",\"key\":\"k\",\"value\":\"1\",\"call\":0,\"return\":2}\n";
-        fs::write(dir.join("a.jsonl"), [put, put, line].concat()).unwrap();
-        assert_eq!(run("ok", 1000), Ok(()));
-        assert!(run("ok", 0).unwrap_err().contains("a.jsonl: undecided, and not ok"));
-        fs::remove_dir_all(&dir).unwrap();
+        assert!(run("", "true").unwrap_err().starts_with("SKIPPED"));
+        assert_eq!(run("a\tkv\tok", "true"), Ok(()));
+        assert_eq!(run("a\tkv\tillegal", "false"), Ok(()));
+        assert!(run("a\tkv\tok", "false").unwrap_err().contains("a: illegal, and not ok"));
+        // The shell finds no script named `check`, so its exit code is not a verdict.
+        assert!(run("a\tkv\tillegal", "sh").unwrap_err().contains("a: no result, and not illegal"));
     }
 }
