@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::sort::Sort;
+use crate::sort::{CollectByInsert, Sort};
 
 /// One operation to draw.
 pub(crate) struct Bar {
@@ -71,7 +71,7 @@ impl Columns {
             .flat_map(|bar| [Some((bar.call, CALL)), bar.ret.map(|ret| (ret, RETURN))])
             .flatten()
             .map(|instant| (instant, ()))
-            .collect();
+            .collect_by_insert();
         let mut columns = Self { of: BTreeMap::new(), end: 0 };
         let width = |bar: &Bar| bar.label.chars().count().min(label) + FRAME;
         for instant in instants.into_keys() {

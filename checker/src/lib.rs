@@ -93,7 +93,7 @@ pub use refine::{Refined, refine};
 pub use renamed::{Judge, judge, judge_by, judge_on, tell};
 pub use role::{Answer, Role};
 #[doc(hidden)]
-pub use sort::Sort;
+pub use sort::{CollectByInsert, Sort};
 #[expect(deprecated, reason = "programs that use the old names compile")]
 pub use verdict::Judgement;
 pub use verdict::{Budget, CheckResult, Counterexample, Verdict, Why};

@@ -149,7 +149,7 @@ fn out_of_bounds(entries: &[Entry<'_>]) -> Option<usize> {
             _ => None,
         };
         let mut sums: Vec<(u64, i128)> = entries.iter().filter_map(of).collect();
-        sums.sort_unstable();
+        sums.order();
         let mut sum = 0;
         sums.iter_mut().for_each(|(_, by)| {
             sum += *by;

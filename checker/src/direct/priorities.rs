@@ -35,7 +35,7 @@
 use super::queues::Cut;
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
-use crate::sort::Sort;
+use crate::sort::{CollectByInsert, Sort};
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,7 +115,7 @@ fn deadlines(entries: &[Entry<'_>], values: &[Value], fault: Fault) -> Result<Ve
         }
         found.extend(takes.range(value.into_ret + 1..).next().map(|(_, ret)| (*ret, at)));
     }
-    found.sort_unstable();
+    found.order();
     Ok(found)
 }
 
@@ -236,7 +236,7 @@ type Spot = (u64, u8, i64, bool, usize);
 /// Returns a linearization, from the instants at which the queue can be empty of all elements with lower
 /// numbers.
 fn lay_out(entries: &[Entry<'_>], values: &[Value], empty: &[Cut]) -> Indices {
-    let mut cuts: BTreeSet<u64> = empty.iter().map(|(instant, _)| *instant).collect();
+    let mut cuts: BTreeSet<u64> = empty.iter().map(|(instant, _)| *instant).collect_by_insert();
     let mut spots: Vec<Spot> = empty.iter().map(|(instant, at)| (*instant, 1, 0, true, *at)).collect();
     for level in values.chunk_by(|one, other| one.priority == other.priority).rev() {
         let begin = spots.len();

@@ -32,6 +32,7 @@
 
 use super::{Entry, Role, Ruling};
 use crate::fault::Fault;
+use crate::sort::Sort;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -88,7 +89,7 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
 pub(super) fn unknown_removals(entries: &[Entry<'_>]) -> Vec<usize> {
     let is_unknown = |at: &usize| matches!(entries[*at].role, Role::Dequeue(None) | Role::Pop(None));
     let mut unknown: Vec<usize> = (0..entries.len()).filter(is_unknown).collect();
-    unknown.sort_by_key(|at| entries[*at].call);
+    unknown.order_by_key(|at| entries[*at].call);
     unknown
 }
 
@@ -151,7 +152,7 @@ fn is_empty(entry: &Entry<'_>) -> bool {
 /// Returns the first possible instant of each empty answer, in the order of the instants.
 pub(super) fn cuts(entries: &[Entry<'_>], values: &[Value], fault: Fault) -> Result<Vec<Cut>, Ruling> {
     let mut empty: Vec<usize> = (0..entries.len()).filter(|at| is_empty(&entries[*at])).collect();
-    empty.sort_unstable_by_key(|at| (entries[*at].call, *at));
+    empty.order_by_key(|at| (entries[*at].call, *at));
     let mut cuts: Vec<Cut> = Vec::with_capacity(empty.len());
     // The elements are sorted by the beginnings of the intervals that they exclude.
     let mut next = 0;
@@ -191,7 +192,7 @@ pub(super) fn cuts(entries: &[Entry<'_>], values: &[Value], fault: Fault) -> Res
         }
         cuts.push((instant, at));
     }
-    cuts.sort_unstable_by_key(|(instant, at)| (*instant, entries[*at].call, *at));
+    cuts.order_by_key(|(instant, at)| (*instant, entries[*at].call, *at));
     Ok(cuts)
 }
 

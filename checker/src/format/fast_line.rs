@@ -64,6 +64,17 @@ fn once<T>(field: &mut Option<T>, value: T) -> Option<()> {
     field.replace(value).is_none().then_some(())
 }
 
+/// Marks the quote, the backslash and the control characters. A lookup is faster than three comparisons.
+static ENDS_PLAIN_TEXT: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0;
+    while byte < table.len() {
+        table[byte] = matches!(byte as u8, b'"' | b'\\' | 0..0x20);
+        byte += 1;
+    }
+    table
+};
+
 struct Cursor<'a> {
     text: &'a str,
     at: usize,
@@ -92,7 +103,7 @@ impl<'a> Cursor<'a> {
         self.expect(b'"')?;
         let from = self.at;
         let rest = &self.text.as_bytes()[from..];
-        let length = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20))?;
+        let length = rest.iter().position(|byte| ENDS_PLAIN_TEXT[usize::from(*byte)])?;
         self.at += length + 1;
         // A quote is no part of another character, so the slice ends between characters.
         (rest[length] == b'"').then(|| &self.text[from..from + length])

@@ -4,6 +4,7 @@
 
 use super::Text;
 use crate::model::{Model, Next, Phrase, Seen};
+use crate::sort::CollectByInsert;
 use std::collections::BTreeMap;
 
 /// A request to the bank.
@@ -168,7 +169,7 @@ impl Model for Bank {
     ) -> bool {
         let Output::Balances(seen) = output else { return true };
         let mut missing: BTreeMap<&str, i128> =
-            seen.iter().map(|(account, balance)| (&**account, i128::from(*balance))).collect();
+            seen.iter().map(|(account, balance)| (&**account, i128::from(*balance))).collect_by_insert();
         state.iter().for_each(|(account, balance)| *missing.entry(account).or_default() -= balance);
         let [certain, perhaps] = changes();
         certain.iter().for_each(|(input, _)| change(&mut missing, input, -1));

@@ -16,6 +16,7 @@ use crate::fault::Fault;
 use crate::model::Next;
 use crate::object::{Object, States, View};
 use crate::role::Role;
+use crate::sort::Sort;
 use rustc_hash::FxHashMap;
 
 const MISSING: u32 = 0;
@@ -58,7 +59,7 @@ impl<'a> Texts<'a> {
             }
         }
         appends.then(|| {
-            shown.sort_unstable();
+            shown.order();
             shown.dedup();
             let prefixes = vec![
                 Prefix { start: 0, end: shown.len(), length: 0 },

@@ -16,6 +16,7 @@ use super::symmetry::Equivalents;
 use super::{IDS_OF_ENTRY, LISTED, Unfit, WIDEST, needed};
 use crate::fault::Fault;
 use crate::object::{Object, View};
+use crate::sort::Sort;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -43,7 +44,7 @@ impl Lists {
 fn sort_by_return(operations: &mut Vec<View>) -> Vec<u32> {
     let key = |view: &View| (view.call, view.ret, view.index);
     if !operations.is_sorted_by_key(key) {
-        operations.sort_unstable_by_key(key);
+        operations.order_by_key(key);
     }
     let mut by_return: Vec<(Option<u64>, u32)> = operations.iter().map(|view| view.ret).zip(0..).collect();
     by_return.sort_unstable();
@@ -95,7 +96,7 @@ impl Window {
                 optional.map(|(view, _)| *view).collect()
             }
         };
-        optional.sort_by_key(|view| (view.call, view.index));
+        optional.order_by_key(|view| (view.call, view.index));
         operations.append(&mut optional);
 
         let equivalents = Equivalents::of(object, &operations, completed);

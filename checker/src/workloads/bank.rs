@@ -4,6 +4,7 @@ use super::kind::Kind;
 use super::report::Malformed;
 use super::run::{Case, Entry, Run};
 use crate::format::edn::Value;
+use crate::sort::CollectByInsert;
 use std::collections::BTreeSet;
 
 /// An account in a read.
@@ -51,7 +52,7 @@ impl super::Settings {
 
 pub(super) fn check(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), Malformed> {
     let named = entries.iter().flat_map(|entry| [entry.value.get("from"), entry.value.get("to")]).flatten();
-    let mut known: BTreeSet<String> = named.map(|name| name.spelled().into_owned()).collect();
+    let mut known: BTreeSet<String> = named.map(|name| name.spelled().into_owned()).collect_by_insert();
     known.extend(run.settings.accounts.iter().cloned());
     for &read in entries.iter().filter(|entry| entry.is_ok_read()) {
         run.count("reads", 1);

@@ -55,7 +55,7 @@ fn subset_sums(amounts: impl Iterator<Item = i128>) -> Option<Vec<Range>> {
             (left, bundle) = (left - bundle, bundle * 2);
             let shifted = sums.iter().map(|sum| Range { least: sum.least + shift, most: sum.most + shift });
             sums.extend(shifted.collect::<Vec<_>>());
-            sums.sort();
+            sums.order();
             sums.dedup_by(|next, sum| {
                 let touches = next.least <= sum.most + 1;
                 sum.most = if touches { sum.most.max(next.most) } else { sum.most };

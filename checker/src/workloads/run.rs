@@ -7,7 +7,7 @@ use super::report::{Anomaly, Malformed, Report, Verdict};
 use super::workload::Workload;
 use crate::explain::{duration, escaped};
 use crate::format::edn::Value;
-use crate::sort::Sort;
+use crate::sort::{CollectByInsert, Sort};
 use crate::transactions::Phenomenon;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -222,7 +222,7 @@ impl<'a> Run<'a> {
 /// Says so if a value is missing while the same one in quotes was not expected, or the other way round.
 fn mixed_types(anomalies: &[Anomaly]) -> Option<String> {
     let values: BTreeSet<&str> =
-        anomalies.iter().flat_map(|anomaly| &anomaly.values).map(String::as_str).collect();
+        anomalies.iter().flat_map(|anomaly| &anomaly.values).map(String::as_str).collect_by_insert();
     values.iter().find_map(|value| {
         let (key, bare) = value.strip_suffix('"')?.rsplit_once('"')?;
         let is_mixed = bare.parse::<i64>().is_ok() && values.contains(&*format!("{key}{bare}"));

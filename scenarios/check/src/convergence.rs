@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::CollectByInsert;
 use stormglass_checker::consistency::{Bound, Convergence, converged};
 use stormglass_checker::format::fields::{Fields, Lines};
 use stormglass_checker::format::value::Value;
@@ -149,7 +150,8 @@ impl Key {
 
     fn bounds(&self) -> Vec<Bound<String>> {
         let mut bounds: Vec<_> = self.writes.iter().map(|(value, writes)| writes.bound(value)).collect();
-        let read: BTreeSet<&String> = self.finals().into_iter().flat_map(|(_, seen)| seen).collect();
+        let read: BTreeSet<&String> =
+            self.finals().into_iter().flat_map(|(_, seen)| seen).collect_by_insert();
         let unwritten = read.into_iter().filter(|value| !self.writes.contains_key(*value));
         bounds.extend(unwritten.map(|value| Bound { value: value.clone(), least: 0, most: 0 }));
         bounds

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use stormglass_checker::Sort;
 use stormglass_checker::format::fields::{Fields, Lines};
 use stormglass_checker::format::value::Value;
 use stormglass_checker::{Budget, ClientNames, Counterexample, Model, Operation, holds};
+use stormglass_checker::{CollectByInsert, Sort};
 
 use super::hints::fields;
 use super::initial::{self, Initial};
@@ -121,7 +121,7 @@ fn without_appends<'a>(mut text: &'a str, before: &[Fields]) -> &'a str {
 
 /// Returns the values that operations wrote or put.
 fn written(returned: &[Fields]) -> BTreeSet<String> {
-    returned.iter().filter_map(|fields| fields.value.as_ref()?.text()).collect()
+    returned.iter().filter_map(|fields| fields.value.as_ref()?.text()).collect_by_insert()
 }
 
 /// Returns the elements that were taken and never put, as they stood in the queue or stack.

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::Budget;
-use stormglass_checker::Sort;
 use stormglass_checker::format::value::Value;
 use stormglass_checker::transactions::{Isolation, Keys, Op, Recorded, Saw, Scalar, Status, check_from};
+use stormglass_checker::{CollectByInsert, Sort};
 
 use super::initial::{Initial, argument};
 use super::initial_reads::{apply, name, value};
@@ -91,7 +91,7 @@ fn candidates(recorded: &Recorded) -> Candidates {
     let all = recorded.transactions.iter();
     let ops = all.clone().filter(|transaction| transaction.status != Status::Fail).flat_map(|txn| &txn.ops);
     let written: BTreeSet<(&Scalar, &Scalar)> =
-        ops.filter_map(|op| Some((op.key(), op.written()?))).collect();
+        ops.filter_map(|op| Some((op.key(), op.written()?))).collect_by_insert();
     let mut committed: Vec<_> = all.filter(|transaction| transaction.status == Status::Ok).collect();
     committed.order_by_key(|transaction| transaction.returned);
     let (mut found, mut were_empty) = (Candidates::default(), BTreeSet::new());

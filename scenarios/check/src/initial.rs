@@ -11,7 +11,7 @@ use stormglass_checker::format::fields::{Fields, Lines};
 use stormglass_checker::format::value::Value;
 use stormglass_checker::models::Text;
 use stormglass_checker::models::bank::Bank;
-use stormglass_checker::{Model, Operation, Returned};
+use stormglass_checker::{CollectByInsert, Model, Operation, Returned};
 
 use super::{Against, AnyModel};
 
@@ -86,10 +86,12 @@ pub(super) fn add(
     history: &mut Vec<OperationOf<AnyModel>>,
     clients: &mut ClientNames,
 ) -> Result<(), String> {
-    let keys: BTreeSet<String> =
-        history.iter().filter_map(|operation| model.key(&operation.input).map(str::to_owned)).collect();
+    let keys: BTreeSet<String> = history
+        .iter()
+        .filter_map(|operation| model.key(&operation.input).map(str::to_owned))
+        .collect_by_insert();
     let values = match initial {
-        Initial::Every(value) => keys.into_iter().map(|key| (key, value.clone())).collect(),
+        Initial::Every(value) => keys.into_iter().map(|key| (key, value.clone())).collect_by_insert(),
         Initial::Keys(values) => values.clone(),
         Initial::FirstRead => first_reads(model, history)?,
     };

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::format::value::Value;
 use stormglass_checker::transactions::{self, Keys, Op, Recorded, Saw, Scalar, Status};
+use stormglass_checker::{CollectByInsert, Sort};
 
 use super::initial::{Initial, show};
 use super::source::with_line;
@@ -86,7 +87,7 @@ fn first_reads(recorded: &Recorded) -> BTreeMap<String, Value> {
                 (Op::Append { .. } | Op::Write { .. }, _) if written.insert(key.clone()) => {
                     let first = changes.entry(key).or_default();
                     first.push((transaction.call, index));
-                    first.sort_unstable();
+                    first.order();
                     first.truncate(2);
                 }
                 _ => {}
@@ -100,7 +101,7 @@ fn first_reads(recorded: &Recorded) -> BTreeMap<String, Value> {
         .into_iter()
         .filter(|(key, (at, reader, _))| is_first(key, *at, *reader))
         .map(|(key, (.., value))| (key, value))
-        .collect()
+        .collect_by_insert()
 }
 
 pub(super) fn value(saw: &Saw) -> Value {

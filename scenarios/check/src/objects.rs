@@ -7,7 +7,9 @@ use stormglass_checker::format::fields::Lines;
 use stormglass_checker::format::jsonl::OperationOf;
 use stormglass_checker::format::{Format, Imported, Recorded};
 use stormglass_checker::models::versioned_kv;
-use stormglass_checker::{self as checker, Budget, CheckResult, Clock, Explainer, Refined, Why};
+use stormglass_checker::{
+    self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Refined, Why,
+};
 
 use super::any_model::Output;
 use super::level::Level;
@@ -248,7 +250,7 @@ fn nothing(format: Format, operations: usize) -> String {
 fn decided_by(found: &CheckResult) -> BTreeMap<String, usize> {
     match found.refuted_by {
         Some(path) => BTreeMap::from([(path.to_string(), 1)]),
-        None => found.decided_by.iter().map(|(path, keys)| (path.to_string(), *keys)).collect(),
+        None => found.decided_by.iter().map(|(path, keys)| (path.to_string(), *keys)).collect_by_insert(),
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use stormglass_checker::consistency::{self, Forks, Sessions, SessionsOpen};
 use stormglass_checker::format::fields::Lines;
-use stormglass_checker::{Budget, Explainer, Operation, Why};
+use stormglass_checker::{Budget, Explainer, Operation, Sort, Why};
 
 use super::level::Level;
 use super::objects::{File, NAMED};
@@ -63,7 +63,7 @@ pub(super) fn forks<M: Lines>(model: &M, file: &str, imported: &File<M>, budget:
         }
         Forks::Hold { views } => {
             let mut views: Vec<Vec<usize>> = views.into_values().collect();
-            views.sort_unstable();
+            views.order();
             // A client that was shown less may have the beginning of another client's view.
             views.dedup_by(|later, earlier| {
                 later.starts_with(earlier) && {

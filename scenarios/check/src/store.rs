@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use stormglass_checker::Sort;
 use stormglass_checker::format::edn::{Dialect, Reader, Value};
 use stormglass_checker::format::events::Log;
 use stormglass_checker::workloads::Workload;
@@ -85,7 +86,7 @@ fn find(folder: &Path, files: &mut Vec<PathBuf>) -> Result<(), String> {
             folders.push(entry.path());
         }
     }
-    folders.sort();
+    folders.order();
     folders.iter().try_for_each(|folder| find(folder, files))
 }
 

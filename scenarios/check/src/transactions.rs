@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use stormglass_checker::CollectByInsert;
 use stormglass_checker::format::Imported;
 use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status, Verdict, check_from};
 
@@ -136,7 +137,7 @@ fn sentence(anomalies: &[Anomaly], imported: &Imported<Recorded>) -> String {
     }
     lines.push("where".to_owned());
     let involved: BTreeSet<usize> =
-        anomalies.iter().flat_map(|anomaly| anomaly.transactions.iter().copied()).collect();
+        anomalies.iter().flat_map(|anomaly| anomaly.transactions.iter().copied()).collect_by_insert();
     lines.extend(involved.into_iter().map(|txn| transaction(txn, imported)));
     lines.join("\n")
 }

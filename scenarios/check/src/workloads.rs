@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use serde::Serialize;
+use stormglass_checker::Sort;
 use stormglass_checker::format::value::Value;
 use stormglass_checker::workloads::{
     self, Anomaly, Kind, Malformed, Outcome, Report, Settings, Verdict, Workload,
@@ -35,7 +36,7 @@ pub(super) fn kinds(workload: Workload) -> impl Iterator<Item = Kind> {
 
 pub(super) fn kind(name: &str) -> Result<Kind, String> {
     let mut all: Vec<Kind> = Workload::ALL.iter().copied().flat_map(kinds).collect();
-    all.sort();
+    all.order();
     all.dedup();
     let known = || format!("the anomalies are {}", list(all.iter().copied()));
     all.iter().copied().find(|kind| kind.name() == name).ok_or_else(known)

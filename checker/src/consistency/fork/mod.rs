@@ -25,7 +25,7 @@ use crate::combine::linearization;
 use crate::history::Operation;
 use crate::model::Model;
 use crate::object::{Modelled, Object, malformed};
-use crate::sort::Sort;
+use crate::sort::{CollectByInsert, Sort};
 use crate::verdict::{Budget, Why};
 use search::Search;
 use std::collections::BTreeMap;
@@ -132,7 +132,7 @@ fn check(object: &dyn Object, budget: Budget, fault: ForkFault) -> Forks {
         && let Some(order) = linearization(object, Budget { states: budget.states / 4, ..budget })
     {
         // All clients may have the same view.
-        let views = (0..object.len()).map(|at| (object.client(at), order.clone())).collect();
+        let views = (0..object.len()).map(|at| (object.client(at), order.clone())).collect_by_insert();
         return Forks::Hold { views };
     }
     let completed = |at: &usize| object.view(*at).has_reply;

@@ -32,6 +32,7 @@ use super::sequential::in_real_time;
 use crate::history::Operation;
 use crate::model::Model;
 use crate::object::{Modelled, Object};
+use crate::sort::CollectByInsert;
 use crate::verdict::Budget;
 use std::collections::BTreeSet;
 use std::fmt::{Display, Formatter};
@@ -235,7 +236,7 @@ pub(super) fn check(object: &dyn Object, guarantees: &[Guarantee], fault: Sessio
         Err(open) if is_sequential(object, &open, fault) => return Sessions::Hold,
         Err(open) => return Sessions::Undecided(open),
     };
-    let asked = guarantees.iter().copied().collect();
+    let asked = guarantees.iter().copied().collect_by_insert();
     let steps = match program.unwritten {
         Some(read) => Some(vec![(SessionStep { earlier: None, later: None, shown_by: vec![read] }, asked)]),
         None => replicas::contradiction(&program, asked, fault),
@@ -249,7 +250,7 @@ pub(super) fn check(object: &dyn Object, guarantees: &[Guarantee], fault: Sessio
     operations.dedup();
     let guarantees = match program.unwritten {
         Some(_) => BTreeSet::new(),
-        None => steps.iter().flat_map(|(_, guarantees)| guarantees.iter().copied()).collect(),
+        None => steps.iter().flat_map(|(_, guarantees)| guarantees.iter().copied()).collect_by_insert(),
     };
     let steps: Vec<SessionStep> = steps.into_iter().map(|(step, _)| step).collect();
     let sentence = sentence(&|at| object.describe(at), &guarantees, &steps);

@@ -3,6 +3,7 @@
 
 use super::graph::{Edge, Event, Program};
 use super::{Guarantee, SessionFault, SessionStep};
+use crate::sort::CollectByInsert;
 use petgraph::Direction;
 use petgraph::algo::{kosaraju_scc, toposort};
 use petgraph::graph::{DiGraph, NodeIndex};
@@ -220,7 +221,7 @@ impl Checker<'_> {
     fn cycle(&self) -> Option<Vec<(NodeIndex, Edge)>> {
         let part = kosaraju_scc(&self.graph).into_iter().find(|part| part.len() > 1)?;
         let start = *part.iter().min()?;
-        let within: BTreeSet<NodeIndex> = part.into_iter().collect();
+        let within: BTreeSet<NodeIndex> = part.into_iter().collect_by_insert();
         self.path(start, start, |node| within.contains(&node))
     }
 

@@ -7,6 +7,7 @@ mod token;
 
 pub use reader::{Dialect, Reader};
 
+use crate::sort::Sort;
 use std::borrow::Cow;
 use std::fmt::{Display, Formatter, Write};
 
@@ -116,7 +117,7 @@ impl Value {
 /// Returns a key that a map has twice. `:a` and `"a"` are the same key, and so are `1` and `"1"`.
 fn duplicate_key(pairs: &[(Value, Value)]) -> Option<String> {
     let mut keys: Vec<Cow<'_, str>> = pairs.iter().map(|(key, _)| key.spelled()).collect();
-    keys.sort_unstable();
+    keys.order();
     keys.windows(2).find(|keys| keys[0] == keys[1]).map(|keys| keys[0].to_string())
 }
 

@@ -6,6 +6,7 @@
 use crate::format::edn::Value;
 use crate::format::value::Value as Field;
 use crate::format::{Format, Options};
+use crate::sort::CollectByInsert;
 
 /// The type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -155,7 +156,7 @@ impl Types {
                 let entry = |(key, value): &(Value, Value)| {
                     (key.text().unwrap_or_else(|| key.to_string()), self.element(value, line))
                 };
-                Field::Map(entries.iter().map(entry).collect())
+                Field::Map(entries.iter().map(entry).collect_by_insert())
             }
             Value::List(_) | Value::Set(_) => self.answer(value, line),
             _ => value.into(),

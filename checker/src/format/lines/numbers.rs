@@ -6,6 +6,7 @@ use crate::format::value::Value;
 use crate::models::bank::{self, Bank};
 use crate::models::counter::{self, Counter};
 use crate::models::lock::{self, Lock};
+use crate::sort::CollectByInsert;
 
 /// `inc` (or `add`) with a number for `"value"`, `read` with a number for `"output"`.
 impl Lines for Counter {
@@ -110,7 +111,7 @@ impl Lines for Bank {
             Some(Output::Balances(seen)) => {
                 let number =
                     |(name, balance): (_, &i64)| (ToString::to_string(name), Value::Number(*balance));
-                fields.output = Some(Value::Map(seen.iter().map(number).collect()));
+                fields.output = Some(Value::Map(seen.iter().map(number).collect_by_insert()));
             }
             Some(Output::Done) | None => {}
         }

@@ -8,7 +8,7 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::fields::{Expected, Fields, Lines};
 use stormglass_checker::models::Text;
 use stormglass_checker::workloads::Operation;
-use stormglass_checker::{Model, Next, Phrase};
+use stormglass_checker::{Model, Next, Phrase, Sort};
 
 use super::process::Process;
 
@@ -142,7 +142,7 @@ impl Dialogue {
         let states =
             answer.get("states").and_then(Value::items).ok_or_else(|| wrong("a list as \"states\""))?;
         let mut states: Vec<Text> = states.iter().map(|state| state.to_json().into()).collect();
-        states.sort();
+        states.order();
         states.dedup();
         if is_read && states.iter().any(|next| next != state) {
             return Err(wrong("no other state, since the operation is among its \"reads\""));

@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stormglass_checker::Sort;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
+use stormglass_checker::{CollectByInsert, Sort};
 
 use super::access::{Access, Verb, canonical};
 use super::ledger::Change;
@@ -42,7 +42,7 @@ pub(super) fn is_possible(history: &[Operation], changes: &[Change], read: &Acce
         history.iter().filter(is_read).min_by_key(|read| read.returned_at()).filter(|read| !read.is_final)?;
     let before = balances(first.answer()?)?;
     let after = balances(read.value)?;
-    let accounts = Vec::from_iter(BTreeSet::from_iter(before.keys().chain(after.keys())));
+    let accounts = Vec::from_iter(before.keys().chain(after.keys()).collect_by_insert::<BTreeSet<_>>());
     let difference = |name: &&String| after.get(*name).unwrap_or(&0) - before.get(*name).unwrap_or(&0);
     let mut differences = Vec::from_iter(accounts.iter().map(difference));
     let mut optional = Vec::new();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::CollectByInsert;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 
@@ -100,7 +101,7 @@ impl Ledger {
             Data::Balances if balances::is_possible(history, changes, read) == Some(false) => due.collect(),
             Data::Counters | Data::Balances => Vec::new(),
         };
-        missed.into_iter().map(|change| change.index).collect()
+        missed.into_iter().map(|change| change.index).collect_by_insert()
     }
 }
 
@@ -142,7 +143,8 @@ fn overwrites<'a>(
 
 /// Returns the acknowledged adds whose elements were not read, and that no client tried to remove.
 fn missing_elements<'a>(changes: &'a [Change], seen: &Value) -> Vec<&'a Change> {
-    let mut accounted: BTreeSet<String> = seen.items().unwrap_or_default().iter().map(canonical).collect();
+    let mut accounted: BTreeSet<String> =
+        seen.items().unwrap_or_default().iter().map(canonical).collect_by_insert();
     accounted.extend(
         changes.iter().filter(|change| change.verb == Verb::Remove).map(|change| change.value.clone()),
     );

@@ -12,6 +12,7 @@ mod ledger;
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::ClientNames;
+use stormglass_checker::CollectByInsert;
 use stormglass_checker::workloads::{Kind, Operation, Workload};
 use stormglass_harness::internal::printable;
 
@@ -154,7 +155,7 @@ fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Option
     }
     let (kind, shortfalls) = if lost.is_empty() { (Kind::Diverged, diverged) } else { (Kind::Lost, lost) };
     let Shortfall { client, read, writes } = shortfalls.first()?;
-    let missing = BTreeSet::from_iter(shortfalls.iter().flat_map(|it| &it.writes));
+    let missing: BTreeSet<usize> = shortfalls.iter().flat_map(|it| &it.writes).collect_by_insert();
     let cases = missing.len();
     let write = &history[*writes.first()?];
     let reason = match ledger.data {
@@ -162,7 +163,7 @@ fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Option
             format!("which cannot include all {} acknowledged writes", writes.len())
         }
         Data::Registers(_) | Data::Elements => {
-            let listed = missing.iter().take(MAX_LISTED).map(|write| brief(&history[**write].to_string()));
+            let listed = missing.iter().take(MAX_LISTED).map(|write| brief(&history[*write].to_string()));
             let listed =
                 Vec::from_iter(listed.chain((cases > MAX_LISTED).then(|| "…".to_owned()))).join(", ");
             let total = if cases > 1 {
