@@ -136,10 +136,7 @@ fn use_in_a_project(folder: &Path) -> Result<(), String> {
     let git = address();
     cargo(&project, &["init", "--quiet", "--lib", "--vcs", "none", "--name", "project"])?;
     cargo(&project, &["add", "--quiet", "stormglass-sim", "--git", &git])?;
-    cargo(
-        &project,
-        &["add", "--quiet", "--dev", "stormglass-harness", "--rename=stormglass", "--git", &git],
-    )?;
+    cargo(&project, &["add", "--quiet", "--dev", "stormglass-test", "--rename=stormglass", "--git", &git])?;
     fs::create_dir_all(project.join("tests")).map_err(|error| error.to_string())?;
     fs::write(project.join("tests/first.rs"), TEST).map_err(|error| error.to_string())?;
     cargo(&project, &["test", "--quiet", "--test", "first"])

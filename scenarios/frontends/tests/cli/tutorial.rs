@@ -1,4 +1,5 @@
 //! Follows the tutorial for applications: applies its edits, runs its commands and compares their output.
+//! Also runs the README's example of a real server.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -7,9 +8,12 @@ use std::process::Command;
 
 use crate::Test;
 use crate::executables::story;
-use crate::shell::{AS_COMMAND, finish};
+use crate::shell::{AS_COMMAND, command, finish};
 
-pub(crate) const TESTS: &[Test] = &[("tutorial::its_commands_work", its_commands_work)];
+pub(crate) const TESTS: &[Test] = &[
+    ("tutorial::its_commands_work", its_commands_work),
+    ("tutorial::sentinel_loses_writes", sentinel_loses_writes),
+];
 
 /// The finding name and failure id printed in the tutorial. The test substitutes the actual ones,
 /// which depend on the host's Python.
@@ -99,4 +103,14 @@ fn its_commands_work() {
         }
     }
     assert!(fs::read_to_string(folder.path().join("report.html")).unwrap().contains("done more than once"));
+}
+
+fn sentinel_loses_writes() {
+    if !["/usr/bin/redis-server", "/usr/bin/python3"].iter().all(|path| Path::new(path).exists()) {
+        return println!("SKIPPED: Debian's redis-server and python3 are not installed");
+    }
+    let Some(folder) = story("", "") else { return };
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples/servers/sentinel.toml");
+    let mut fuzz = command(folder.path(), "fuzz --from 1 --seeds 20 --fail-fast -j1");
+    finish(fuzz.arg(example).env("PATH", "/usr/bin")).code(1).stdout("NOT LINEARIZABLE").stdout(" lost");
 }
