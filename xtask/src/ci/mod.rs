@@ -17,13 +17,13 @@ use step::timed;
 use crate::workspace::Workspace;
 use crate::{api, conformance, packages, tidy};
 
-/// A variable that is set for the tests, so that a test that starts CI does not start itself.
+/// An environment variable that is set for the tests, so that a test that starts CI does not start itself.
 const RUNNING: &str = "STORMGLASS_CI_RUNNING";
 
-/// The variable that restricts the tests of the command to some systems.
+/// The environment variable that restricts the tests of the command to some systems.
 pub(crate) const SYSTEMS: &str = "STORMGLASS_SYSTEMS";
 
-/// The names under which the tests of the pages look for a browser.
+/// The names under which the tests of the HTML reports look for a browser.
 const BROWSERS: [&str; 4] = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"];
 
 /// Run every check of CI, cheapest first, up to the first failure
@@ -193,7 +193,7 @@ impl Ci {
         }
         step.with("CARGO_INCREMENTAL", "0")
             .with("CARGO_PROFILE_DEV_DEBUG", "0")
-            .with("CARGO_PROFILE_DEV_CODEGEN_UNITS", "2")
+            .with("CARGO_PROFILE_DEV_CODEGEN_UNITS", "1")
     }
 }
 
