@@ -17,11 +17,12 @@ use super::containers::Containers;
 pub struct Report {
     /// The resource whose limit has ended the run, with a finding of the kind `Limit`.
     pub exceeded: Option<Resource>,
-    /// Each feature once, with the first program that has asked for it.
+    /// The unsupported features that were requested, each with the first program that requested it.
     pub absent: Vec<AbsentFeature>,
     /// Each program's resource usage, highest CPU time first. These figures are not deterministic.
     pub usage: Vec<Usage>,
-    /// The loop that has ended the run, if [`Sim::pause_in`](crate::Sim::pause_in) may get another run past it.
+    /// The busy loop that ended the run. A retry may get further if it passes this loop to
+    /// [`Sim::pause_in`](crate::Sim::pause_in).
     pub endless_loop: Option<EndlessLoop>,
     /// Whether the run ended with a `Livelock` finding because a thread computed for too long
     /// without a system call. The thread may have been slow rather than stuck.

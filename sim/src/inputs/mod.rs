@@ -6,6 +6,7 @@
 //! which a finding's recording is built.
 
 pub(crate) mod encoding;
+mod hash;
 mod journal;
 mod query;
 
@@ -18,6 +19,7 @@ use std::sync::PoisonError;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use encoding::{from_text, to_text};
+pub use hash::hash;
 use journal::Journal;
 pub use journal::Noted;
 pub use query::{Answer, Kind, Metadata, Query};

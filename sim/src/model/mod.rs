@@ -1,5 +1,6 @@
 //! The models of hardware and chance: plain state machines, which know nothing of tasks or of the world that owns them.
 
+pub(crate) mod collect;
 pub mod container;
 pub(crate) mod disk;
 pub(crate) mod exit;

@@ -30,7 +30,8 @@ pub(super) struct File {
     /// The maximum CPU time for one run.
     #[serde(rename = "cpu-limit", alias = "timeout")]
     pub(super) timeout: Option<Time>,
-    /// The number of consecutive seeds that have the same run until the cluster is ready.
+    /// The number of consecutive seeds that share one startup of the cluster. By default, seeds
+    /// alternate among eight startups.
     pub(super) seeds_per_start: Option<std::num::NonZeroU16>,
     /// Settings for how programs consume virtual time.
     #[serde(default)]
@@ -145,7 +146,7 @@ pub(super) struct Group {
     pub(super) workload: Option<Spanned<bool>>,
 
     // From images and the Compose file.
-    /// One for all copies, or one for each.
+    /// The container settings: either one entry that all replicas share, or one per replica.
     #[serde(skip)]
     pub(super) bases: Vec<Base>,
     #[serde(skip)]

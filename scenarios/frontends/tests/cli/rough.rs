@@ -104,15 +104,7 @@ fn deadly() -> Vec<Story> {
             .await
         }),
         Story::new("rough/starves", "One seed has no core for a while", |stage| async move {
-            die(&stage, || {
-                // This call bypasses the simulator.
-                let pause = rustix::thread::Timespec { tv_sec: 0, tv_nsec: 600_000_000 };
-                assert!(matches!(
-                    rustix::thread::nanosleep(&pause),
-                    rustix::thread::NanosleepRelativeResult::Ok
-                ));
-            })
-            .await
+            die(&stage, || sleep_on_host(600)).await
         }),
         Story::new("rough/overflows", "One seed overflows its stack", |stage| async move {
             die(&stage, || assert!(deep(0) == 0)).await
@@ -264,19 +256,20 @@ async fn goes_on(stage: Stage) {
     sleep(Duration::from_secs(60)).await;
 }
 
+/// Sleeps in real time, with a raw system call that bypasses the simulator.
+fn sleep_on_host(millis: i64) {
+    let pause = rustix::thread::Timespec { tv_sec: 0, tv_nsec: millis * 1_000_000 };
+    assert!(matches!(rustix::thread::nanosleep(&pause), rustix::thread::NanosleepRelativeResult::Ok));
+}
+
 async fn lingers(stage: Stage) {
     wander(&stage).await;
-    for n in 0..1_000_000_u64 {
-        std::hint::black_box(n);
-    }
+    sleep_on_host(12);
 }
 
 async fn slow(stage: Stage) {
     wander(&stage).await;
-    // A simulated node cannot sleep in real time, so this one computes.
-    for n in 0..1_000_000_u64 {
-        std::hint::black_box(n);
-    }
+    sleep_on_host(12);
     stage.claim(!fatal(&stage), "seed 7 is lucky", || "it is not".into());
 }
 

@@ -1,11 +1,11 @@
 //! This program: its file, and the identity of its build.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Read};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use crate::support::hash::hash;
+use stormglass_sim::inputs::hash;
 
 /// Returns the file of this program, which is started again for each worker. On Linux it is the running
 /// program itself, even if the file was replaced or deleted since.
@@ -20,9 +20,24 @@ pub(crate) fn build() -> &'static str {
     static BUILD: OnceLock<String> = OnceLock::new();
     BUILD.get_or_init(|| {
         let version = env!("CARGO_PKG_VERSION");
-        let hash = file().and_then(File::open).and_then(hash);
+        let hash = file().and_then(File::open).and_then(hash_program);
         hash.map_or_else(|_| version.to_owned(), |hash| format!("{version}+{hash:016x}"))
     })
+}
+
+/// The type and owner fields of the ELF note in which the linker stores its hash of the program.
+const BUILD_ID_NOTE: &[u8] = b"\x03\0\0\0GNU\0";
+
+/// Hashes a program file. If the linker has put a build ID into the first page, that page and the
+/// file's size are enough. This saves reading a large debug build at every start.
+fn hash_program(file: File) -> io::Result<u64> {
+    let mut first_page = Vec::new();
+    (&file).take(4096).read_to_end(&mut first_page)?;
+    // The window includes up to 32 bytes of the ID, so that an ID cut off by the page is not used.
+    if first_page.windows(BUILD_ID_NOTE.len() + 32).any(|note| note.starts_with(BUILD_ID_NOTE)) {
+        return hash(first_page.chain(&file.metadata()?.len().to_le_bytes()[..]));
+    }
+    hash(first_page.chain(file))
 }
 
 /// Returns the version of Stormglass in the identity of a build.
@@ -59,6 +74,20 @@ mod tests {
         let closest = seeds.iter().zip(seeds.iter().skip(1)).map(|(one, next)| next - one).min();
         assert!(seeds.len() == 2000 && closest > Some(1_000_000), "{closest:?}");
         assert!(seeds.iter().all(|seed| *seed < 1 << 53));
+    }
+
+    #[test]
+    fn only_a_program_without_a_build_id_is_read_to_its_end() {
+        let hash_of = |note: &[u8], id: u8, end: &[u8]| {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, [note, &[id; 20], &[0; 5000], end].concat()).unwrap();
+            hash_program(file.reopen().unwrap()).unwrap()
+        };
+        let original = hash_of(BUILD_ID_NOTE, 1, b"a");
+        assert_eq!(original, hash_of(BUILD_ID_NOTE, 1, b"b"));
+        assert_ne!(original, hash_of(BUILD_ID_NOTE, 2, b"a"));
+        assert_ne!(original, hash_of(BUILD_ID_NOTE, 1, b"aa"));
+        assert_ne!(hash_of(b"", 1, b"a"), hash_of(b"", 1, b"b"));
     }
 
     #[test]

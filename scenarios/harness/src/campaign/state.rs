@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use stormglass_sim::inputs::hash;
 
 use super::format::{FORMAT, ensure_known, first_format};
 use super::{Plan, StoryTally, write_atomically};
 use crate::support::error::CommandError;
-use crate::support::hash::hash;
 use crate::support::wall::Stopwatch;
 
 /// Real time between two writes of the state.

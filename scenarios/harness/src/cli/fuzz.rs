@@ -230,13 +230,14 @@ fn run(
         Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
         Event::Counted(tallies, elapsed) => {
             progress.step_and(|| report::standing(tallies, Some(elapsed)));
-if awaits_estimate && let Some(left) = progress.time_left() {
-awaits_estimate = false;
-if left > LONG {
-let text = format!("expected to take about {} more; --seeds, --time, --cpu and --fail-fast end it earlier", span(left));
-progress.aside(|| print_note(text));
-}
-}
+            if awaits_estimate && let Some(left) = progress.time_left() {
+                awaits_estimate = false;
+                if left > LONG {
+                    let advice = "--seeds, --time, --cpu and --fail-fast end it earlier";
+                    let text = format!("expected to take about {} more; {advice}", span(left));
+                    progress.aside(|| print_note(text));
+                }
+            }
             Ok(())
         }
     })?;

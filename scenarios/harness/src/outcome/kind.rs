@@ -76,7 +76,8 @@ kinds! {
     Refused = "refused",
     /// A story created a linked process in a run that had no operating system process of its own.
     NeedsFork = "needs a fork",
-    /// A native node blocked or called tokio in a run whose tasks share one thread.
+    /// A native node made a blocking call or used tokio's runtime. The seed must run again in the
+    /// slower mode that gives such nodes real threads.
     NeedsThreads = "needs threads",
     /// Stormglass itself failed.
     Harness = "harness",

@@ -7,10 +7,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use stormglass_sim::inputs::hash;
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query, Recording};
 
 use crate::support::claims::refuse_link;
-use crate::support::hash::hash;
 
 /// The name of a store, which lies next to its findings.
 pub const FOLDER: &str = "stormglass-inputs";

@@ -1,4 +1,4 @@
-//! Recognizes the files that Stormglass writes by their content.
+//! Inspects a file's content to find out which kind of Stormglass output it is.
 
 use std::collections::BTreeMap;
 use std::fs::File;

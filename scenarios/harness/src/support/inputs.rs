@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use crate::support::hash::hash;
+use stormglass_sim::inputs::hash;
+
 use crate::support::terminal::printable;
 
 /// Hashes by what they are of: `story`, `program etcd`, `file client.py`.

@@ -6,7 +6,6 @@ pub(crate) mod error;
 pub(crate) mod exit;
 pub(crate) mod fault_table;
 pub(crate) mod file_kind;
-pub(crate) mod hash;
 pub(crate) mod inputs;
 pub(crate) mod link;
 pub(crate) mod log_line;

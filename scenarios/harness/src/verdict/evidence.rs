@@ -95,7 +95,8 @@ impl Evidence {
             .unwrap_or_default()
     }
 
-    /// Records that evidence is missing, for cases that only the front end can detect.
+    /// Records missing evidence that the harness cannot detect by itself, such as a story file's
+    /// fault command that failed every time.
     pub fn add_gap(&mut self, gap: Gap) {
         self.gaps.push(gap);
     }

@@ -196,7 +196,8 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
         let end = start.own_end()?;
         let own = process.starts.iter().filter(|start| start.own_end().is_some());
         let longest = own.max_by_key(|start| start.lasted)?;
-        // It is suspicious if the process ran much longer before a fault stopped it than at any time since.
+        // A crash loop is likely if the process was stable until a fault stopped it, and every start
+        // since then has been much shorter.
         let mut earlier = process.starts.iter().take_while(|other| other.own_end().is_none());
         let ran_longer = earlier.any(|other| other.lasted >= stable_uptime(longest));
         let is_suspicious = match process.expectation {

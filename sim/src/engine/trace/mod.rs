@@ -101,6 +101,17 @@ impl WorldState {
         node: NodeId,
         detail: impl FnOnce(&mut Line<'_>, &WorldState),
     ) {
+        let mut detail = Some(detail);
+        self.write_event_dyn(code, node, &mut |line, world| detail.take().map_or((), |add| add(line, world)));
+    }
+
+    /// The body of `write_event`, which is not generic so that it is compiled only once.
+    fn write_event_dyn(
+        &mut self,
+        code: Code,
+        node: NodeId,
+        detail: &mut dyn FnMut(&mut Line<'_>, &WorldState),
+    ) {
         let cause = CONTEXT.with(|context| context.cause.get());
         // Taken out, so that `detail` can borrow the rest of the state.
         let Some(mut trace) = self.trace.take() else { return };

@@ -24,7 +24,7 @@ pub(super) struct Meter {
     last: Duration,
     /// The CPU time used since the last reset.
     computed: Duration,
-    /// The real time since the CPU time last increased.
+    /// The real time since a thread last computed, was runnable or waited for the disk.
     idle: Duration,
 }
 

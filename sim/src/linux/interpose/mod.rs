@@ -47,8 +47,8 @@ pub(crate) fn world() -> Option<&'static Hooks> {
     }
 }
 
-/// Returns `Some` if this thread must not change the host, because it is running code from a
-/// current or finished world.
+/// Returns `Some` if this thread must not modify anything on the host. That applies while it runs a
+/// world, and afterwards, when destructors of the simulated code may still run.
 pub(crate) fn confined() -> Option<()> {
     (world().is_some() || STANDING.get() == Standing::Ended).then_some(())
 }

@@ -13,6 +13,7 @@ use super::failure::{Failure, Result, absent, errno};
 use super::identity::MEMORY;
 use super::memory::{Buffer, Memory, timeval_of, total};
 use super::{Caller, Kernel, Process, Signal, Thread};
+use crate::model::collect::CollectByInsert;
 
 /// The sizes of an address space, in bytes.
 #[derive(Clone, Copy, Default)]
@@ -93,7 +94,7 @@ impl Kernel {
     /// Returns the sum of the resident sizes, at most the total.
     pub(crate) fn memory_used(&self) -> u64 {
         let spaces: BTreeMap<_, _> =
-            self.programs.all().into_iter().map(|it| (it.family.space.get(), it)).collect();
+            self.programs.all().into_iter().map(|it| (it.family.space.get(), it)).collect_by_insert();
         spaces
             .values()
             .map(|it| it.memory_use().resident)

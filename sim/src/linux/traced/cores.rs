@@ -20,6 +20,7 @@ use super::tracee::{self, Registers};
 use super::{PAGE, layout};
 use crate::engine::with_world;
 use crate::linux::kernel::Process;
+use crate::model::collect::CollectByInsert;
 use crate::process::exec::CORES;
 
 /// The most bytes that are copied at once.
@@ -69,7 +70,7 @@ impl Cores {
     pub(super) fn write_all(&self) {
         let threads = self.threads.borrow();
         let firsts: BTreeMap<pid_t, pid_t> =
-            threads.iter().rev().map(|(tid, it)| (it.process.pid, *tid)).collect();
+            threads.iter().rev().map(|(tid, it)| (it.process.pid, *tid)).collect_by_insert();
         firsts.into_values().for_each(|tid| self.write(tid, 0));
     }
 

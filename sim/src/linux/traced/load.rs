@@ -9,7 +9,8 @@ use crate::linux::timing::{self, nanos};
 
 const CALL_INTERVAL_NS: u64 = nanos(timing::SUSTAINED_CALL_INTERVAL);
 
-/// Tracks how busy a node has been since it last started.
+/// Tracks the rate of a node's system calls since it last started, so that a node that polls can be
+/// slowed down.
 #[derive(Default)]
 pub(super) struct Load {
     /// The time at which the node's calls so far would finish if they ran at the sustained rate

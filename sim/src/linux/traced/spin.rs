@@ -16,6 +16,7 @@ use rustc_hash::FxHasher;
 use super::tracee::{Registers, Stop, Tracee, words};
 use super::{LARGEST_READ, PAGE};
 use crate::linux::kernel::Result;
+use crate::model::collect::CollectByInsert;
 
 /// A traced process is interrupted each time it has used this much CPU time, to detect spin loops.
 pub(super) const TICK: Duration = Duration::from_millis(8);
@@ -94,8 +95,9 @@ fn locate_loop(tracee: &Tracee) -> Result<Halt> {
     if let Some(stop) = observe(tracee, MAX_STEPS, |registers| addresses.push(registers.rip))? {
         return Ok(Halt::Stopped(stop));
     }
-    let stretches =
-        addresses.chunks(MAX_STEPS / 8).map(|stretch| BTreeSet::from_iter(stretch.iter().copied()));
+    let stretches = addresses
+        .chunks(MAX_STEPS / 8)
+        .map(|stretch| stretch.iter().copied().collect_by_insert::<BTreeSet<_>>());
     Ok(Halt::Computes(
         stretches.reduce(|one, other| &one & &other).and_then(|common| common.first().copied()),
     ))

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use super::attributes::{Attributes, Volume};
 use super::tree::{Ino, Kind, ROOT, Tree};
+use crate::model::collect::CollectByInsert;
 use crate::text::preview;
 
 /// The length above which the content of a file is not compared.
@@ -40,7 +41,7 @@ impl Before {
             unsynced: BTreeMap::new(),
             empty: Vec::new(),
             directories: Vec::new(),
-            attributes: tree.nodes.iter().map(|(ino, node)| (*ino, node.attributes)).collect(),
+            attributes: tree.nodes.iter().map(|(ino, node)| (*ino, node.attributes)).collect_by_insert(),
         };
         for (ino, node) in &tree.nodes {
             match &node.kind {

@@ -8,6 +8,7 @@ use super::attributes::Attributes;
 use super::device::Disk;
 use super::pages::{Pages, to_usize};
 use super::tree::{Directory, Ino, Kind, Place, ROOT};
+use crate::model::collect::CollectByInsert;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -64,7 +65,7 @@ impl Disk {
     pub(crate) fn fill(&mut self, number: u64, content: &[u8]) {
         if let Ok(pages) = self.tree.file_mut(Ino(number)) {
             let blocks = content.chunks(to_usize(pages.size)).map(|block| Rc::new(block.to_vec()));
-            pages.platter = (0..).zip(blocks).collect();
+            pages.platter = (0..).zip(blocks).collect_by_insert();
             pages.restart();
         }
         self.tree.node_mut(Ino(number)).attributes.is_metacopy = false;

@@ -6,6 +6,7 @@
 
 use super::history::{Earlier, History, Unsynced};
 use super::platter::Syncing;
+use crate::model::collect::CollectByInsert;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -63,7 +64,8 @@ impl Pages {
 
     /// Returns all that is unsynced now. The blocks are shared.
     pub(super) fn unsynced(&self, earlier: &Earlier) -> Unsynced {
-        let blocks = self.dirty_data().map(|index| (index, Rc::clone(&self.cache[&index]))).collect();
+        let blocks =
+            self.dirty_data().map(|index| (index, Rc::clone(&self.cache[&index]))).collect_by_insert();
         Unsynced { len: self.len, floor: self.floor, blocks, earlier: earlier.clone() }
     }
 

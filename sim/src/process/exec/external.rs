@@ -13,6 +13,7 @@ use crate::engine::executor::Runnable;
 use crate::engine::lifecycle::NodeStatus;
 use crate::engine::{CONTEXT, events, observed, with_world};
 use crate::linux::traced;
+use crate::model::collect::CollectByInsert;
 use crate::process::options::write_file;
 use crate::{NodeId, World};
 
@@ -98,7 +99,11 @@ impl External {
             user: program.user,
             memory: program.memory,
             has_input: program.has_input,
-            files: program.files.iter().map(|it| (program.on_node(&it.path), it.content.clone())).collect(),
+            files: program
+                .files
+                .iter()
+                .map(|it| (program.on_node(&it.path), it.content.clone()))
+                .collect_by_insert(),
             readable: program.readable.clone(),
             programs: [std::slice::from_ref(&self.handle.path), &program.other_programs].concat(),
         }

@@ -9,6 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use super::{Exit, Inspect, Program};
 use crate::guard;
+use crate::model::collect::CollectByInsert;
 use crate::model::disk::Disk;
 use crate::model::network::Waiters;
 use crate::process::options::{self, Change};
@@ -146,7 +147,7 @@ impl Handle {
     /// Returns the environment, as `NAME=value`.
     pub(crate) fn environment(&self) -> Vec<OsString> {
         // A script finds the tools that are installed next to any program of its node.
-        let mut known: BTreeSet<&Path> = SYSTEM_PATH.split(':').map(Path::new).collect();
+        let mut known: BTreeSet<&Path> = SYSTEM_PATH.split(':').map(Path::new).collect_by_insert();
         let programs = [&self.path].into_iter().chain(&self.program.other_programs);
         let mut path = OsString::new();
         for folder in programs.filter_map(|program| program.parent()).filter(|folder| known.insert(folder)) {

@@ -9,7 +9,7 @@ use stormglass_check::{
     AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, Report,
 };
 
-/// Checks the history. Returns the verdict and the violation if the check fails or is undecided.
+/// Checks the history. Returns `None` if it passes, and otherwise the verdict with its reason.
 pub(super) fn check(
     stage: &Stage,
     history: &Recorded,

@@ -1,4 +1,5 @@
-//! The rows of the sabotage matrix: each way in which a user can test the store.
+//! Lists the ways in which a user can test a key/value store. The sabotage tests check that each of
+//! them rejects every deliberately broken store.
 
 use std::fmt;
 use std::process::Command;

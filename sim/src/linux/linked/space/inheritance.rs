@@ -11,6 +11,7 @@ use super::{WORD, bytes, load, words};
 use crate::linux::fork::executable::{Variable, find, variables};
 use crate::linux::fork::notes::note_once;
 use crate::linux::linked::environment;
+use crate::model::collect::CollectByInsert;
 use crate::process::AnyMain;
 
 /// Crates whose variables are copied. What these own is never changed or freed, but for the two below.
@@ -201,7 +202,7 @@ fn note(what: &str, variables: impl Iterator<Item = &'static Variable>) {
             .iter()
             .any(|it| name.contains(it))
     };
-    let names: BTreeSet<_> = variables.map(|it| &*it.name).filter(|name| !is_own(name)).collect();
+    let names: BTreeSet<_> = variables.map(|it| &*it.name).filter(|name| !is_own(name)).collect_by_insert();
     if !names.is_empty() {
         note_once(&format!("{what} (see World::process): {}", Vec::from_iter(names).join(", ")));
     }

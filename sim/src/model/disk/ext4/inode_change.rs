@@ -5,6 +5,7 @@
 
 use std::rc::Rc;
 
+use crate::model::collect::CollectByInsert;
 use crate::model::disk::attributes::Attributes;
 use crate::model::disk::pages::{Blocks, Pages};
 use crate::model::disk::platter::FIRST_JOURNAL_SYNC;
@@ -56,7 +57,7 @@ impl Effect {
         }
         let first_block = length / pages.size;
         let dirty = pages.cache.range(first_block..).filter(|(index, _)| pages.dirty.contains(index));
-        let discarded = dirty.map(|(index, block)| (*index, Rc::clone(block))).collect();
+        let discarded = dirty.map(|(index, block)| (*index, Rc::clone(block))).collect_by_insert();
         Effect::Truncation { first_block, discarded }
     }
 

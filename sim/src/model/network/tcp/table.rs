@@ -228,7 +228,7 @@ pub(crate) struct Streams {
     pub(crate) ends: FxHashMap<Ends, u32>,
     /// The random stream of each direction between two nodes.
     pub(crate) chance: FxHashMap<(NodeId, NodeId), StreamId>,
-    /// The local addresses that connections of processes have left. Entries that have expired may remain.
+    /// The local addresses that are in TCP's `TIME_WAIT` state. Expired entries may remain.
     pub(crate) time_wait: BTreeMap<(NodeId, SocketAddr), TimeWait>,
     /// The ARP cache: contains `(node, peer)` if the node has resolved the peer's hardware address.
     pub(crate) neighbours: BTreeSet<(NodeId, NodeId)>,

@@ -20,6 +20,7 @@ use crate::linux::kernel::failure::{Result, ensure};
 use crate::linux::kernel::file::File;
 use crate::linux::kernel::on_node;
 use crate::linux::kernel::process::Process;
+use crate::model::collect::CollectByInsert;
 use crate::model::disk::Disk;
 
 mod calls;
@@ -230,8 +231,11 @@ impl Mappings {
     /// Returns the files of some regions, each once.
     fn mirrors(&self, matches: impl Fn(&Region) -> bool) -> Vec<Rc<Mirror>> {
         let regions = self.regions.borrow();
-        let by_id: BTreeMap<_, _> =
-            regions.iter().filter(|it| matches(it)).map(|it| (it.mirror.id, it.mirror.clone())).collect();
+        let by_id: BTreeMap<_, _> = regions
+            .iter()
+            .filter(|it| matches(it))
+            .map(|it| (it.mirror.id, it.mirror.clone()))
+            .collect_by_insert();
         by_id.into_values().collect()
     }
 

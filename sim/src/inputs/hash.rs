@@ -1,9 +1,11 @@
-//! The hash of files and texts.
+//! Hashes files and texts. The harness uses this for large programs, so it lives in a crate that
+//! the install always optimises.
 
 use std::io::{self, Read};
 
-/// Returns a hash of some content. It never changes: seeds depend on it.
-pub(crate) fn hash(mut content: impl Read) -> io::Result<u64> {
+/// Returns a hash of some content. The algorithm must never change, because seeds and stored
+/// findings depend on it.
+pub fn hash(mut content: impl Read) -> io::Result<u64> {
     const FACTOR: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
     let mut block = Vec::with_capacity(1 << 20);
     let (mut hash, mut length) = (0_u128, 0);
