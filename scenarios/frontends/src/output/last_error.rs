@@ -15,6 +15,9 @@ const ERROR_WORDS: [&str; 6] = ["error", "fail", "fatal", "panic", "assert", "ex
 /// because they are on the stack of many unrelated panics.
 const GO_LIBRARIES: [&str; 7] = ["panic", "runtime.", "testing.", "sync.", "log.", "zap", "logrus."];
 
+/// The methods with which a program's own Go logger panics. They are skipped for the same reason.
+const GO_LOG_METHODS: [&str; 3] = [".Panic", ".Panicf", ".Panicln"];
+
 /// The parser's state: which part of a panic or exception report it expects on the next line.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Expected {
@@ -107,8 +110,11 @@ impl LastError {
             Expected::Goroutines if is_indented || text.starts_with("created by ") => {}
             Expected::Goroutines if text.ends_with(')') => {
                 let function = text.rsplit_once('(').and_then(|(path, _)| path.rsplit('/').next());
-                let is_own =
-                    |it: &&str| frames.is_empty() && !GO_LIBRARIES.iter().any(|name| it.starts_with(name));
+                let is_own = |it: &&str| {
+                    frames.is_empty()
+                        && !GO_LIBRARIES.iter().any(|name| it.starts_with(name))
+                        && !GO_LOG_METHODS.iter().any(|name| it.ends_with(name))
+                };
                 frames.extend(function.filter(is_own).map(str::to_owned));
             }
             _ => return false,
@@ -181,6 +187,7 @@ mod tests {
     #[test]
     fn reports_of_common_runtimes_are_read() {
         let go = "panic: nil map\n\ngoroutine 7 [running]:\npanic({0x1})\n\t/go/panic.go:8\n\
+            a.org/util.(*logger).Panicf(0x1)\n\t/util.go:5\n\
             a.org/db.(*Log).Add(0xc0)\n\t/log.go:3\nmain.main()\n\t/main.go:9";
         let rust = "thread 'a' (7) panicked at src/wal.rs:3:5:\nlost\nnote: run with\n\
             thread 'main' (1) panicked at src/main.rs:9:1:\nPoisonError";

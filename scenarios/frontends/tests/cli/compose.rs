@@ -10,6 +10,7 @@ use crate::shell::{call, command, finish};
 pub(crate) const TESTS: &[Test] = &[
     ("compose::services_have_their_names_and_addresses", services_have_their_names_and_addresses),
     ("compose::services_start_in_order_and_jobs_run_once", services_start_in_order_and_jobs_run_once),
+    ("compose::numbered_services_share_their_failures", numbered_services_share_their_failures),
     ("compose::a_policy_restarts_a_service", a_policy_restarts_a_service),
     ("compose::writes_never_reach_the_machine", writes_never_reach_the_machine),
     ("compose::a_shared_volume_is_one_file_system", a_shared_volume_is_one_file_system),
@@ -251,4 +252,15 @@ fn environment_variables_are_inputs() {
     with("0", "merge 1.json 2.json").code(64).stderr("different values of the environment variables");
     with("0", &format!("replay {FINDING}")).code(1).stderr("the recorded values of CODE");
     with("0", &format!("replay {FINDING} --inputs current")).code(0).stderr("other values now: CODE");
+}
+
+fn numbered_services_share_their_failures() {
+    let script = "c() { sleep 9; }
+        web() { sleep 1.$(($(od -An -N1 -tu1 /dev/urandom) % 10)); echo 'panic: lost' >&2; exit 2; }
+        db1() { web; }; db2() { web; }";
+    let Some(project) = project(&[("db1", ""), ("db2", ""), ("web", ""), ("c", "")], script, "") else {
+        return;
+    };
+    let ran = project.call("fuzz s.toml --from 1 --seeds 24").code(1);
+    ran.stdout("× db ended").stdout("× web ended").stdout("; 2 distinct failures");
 }

@@ -74,7 +74,7 @@ pub(super) fn identities(process: &Process, reported: &Violation) -> Option<Vec<
     if matches!(process.expectation, Expectation::Server | Expectation::Resident) {
         symptoms.tests.clear();
     }
-    Some(symptoms.identities(&process.role, end.exit))
+    Some(symptoms.identities(&process.identity_role, end.exit))
 }
 
 /// Describes each exit of a process that was tolerated, with the reason.

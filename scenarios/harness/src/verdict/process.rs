@@ -116,6 +116,8 @@ pub struct Process {
     pub(crate) name: String,
     /// The name that the process shares with its replicas: `db` for `db2`.
     pub(crate) role: String,
+    /// The role that appears in the identity of this process's failures. It defaults to `role`.
+    pub(crate) identity_role: String,
     pub(crate) subject: Subject,
     pub(crate) expectation: Expectation,
     pub(crate) node: Option<NodeId>,
@@ -125,7 +127,20 @@ pub struct Process {
 impl Process {
     /// Creates the record of a process that has not started yet.
     pub fn new(name: &str, role: &str, subject: Subject, expectation: Expectation) -> Process {
-        Process { name: name.into(), role: role.into(), subject, expectation, node: None, starts: Vec::new() }
+        Process {
+            name: name.into(),
+            role: role.into(),
+            identity_role: role.into(),
+            subject,
+            expectation,
+            node: None,
+            starts: Vec::new(),
+        }
+    }
+
+    /// Groups this process's failures with those of other processes that are given the same role.
+    pub fn with_identity_role(self, role: &str) -> Process {
+        Process { identity_role: role.into(), ..self }
     }
 
     pub(crate) fn is_running(&self) -> bool {

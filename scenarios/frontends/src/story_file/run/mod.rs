@@ -11,6 +11,7 @@ mod composer;
 mod evidence;
 mod hung_client;
 mod nodes;
+mod process_logs;
 mod progress;
 mod recovery;
 mod service;

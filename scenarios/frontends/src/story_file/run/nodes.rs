@@ -8,9 +8,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures::future::{join_all, select};
-use stormglass_harness::internal::verdict::{
-    COMPANION_STAYS, End, Expectation, Process, ProcessLog, Subject,
-};
+use stormglass_harness::internal::verdict::{COMPANION_STAYS, End, ProcessLog};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::net::TcpStream;
 use stormglass_sim::process::{Exit, Program};
@@ -18,6 +16,7 @@ use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, task};
 
 use super::Run;
+use super::process_logs::Logs;
 use super::service::Service;
 
 use crate::output;
@@ -60,38 +59,6 @@ pub(super) struct Node {
     pub(super) obstacle: Cell<Option<String>>,
     /// For each of its `commands` that has run, whether it has ever exited with 0.
     pub(super) commands: RefCell<std::collections::BTreeMap<&'static str, bool>>,
-}
-
-/// Records the starts and exits of a node's `run`, `setup` and `started` commands for the verdict.
-struct Logs {
-    main: ProcessLog,
-    setup: Option<ProcessLog>,
-    started: Option<ProcessLog>,
-    is_started_running: Cell<bool>,
-}
-
-impl Logs {
-    fn new(run: &Run, member: &Member) -> Logs {
-        let add = |subject, expectation| {
-            run.stage.add_process(Process::new(&member.host.name, &member.host.group, subject, expectation))
-        };
-        let expectation = match member {
-            _ if member.is_job || run.awaits_completion_of(member) => Expectation::Job,
-            // A `ready` condition marks a server, unless it is a healthcheck inherited from the
-            // image: a one-off job may use a server's image.
-            Member { ready: Some(_), base, .. } if base.as_ref().is_none_or(|it| !it.inherits_health) => {
-                Expectation::Starting
-            }
-            Member { is_service: true, .. } => Expectation::Service,
-            _ => Expectation::Unknown,
-        };
-        Logs {
-            main: add(Subject::Node, expectation),
-            setup: member.setup.as_ref().map(|_| add(Subject::Setup, Expectation::Job)),
-            started: member.started.as_ref().map(|_| add(Subject::Started, Expectation::Companion)),
-            is_started_running: Cell::default(),
-        }
-    }
 }
 
 #[derive(Clone, Copy, Default)]

@@ -86,8 +86,8 @@ impl Failure {
         self.seeds.extend(&other.seeds);
         self.seeds.sort_unstable();
         self.seeds.truncate(SEEDS_PER_FAILURE);
-        // When a lower seed displaces a saved finding, the displaced file stays on disk. This is
-        // rare, because seeds finish nearly in order.
+        // When a lower seed displaces a saved finding, the displaced file stays on disk, so a
+        // failure can have more files than are listed here.
         let saved = &self.seeds[..self.seeds.len().min(FILES_PER_FAILURE)];
         self.findings.extend_from_slice(&other.findings);
         self.findings.retain(|sample| saved.contains(&sample.seed));
