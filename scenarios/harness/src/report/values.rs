@@ -253,7 +253,9 @@ impl Style {
             |item: &Vec<Part<'_>>| if let [Part::Text(text)] = item[..] { text.parse().ok() } else { None };
         let mut bytes: Vec<u8> = items.iter().map(byte).collect::<Option<_>>()?;
         bytes.extend(group.items.last().and_then(byte));
-        Some(bytes)
+        // Text and encoded data nearly always repeat a byte, whereas a set of numbers never does.
+        let has_repeat = bytes.iter().enumerate().any(|(index, byte)| bytes[..index].contains(byte));
+        has_repeat.then_some(bytes)
     }
 }
 
@@ -356,6 +358,12 @@ mod tests {
             sentence(&format!("{} is not Some({})", value(1), value(2))),
             "Tree (…, last 1) is not Tree (…, last 2)"
         );
+    }
+
+    #[test]
+    fn a_set_of_small_numbers_is_not_shown_as_bytes() {
+        let text = format!("value {:?}", Vec::from_iter(25..45));
+        assert_eq!(payload(&text, 80), "value [25, 26, … 15 more, 42, 43, 44]");
     }
 
     #[test]
