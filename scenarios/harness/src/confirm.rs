@@ -12,7 +12,7 @@ use stormglass_sim::{Schedule, World};
 use crate::campaign::{Finding, Limits, Unit};
 use crate::cli::subject::manifest_of;
 use crate::outcome::{Identity, Origin, Outcome};
-use crate::run::way::Way;
+use crate::run::mode::ExecutionMode;
 use crate::support::error::CommandError;
 use crate::support::fault_table::{FaultName, Kind};
 use crate::support::streams::{REACTIONS, RandomStream};
@@ -92,7 +92,7 @@ impl RealRun {
             prepare(stage.world());
             body(stage)
         });
-        run::on_fresh_thread(&story, &self.unit, Way::Tasks, None).attempt.outcome
+        run::on_fresh_thread(&story, &self.unit, ExecutionMode::Tasks, None).attempt.outcome
     }
 }
 

@@ -77,7 +77,7 @@ impl Default for Timing {
 /// A resource of the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
-    /// See [`Sim::limit_processor_time`](crate::Sim::limit_processor_time).
+    /// See [`Sim::limit_cpu_time`](crate::Sim::limit_cpu_time).
     Time,
     /// See [`Program::memory`](crate::process::Program::memory).
     Memory,

@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::panic::resume_unwind;
 use std::thread;
 
-use super::{HASH_SEED, Restored, Standing, suspend};
+use super::{HASH_SEED, Restored, ThreadRole, suspend};
 
 /// Runs `f` on a new thread with a stack of `stack_size` bytes and waits for it. A panic of `f` is
 /// propagated.
@@ -45,6 +45,6 @@ pub(crate) fn builder(stack_size: usize) -> thread::Builder {
 /// Makes the hash maps of this new thread depend on a seed.
 pub(crate) fn fix_hash_keys(seed: u64) {
     HASH_SEED.set(seed);
-    let _restored = Restored::after(Standing::Seeding);
+    let _restored = Restored::after(ThreadRole::Seeding);
     black_box(RandomState::new());
 }

@@ -70,7 +70,7 @@ mod needs;
 pub(crate) mod output;
 mod platform;
 mod remains;
-pub(crate) mod standing;
+pub(crate) mod role;
 
 use std::cell::Cell;
 use std::sync::OnceLock;
@@ -89,9 +89,9 @@ pub use output::without_capture;
 pub use platform::warn_of_platform;
 pub use remains::refuse_files;
 pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
-use standing::{Restored, Standing};
-pub use standing::{enter, inside, is_inside, leave, suspend};
-pub(crate) use {remains::join_guarded_world, standing::Carrier};
+use role::{Restored, ThreadRole};
+pub use role::{enter, inside, is_inside, leave, suspend};
+pub(crate) use {remains::join_guarded_world, role::Carrier};
 
 /// Whether calls to libc are intercepted on the platform for which this was compiled.
 pub const COVERED: bool = cfg!(has_kernel);

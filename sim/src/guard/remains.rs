@@ -4,7 +4,7 @@
 
 use std::cell::Cell;
 
-use super::standing::{self, Standing};
+use super::role::{self, ThreadRole};
 use crate::NodeId;
 
 /// The code that has created a value.
@@ -27,16 +27,16 @@ thread_local! {
 
     // Thread-local variables are destroyed in the reverse order of their first use. These two are first used before and after
     // the world, so they enclose those of its code.
-    static BEFORE_WORLD: Becomes = const { Becomes(Standing::Outside) };
-    static AFTER_WORLD: Becomes = const { Becomes(Standing::Ended) };
+    static BEFORE_WORLD: Becomes = const { Becomes(ThreadRole::Outside) };
+    static AFTER_WORLD: Becomes = const { Becomes(ThreadRole::Ended) };
 }
 
-/// Sets the standing of its thread when dropped.
-struct Becomes(Standing);
+/// Sets the role of its thread when dropped.
+struct Becomes(ThreadRole);
 
 impl Drop for Becomes {
     fn drop(&mut self) {
-        standing::replace(self.0);
+        role::replace(self.0);
     }
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn as_owner(owner: Owner, drop: impl FnOnce()) {
     }
     let _restored = Restored(DROPPED.replace(Some(owner)));
     // A thread of a process keeps its disk.
-    if standing::is_inside() { drop() } else { standing::inside(drop) }
+    if role::is_inside() { drop() } else { role::inside(drop) }
 }
 
 /// Returns the owner of the value that [`as_owner`] is dropping.

@@ -197,7 +197,7 @@ impl Sim {
     /// Returns what the test, each task and each thread waited for when the last run ended, after the nodes that have ended with
     /// an error and the addresses at which nothing answers.
     ///
-    /// With `places`, threads are told with their function and line, which takes as long as a backtrace.
+    /// With `places`, each thread is listed with its function and line, which costs a backtrace.
     pub fn waits(&self, places: bool) -> Vec<Waiting> {
         let stacks = crate::process::stacks(places);
         CONTEXT.with(|context| waits::all(context, &stacks, None))
@@ -207,8 +207,14 @@ impl Sim {
     /// CPU time. The finding says how far the run got, and which executable used the most. In a
     /// forked process (where linked processes run), the limit applies only if the run has
     /// executables.
-    pub fn limit_processor_time(&mut self, limit: Duration) {
+    pub fn limit_cpu_time(&mut self, limit: Duration) {
         with_world(|world| world.executables.time_limit = Some(limit));
+    }
+
+    /// The former name of [`limit_cpu_time`](Self::limit_cpu_time).
+    #[deprecated(since = "0.2.1", note = "renamed to `limit_cpu_time`")]
+    pub fn limit_processor_time(&mut self, limit: Duration) {
+        self.limit_cpu_time(limit);
     }
 
     /// Lets time pass in a loop that has ended an earlier run of the same seed and test. Real time finds such a loop, but

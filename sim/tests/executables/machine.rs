@@ -107,7 +107,7 @@ fn memory_counts_when_it_is_used() {
 fn a_slow_run_names_the_program_that_used_the_time() {
     needs_tracing!();
     let mut sim = Sim::new(Seed(1));
-    sim.limit_processor_time(Duration::from_millis(700));
+    sim.limit_cpu_time(Duration::from_millis(700));
     let outcome =
         run_in(&mut sim, sh("sleep 5; ln -s $(command -v sha256sum) /tmp; /tmp/sha256sum /dev/zero"));
     assert!(
@@ -235,7 +235,7 @@ fn a_loop_that_counts_is_paused_at_the_same_round_in_the_next_run() {
     drop(first);
     let mut short = Sim::new(Seed(1));
     short.pause_in(endless);
-    short.limit_processor_time(spent);
+    short.limit_cpu_time(spent);
     assert!(run_in(&mut short, program.clone()).findings[0].message.contains("earlier attempts"));
     drop(short);
     let [one, other] = [(); 2].map(|()| {

@@ -20,7 +20,7 @@ use crate::outcome::{Outcome, Verdict, Violation};
 use crate::run::branch::Trunks;
 use crate::run::catalog::Catalog;
 use crate::run::fork::{self, Forks};
-use crate::run::way::{self, Attempt, Way};
+use crate::run::mode::{self, Attempt, ExecutionMode};
 use crate::run::{Fork, Unit};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
@@ -189,24 +189,24 @@ fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> Outcome {
         Ok(story) => story,
         Err(why) => return broken("the worker knows the story", why),
     };
-    let attempt = |way| attempt(story, unit, way);
+    let attempt = |mode| attempt(story, unit, mode);
     let forks = Forks { run: &attempt, lost: &|verdict, violation| unit.lost(verdict, violation) };
     let known = unit.fork.or((story.threads() == Threads::Always).then_some(Fork::Threads));
     let state = match (state, known) {
         (Some(state), Some(fork)) => return state.fork(unit, fork, forks),
-        (None, Some(_)) if !guard::is_fork() => return unit.lost(Verdict::Broken, way::request_for_fork()),
-        (None, Some(_)) => return attempt(Way::Threads).outcome,
-        (_, None) if is_alone => return attempt(Way::Tasks).outcome,
-        (None, None) => return forks.examine(attempt(Way::Tasks)),
+        (None, Some(_)) if !guard::is_fork() => return unit.lost(Verdict::Broken, mode::request_for_fork()),
+        (None, Some(_)) => return attempt(ExecutionMode::Threads).outcome,
+        (_, None) if is_alone => return attempt(ExecutionMode::Tasks).outcome,
+        (None, None) => return forks.examine(attempt(ExecutionMode::Tasks)),
         (Some(state), None) => state,
     };
     state.has_run_worlds = true;
-    let outcome = forks.examine(attempt(Way::Tasks));
-    if !way::needs_fork(&outcome) || story.threads() == Threads::Never {
+    let outcome = forks.examine(attempt(ExecutionMode::Tasks));
+    if !mode::needs_fork(&outcome) || story.threads() == Threads::Never {
         return outcome;
     }
     // The fork writes the files again.
-    match way::needs_threads(&outcome) {
+    match mode::needs_threads(&outcome) {
         true if unit.is_first_attempt => outcome,
         true => state.fork(unit, Fork::Threads, forks),
         false => state.fork(unit, Fork::Tasks, forks),
@@ -214,10 +214,10 @@ fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> Outcome {
 }
 
 /// Makes a run in this process, and writes the files that the unit asks for.
-fn attempt(story: &Story, unit: &Unit, way: Way) -> Attempt {
-    let unit = &match way {
-        Way::Probe { .. } => Unit { trace: None, decisions: None, cores: None, ..unit.clone() },
-        Way::Tasks | Way::Threads => unit.clone(),
+fn attempt(story: &Story, unit: &Unit, mode: ExecutionMode) -> Attempt {
+    let unit = &match mode {
+        ExecutionMode::Probe { .. } => Unit { trace: None, decisions: None, cores: None, ..unit.clone() },
+        ExecutionMode::Tasks | ExecutionMode::Threads => unit.clone(),
     };
     let cannot_write = |claim: &str, path: &Path, error: &io::Error| {
         let witness = format!("{}: {error}", path.display());
@@ -233,7 +233,7 @@ fn attempt(story: &Story, unit: &Unit, way: Way) -> Attempt {
         Some(_) => mutant::record(),
         None => mutant::select(unit.mutant),
     }
-    let ran = crate::run::on_fresh_thread(story, unit, way.clone(), listener);
+    let ran = crate::run::on_fresh_thread(story, unit, mode.clone(), listener);
     // A fork may have linked processes, which cannot start a second time.
     if let Some(loops) = ran.retry_with(&unit.loops).filter(|_| !guard::is_fork()) {
         if unit.shows_logs {
@@ -241,7 +241,7 @@ fn attempt(story: &Story, unit: &Unit, way: Way) -> Attempt {
                 "stormglass: a thread is in a loop without system calls; the run starts again, and lets time pass there"
             );
         }
-        return attempt(story, &Unit { loops, ..unit.clone() }, way);
+        return attempt(story, &Unit { loops, ..unit.clone() }, mode);
     }
     let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
     if let (Some(path), Some(error)) = (&unit.decisions, failed) {

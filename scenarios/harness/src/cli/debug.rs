@@ -17,7 +17,7 @@ use super::subject::{Named, Source, Subject};
 use crate::campaign::{Limits, Unit};
 use crate::outcome::ViolationKind;
 use crate::run::catalog::Catalog;
-use crate::run::{self, way};
+use crate::run::{self, mode};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
 use crate::support::prefix::prefix;
@@ -73,7 +73,7 @@ impl Debug {
     fn start_gdb(&self, unit: &Unit) -> Result<CommandError, CommandError> {
         let on_threads =
             self.limits.pool(1).run_all(vec![Unit { is_first_attempt: true, ..unit.clone() }])?;
-        let how = if way::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
+        let how = if mode::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
         let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
         arguments.extend(self.run.schedule.map(|schedule| format!("--schedule={schedule}").into()));
         arguments.push(OsString::from(&self.run.what));
@@ -91,8 +91,8 @@ impl Debug {
     /// Makes the run that gdb watches.
     fn run_here(&self, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
         let has_threads = on_threads || story.threads() == Threads::Always;
-        let way = if has_threads { way::Way::Threads } else { way::Way::Tasks };
-        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, way, None));
+        let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
+        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
         print_line(&describe(&outcome, &self.run.what))?;
         // A history is checked after the run.

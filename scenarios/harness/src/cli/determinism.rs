@@ -15,7 +15,7 @@ use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
 use crate::outcome::{Outcome, Verdict, names_story_file};
 use crate::run::catalog::Catalog;
-use crate::run::way;
+use crate::run::mode;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
@@ -169,7 +169,7 @@ impl Determinism {
         let mut with_processes = Vec::new();
         let mut order = units.iter().cloned();
         let mut done = |unit: &Unit, outcome: Outcome| {
-            if way::needs_fork(&outcome) {
+            if mode::needs_fork(&outcome) {
                 with_processes.push(unit.clone());
             } else {
                 progress.step();
@@ -199,7 +199,7 @@ impl Determinism {
         _ = std::fs::remove_file(&path);
         let (outcome, mut decisions) =
             self.workers.at_any_addresses().one().of_program(program).record(unit.clone())?;
-        if way::needs_fork(&outcome) {
+        if mode::needs_fork(&outcome) {
             (_, decisions) = self.workers.one().of_program(program).record(unit)?;
         }
         let trace = match std::fs::read_to_string(&path) {

@@ -122,7 +122,7 @@ pub(super) fn run_traced(unit: Unit, limits: Limits, path: &Path) -> Result<Outc
 /// Returns the text of an outcome, with what the run has tested.
 pub fn describe(outcome: &Outcome, replay: &str) -> String {
     let tested = outcome.tested();
-    // A run that ends its process leaves no counts.
+    // If the run killed its worker process, there are no statistics to show.
     let lines = if outcome.digest.is_some() { report::tested_lines(&tested) } else { String::new() };
     if outcome.fall.is_some() {
         return format!("{}\n{}{lines}", report::failure(outcome, replay), report::weather(outcome));

@@ -7,7 +7,7 @@ use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use stormglass_sim::guard::{self, ForkError};
 
 use crate::outcome::{Outcome, Verdict, Violation, ViolationKind};
-use crate::run::way::{self, Attempt, Way};
+use crate::run::mode::{self, Attempt, ExecutionMode};
 
 /// How long code may run without blocking or yielding.
 pub(crate) const STEP: Duration = Duration::from_secs(20);
@@ -16,7 +16,7 @@ pub(crate) const STEP: Duration = Duration::from_secs(20);
 #[derive(Clone, Copy)]
 pub(crate) struct Forks<'a> {
     /// Makes a run in the calling process.
-    pub(crate) run: &'a dyn Fn(Way) -> Attempt,
+    pub(crate) run: &'a dyn Fn(ExecutionMode) -> Attempt,
     /// Returns the outcome of a run that does not end.
     pub(crate) lost: &'a dyn Fn(Verdict, Violation) -> Outcome,
 }
@@ -26,7 +26,7 @@ impl Forks<'_> {
     pub(crate) fn as_needed(self, on_threads: &mut bool) -> Outcome {
         if !*on_threads {
             let outcome = self.on_tasks();
-            if !way::needs_threads(&outcome) {
+            if !mode::needs_threads(&outcome) {
                 return outcome;
             }
             *on_threads = true;
@@ -35,11 +35,11 @@ impl Forks<'_> {
     }
 
     pub(crate) fn on_tasks(self) -> Outcome {
-        self.examine(self.once(&|| (self.run)(Way::Tasks)))
+        self.examine(self.once(&|| (self.run)(ExecutionMode::Tasks)))
     }
 
     pub(crate) fn on_threads(self) -> Outcome {
-        self.once(&|| (self.run)(Way::Threads)).outcome
+        self.once(&|| (self.run)(ExecutionMode::Threads)).outcome
     }
 
     /// Returns the outcome of an attempt: a refusal if it has panicked for want of a tokio runtime.
@@ -55,7 +55,7 @@ impl Forks<'_> {
             return outcome;
         }
         match self.probe(&outcome, false) {
-            without if without.is_some() && without != with => way::ask_for_threads(outcome),
+            without if without.is_some() && without != with => mode::ask_for_threads(outcome),
             _ => outcome,
         }
     }
@@ -67,7 +67,7 @@ impl Forks<'_> {
             // Also where it is not used: it changes static variables, which processes inherit.
             let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let runtime = built.ok().map(|runtime| Box::leak(Box::new(runtime)).handle().clone());
-            (self.run)(Way::Probe {
+            (self.run)(ExecutionMode::Probe {
                 events: 2 * first.events + 1000,
                 runtime: runtime.filter(|_| has_runtime),
             })
@@ -91,7 +91,7 @@ impl Forks<'_> {
             }
             Err(error @ ForkError::Hangs(..)) => failed(Verdict::Liveness, "process", &error),
             Err(ForkError::Ended(how)) if how == guard::EXIT => {
-                way::ask_for_threads(failed(Verdict::Broken, "refused", &how))
+                mode::ask_for_threads(failed(Verdict::Broken, "refused", &how))
             }
             Err(error) => failed(Verdict::Broken, "process", &error),
         })

@@ -7,10 +7,10 @@ pub(crate) mod catalog;
 pub(crate) mod costs;
 pub(crate) mod fork;
 mod limits;
+pub(crate) mod mode;
 pub(crate) mod start;
 pub(crate) mod visit;
 pub(crate) mod waits;
-pub(crate) mod way;
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -27,8 +27,8 @@ use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
+use self::mode::{Attempt, ExecutionMode};
 use self::start::Course;
-use self::way::{Attempt, Way};
 use crate::outcome::{Outcome, Verdict, Violation, store_identities};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
@@ -186,7 +186,7 @@ impl Completed {
 pub(crate) fn on_fresh_thread(
     story: &Story,
     unit: &Unit,
-    way: Way,
+    mode: ExecutionMode,
     listener: Option<DecisionListener>,
 ) -> Completed {
     let (story, unit) = (story.clone(), unit.clone());
@@ -194,7 +194,7 @@ pub(crate) fn on_fresh_thread(
     let seed = Course::shared(&story, &unit).map_or(unit.seed, |start| start.seed);
     let run = move || {
         guard::on_fresh_thread(seed, STACK, move || {
-            perform(&story, &unit, &way, |config| {
+            perform(&story, &unit, &mode, |config| {
                 Sim::with(Seed(seed), Config { witness: listener, ..config })
             })
         })
@@ -208,24 +208,25 @@ pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (Outcome, Ru
     let (story, unit) = (story.clone(), unit.clone());
     guard::on_fresh_thread(unit.seed, STACK, move || {
         let (strategy, followed) = run.follow();
-        let ran =
-            perform(&story, &unit, &Way::Tasks, |config| Sim::scheduled(Seed(unit.seed), config, strategy));
+        let ran = perform(&story, &unit, &ExecutionMode::Tasks, |config| {
+            Sim::scheduled(Seed(unit.seed), config, strategy)
+        });
         (ran.attempt.outcome, followed.run())
     })
 }
 
 /// Runs one seed on the calling thread, on behalf of the `check` function.
-pub(crate) fn for_check(story: &Story, seed: Seed, way: &Way) -> Attempt {
+pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> Attempt {
     let unit =
         Unit { captures_stacks: true, max_events: Some(u64::MAX), ..Unit::new(story.name(), seed.0, None) };
-    perform(story, &unit, way, |config| Sim::with(seed, config)).attempt
+    perform(story, &unit, mode, |config| Sim::with(seed, config)).attempt
 }
 
 /// Creates the world for a run.
 fn prepare(
     story: &Story,
     unit: &Unit,
-    way: &Way,
+    mode: &ExecutionMode,
     schedule: Schedule,
     new_sim: impl FnOnce(Config) -> Sim,
 ) -> Sim {
@@ -237,7 +238,7 @@ fn prepare(
         ends_at: unit.until_ns.map(Duration::from_nanos),
         // A search covers all orders of events, not all random decisions of the code under test.
         buggify: unit.schedule != Schedule::Asynchronous,
-        max_events: Some(way.max_events().or(unit.max_events).unwrap_or(MAX_EVENTS)),
+        max_events: Some(mode.max_events().or(unit.max_events).unwrap_or(MAX_EVENTS)),
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
@@ -249,14 +250,19 @@ fn prepare(
     if unit.traces_packets {
         sim.trace_packets();
     }
-    unit.timeout.inspect(|timeout| sim.limit_processor_time(*timeout));
+    unit.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
     unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
     sim.output(Output::Labelled);
     unit.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
     sim
 }
 
-fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -> Sim) -> Completed {
+fn perform(
+    story: &Story,
+    unit: &Unit,
+    mode: &ExecutionMode,
+    new_sim: impl FnOnce(Config) -> Sim,
+) -> Completed {
     guard::refuse_files();
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
@@ -266,9 +272,9 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
     let shift = SHIFT.to_string();
     record.borrow_mut().shifts_faults =
         unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
-    let mut sim = prepare(story, unit, way, start.unwrap_or(own).schedule, new_sim);
+    let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
-    let mut ran = way.run(&mut sim, |world| {
+    let mut ran = mode.run(&mut sim, |world| {
         story.run(stage.insert(Stage::new(world, unit.bug.clone(), record.clone())).clone())
     });
     if let Some(stage) = stage {
@@ -322,7 +328,7 @@ fn perform(story: &Story, unit: &Unit, way: &Way, new_sim: impl FnOnce(Config) -
         trace.extend(order_line(&found, outcome.at_ns).bytes());
     }
     Completed {
-        attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, way) },
+        attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, mode) },
         trace: ran.trace,
         endless_loop: executables.endless_loop,
     }

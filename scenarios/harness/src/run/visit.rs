@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use stormglass_sim::{Seed, Sim, World, guard};
 
+use super::mode::ExecutionMode;
 use super::start::Course;
-use super::way::Way;
 use super::{STACK, Unit, perform};
 use crate::outcome::Outcome;
 use crate::story::Story;
@@ -21,7 +21,7 @@ pub(crate) fn visit(
     loop {
         let (story, attempt, visitor) = (story.clone(), unit.clone(), visitor.clone());
         let ran = guard::on_fresh_thread(seed, STACK, move || {
-            perform(&story, &attempt, &Way::Tasks, |config| {
+            perform(&story, &attempt, &ExecutionMode::Tasks, |config| {
                 let mut sim = Sim::with(Seed(seed), config);
                 sim.visit_at(time, visitor);
                 sim

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use super::{STANDING, Standing, suspend};
+use super::{ROLE, ThreadRole, suspend};
 use crate::guard::changes::{self, Change, Permission, RealFile};
 
 pub(super) const FILES: &str =
@@ -39,10 +39,10 @@ pub(super) unsafe fn change_by_open(path: *const c_char, flags: c_int) -> Option
 /// # Safety
 /// `path` must be null or end in a zero byte.
 pub(super) unsafe fn permission(folder: c_int, path: *const c_char, change: Change) -> Permission {
-    match STANDING.get() {
-        Standing::Outside | Standing::Seeding => Permission::Granted,
-        Standing::Ended => Permission::Denied,
-        Standing::Inside | Standing::Process => suspend(|| {
+    match ROLE.get() {
+        ThreadRole::Outside | ThreadRole::Seeding => Permission::Granted,
+        ThreadRole::Ended => Permission::Denied,
+        ThreadRole::Inside | ThreadRole::Process => suspend(|| {
             // SAFETY: not null, so it ends in a zero byte by this function's contract.
             let path = if path.is_null() { c"" } else { unsafe { CStr::from_ptr(path) } };
             changes::decide(change, &|| locate(folder, Path::new(OsStr::from_bytes(path.to_bytes()))))

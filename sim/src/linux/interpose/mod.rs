@@ -35,22 +35,22 @@ use std::mem::transmute_copy;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use crate::guard::standing::{STANDING, Standing};
+use crate::guard::role::{ROLE, ThreadRole};
 use crate::guard::{HASH_SEED, HOOKS, Hooks, Needs, SKIPPED, suspend};
 
 /// Returns the hooks if this thread is running code of a node.
 #[inline]
 pub(crate) fn world() -> Option<&'static Hooks> {
-    match STANDING.get() {
-        Standing::Inside | Standing::Process => HOOKS.get(),
-        Standing::Outside | Standing::Seeding | Standing::Ended => None,
+    match ROLE.get() {
+        ThreadRole::Inside | ThreadRole::Process => HOOKS.get(),
+        ThreadRole::Outside | ThreadRole::Seeding | ThreadRole::Ended => None,
     }
 }
 
 /// Returns `Some` if this thread must not modify anything on the host. That applies while it runs a
 /// world, and afterwards, when destructors of the simulated code may still run.
 pub(crate) fn confined() -> Option<()> {
-    (world().is_some() || STANDING.get() == Standing::Ended).then_some(())
+    (world().is_some() || ROLE.get() == ThreadRole::Ended).then_some(())
 }
 
 /// Reports a refused call by [`confined`] code, if its world has not ended.

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use libc::{addrinfo, pthread_attr_t, pthread_t};
 
-use crate::guard::standing::{self, STANDING, Standing};
+use crate::guard::role::{self, ROLE, ThreadRole};
 use crate::linux::syscall::Call;
 
 /// The main function of a thread, in C.
@@ -42,22 +42,22 @@ pub(crate) fn install(calls: ProcessCalls) {
 
 /// Records that this thread runs the code of a process from here on.
 pub(crate) fn enter() {
-    standing::replace(Standing::Process);
+    role::replace(ThreadRole::Process);
 }
 
 /// Runs code of the process, a signal handler, while the simulator answers one of its calls.
 pub(crate) fn run_code<R>(f: impl FnOnce() -> R) -> R {
-    let before = standing::replace(Standing::Process);
+    let before = role::replace(ThreadRole::Process);
     let result = f();
-    standing::replace(before);
+    role::replace(before);
     result
 }
 
 /// Returns the answers if this thread runs the code of a process.
 #[inline]
 pub(crate) fn process() -> Option<&'static ProcessCalls> {
-    match STANDING.get() {
-        Standing::Process => CALLS.get(),
+    match ROLE.get() {
+        ThreadRole::Process => CALLS.get(),
         _ => None,
     }
 }

@@ -5,7 +5,7 @@ use std::slice;
 
 use libc::{size_t, ssize_t};
 
-use super::{HASH_SEED, HOOKS, Hooks, STANDING, Standing, fail, interpose, suspend};
+use super::{HASH_SEED, HOOKS, Hooks, ROLE, ThreadRole, fail, interpose, suspend};
 
 /// The most bytes that one `getentropy` returns.
 const ENTROPY_LIMIT: size_t = 256;
@@ -68,10 +68,10 @@ pub(super) enum Source {
 
 /// Returns the source for this thread; `None` outside of a world.
 pub(super) fn source() -> Option<Source> {
-    match STANDING.get() {
-        Standing::Outside | Standing::Ended => None,
-        Standing::Inside | Standing::Process => HOOKS.get().map(Source::World),
-        Standing::Seeding => Some(Source::Seed(HASH_SEED.get())),
+    match ROLE.get() {
+        ThreadRole::Outside | ThreadRole::Ended => None,
+        ThreadRole::Inside | ThreadRole::Process => HOOKS.get().map(Source::World),
+        ThreadRole::Seeding => Some(Source::Seed(HASH_SEED.get())),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The trap for system calls that no function of this crate has answered: those within libc, and instructions.
 //!
-//! With syscall user dispatch, Linux turns each system call into SIGSYS while the thread's [`Standing`](super::Standing) says that
+//! With syscall user dispatch, Linux turns each system call into SIGSYS while the thread's [`ThreadRole`](super::ThreadRole) says that
 //! code of a world runs. The handler passes it to the [entrance](super::entrance), and makes it itself if that has no answer.
 //! It runs on the stack of the caller, so a thread of a process can wait in it.
 
@@ -13,7 +13,7 @@ use std::sync::OnceLock;
 use libc::{siginfo_t, ucontext_t};
 
 use super::entrance::{Origin, answer};
-use super::{STANDING, signal_stack, suspend};
+use super::{ROLE, signal_stack, suspend};
 use crate::linux::syscall::Call;
 
 const PR_SET_SYSCALL_USER_DISPATCH: c_int = 59;
@@ -86,13 +86,13 @@ fn is_debugged() -> bool {
 /// Traps the system calls that code of a world makes on this kernel thread. New threads and forks do not inherit this.
 pub(crate) fn dispatch() {
     let Some(Some(restorer)) = RESTORER.get() else { return };
-    // SAFETY: the standing is valid for as long as the thread lives, and its first byte is always 0 or 1.
+    // SAFETY: the role is valid for as long as the thread lives, and its first byte is always 0 or 1.
     suspend(|| unsafe {
         // Linux ends a program that has blocked the signal.
         let mut only: libc::sigset_t = zeroed();
         libc::sigaddset(&raw mut only, libc::SIGSYS);
         libc::pthread_sigmask(libc::SIG_UNBLOCK, &raw const only, null_mut());
-        let selector = STANDING.with(std::cell::Cell::as_ptr);
+        let selector = ROLE.with(std::cell::Cell::as_ptr);
         libc::prctl(PR_SET_SYSCALL_USER_DISPATCH, PR_SYS_DISPATCH_ON, *restorer, RESTORER_LENGTH, selector);
     });
 }

@@ -154,7 +154,7 @@ impl Thread {
             path.splice(..0, format!("/dev/fd/{}{slash}", dirfd.0).into_bytes());
         }
         let (mut arguments, environment) =
-            (texts(memory, arguments, &mut room)?, texts(memory, environment, &mut room)?);
+            (read_strings(memory, arguments, &mut room)?, read_strings(memory, environment, &mut room)?);
         if arguments.is_empty() {
             arguments.push(Vec::new());
         }
@@ -214,11 +214,11 @@ impl Drop for Thread {
     }
 }
 
-/// Reads a list of texts that ends with a null pointer, and takes their bytes from `room`.
-fn texts(memory: &dyn Memory, list: Ptr<CStrPtr>, room: &mut usize) -> Result<Vec<Vec<u8>>> {
-    let mut texts = Vec::new();
+/// Reads a null-terminated array of C strings, such as `argv`, and subtracts their size from `room`.
+fn read_strings(memory: &dyn Memory, list: Ptr<CStrPtr>, room: &mut usize) -> Result<Vec<Vec<u8>>> {
+    let mut strings = Vec::new();
     while !list.is_null()
-        && let address @ 1.. = memory.get(list.at(texts.len()))?.address()
+        && let address @ 1.. = memory.get(list.at(strings.len()))?.address()
     {
         let text = match memory.text(address, MAX_ARGUMENT) {
             Err(Failure::Errno(libc::ENAMETOOLONG)) => return errno(libc::E2BIG),
@@ -226,7 +226,7 @@ fn texts(memory: &dyn Memory, list: Ptr<CStrPtr>, room: &mut usize) -> Result<Ve
         };
         let Some(left) = room.checked_sub(text.len() + 9) else { return errno(libc::E2BIG) };
         *room = left;
-        texts.push(text);
+        strings.push(text);
     }
-    Ok(texts)
+    Ok(strings)
 }

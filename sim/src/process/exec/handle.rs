@@ -46,7 +46,7 @@ pub(crate) struct Input {
     pub(crate) waker: Option<Waker>,
 }
 
-/// The end of one start.
+/// The exit status of one execution of the program, and the tasks that wait for it.
 #[derive(Default)]
 pub(crate) struct End {
     pub(crate) exit: Cell<Option<Exit>>,

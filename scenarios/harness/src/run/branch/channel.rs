@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::process::EndlessLoop;
 
+use crate::run::mode::Attempt;
 use crate::run::start::Course;
-use crate::run::way::Attempt;
 
 /// How often, in real time, a blocked receiver wakes up to run its periodic callback.
 const INTERVAL: Duration = Duration::from_millis(100);

@@ -18,8 +18,8 @@ use std::time::Duration;
 use self::channel::{Answer, Channel, Request};
 pub(super) use self::world::{end_start, is_abandoned};
 use super::Unit;
+use super::mode::Attempt;
 use super::start::Course;
-use super::way::Attempt;
 use crate::story::Story;
 
 /// The most stories of which a worker keeps a cluster in memory.

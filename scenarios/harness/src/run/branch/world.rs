@@ -12,8 +12,8 @@ use stormglass_sim::{Seed, Sim, guard};
 
 use super::channel::{Answer, Channel, Request};
 use crate::outcome::ViolationKind;
+use crate::run::mode::ExecutionMode;
 use crate::run::start::Course;
-use crate::run::way::Way;
 use crate::run::{Completed, STACK, Unit, perform};
 use crate::story::Story;
 
@@ -73,7 +73,7 @@ pub(super) fn run(story: &Story, unit: &Unit, request: Request, above: Channel) 
             timeout: unit.timeout,
             memory: unit.memory.unwrap_or(u64::MAX),
         }));
-        let ran = catch_unwind(AssertUnwindSafe(|| perform(story, unit, &Way::Tasks, new_sim)));
+        let ran = catch_unwind(AssertUnwindSafe(|| perform(story, unit, &ExecutionMode::Tasks, new_sim)));
         STATE.take().expect("it is set above").finish(ran.ok());
     });
 }

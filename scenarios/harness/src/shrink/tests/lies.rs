@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use super::{LocalCandidates, Overrides, check, search};
 use crate::campaign::Unit;
+use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
-use crate::run::way::Way;
 use crate::story::lies::Lies;
 use crate::{Stage, Story};
 
@@ -49,7 +49,7 @@ fn a_lasting_lie_is_one() {
     let story = Story::new("test/answers", "c", answers);
     let unit = |seed| Unit::new(story.name(), seed, None);
     let fails = |seed: &u64| {
-        on_fresh_thread(&story, &unit(*seed), Way::Tasks, None).attempt.outcome.verdict.is_failure()
+        on_fresh_thread(&story, &unit(*seed), ExecutionMode::Tasks, None).attempt.outcome.verdict.is_failure()
     };
     let mut lies = Vec::new();
     for seed in (0..30).filter(fails).take(5) {
@@ -68,7 +68,7 @@ fn a_failure_is_reduced_to_the_fewest_lies() {
     let story = Story::new("test/numbers", "c", numbers);
     let unit = |seed| Unit::new(story.name(), seed, None);
     let fails = |seed: &u64| {
-        on_fresh_thread(&story, &unit(*seed), Way::Tasks, None).attempt.outcome.verdict.is_failure()
+        on_fresh_thread(&story, &unit(*seed), ExecutionMode::Tasks, None).attempt.outcome.verdict.is_failure()
     };
     let failing: Vec<u64> = (0..30).filter(fails).collect();
     assert!((5..25).contains(&failing.len()), "{failing:?}");

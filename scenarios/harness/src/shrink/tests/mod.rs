@@ -19,8 +19,8 @@ use super::part::{Part, is_independent};
 use super::{Shrunk, Size, search};
 use crate::campaign::Unit;
 use crate::outcome::{Outcome, Verdict};
+use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
-use crate::run::way::Way;
 use crate::support::error::CommandError;
 use crate::{Stage, Story};
 
@@ -72,7 +72,8 @@ struct LocalCandidates {
 impl LocalCandidates {
     /// Creates the candidates for the failure of this unit.
     fn new(story: Story, unit: Unit) -> LocalCandidates {
-        let Ok(failure) = Failure::of(&on_fresh_thread(&story, &unit, Way::Tasks, None).attempt.outcome)
+        let Ok(failure) =
+            Failure::of(&on_fresh_thread(&story, &unit, ExecutionMode::Tasks, None).attempt.outcome)
         else {
             panic!("it fails")
         };
@@ -86,7 +87,7 @@ impl LocalCandidates {
         let decisions: Arc<Mutex<Vec<Decision>>> = Arc::default();
         let received = decisions.clone();
         let listener = DecisionListener::new(move |decision| received.lock().unwrap().push(decision.clone()));
-        let completed = on_fresh_thread(&self.story, &unit, Way::Tasks, Some(listener));
+        let completed = on_fresh_thread(&self.story, &unit, ExecutionMode::Tasks, Some(listener));
         (completed.attempt.outcome, std::mem::take(&mut decisions.lock().unwrap()))
     }
 }
@@ -201,13 +202,15 @@ fn the_result_has_the_same_failure_and_nothing_unnecessary() {
 #[test]
 fn a_run_with_a_redraw_is_reduced_as_far() {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let Ok(failure) = Failure::of(&on_fresh_thread(&story, &unit(), Way::Tasks, None).attempt.outcome) else {
+    let Ok(failure) =
+        Failure::of(&on_fresh_thread(&story, &unit(), ExecutionMode::Tasks, None).attempt.outcome)
+    else {
         panic!("it fails")
     };
     let redrawn = |salt| Overrides { redraws: vec![Redraw { after: 9, salt }], ..Overrides::default() };
     let fails = |salt: &u64| {
         let unit = Unit { overrides: redrawn(*salt), ..unit() };
-        failure.matches(&on_fresh_thread(&story, &unit, Way::Tasks, None).attempt.outcome)
+        failure.matches(&on_fresh_thread(&story, &unit, ExecutionMode::Tasks, None).attempt.outcome)
     };
     for salt in (0..).filter(fails).take(5) {
         let (mut here, shrunk) = shrink_from(Mistake::None, redrawn(salt));

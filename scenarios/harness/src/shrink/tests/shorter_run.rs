@@ -12,8 +12,8 @@ use super::super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Failure, LocalCandidates, MAX_EVENTS, first_task, unit};
 use crate::campaign::Unit;
 use crate::outcome::{Verdict, Violation};
+use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
-use crate::run::way::Way;
 use crate::{Stage, Story};
 
 /// Every choice of the schedule changes everything after it. One in thirty runs fails.
@@ -86,7 +86,7 @@ async fn checked_at_end(stage: Stage) {
 fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let story = Story::new("test/checked", "c", checked_at_end);
     let unit = |seed| Unit { story: "test/checked".into(), seed, max_events: Some(MAX_EVENTS), ..unit() };
-    let ran = |seed: u64| on_fresh_thread(&story, &unit(seed), Way::Tasks, None).attempt.outcome;
+    let ran = |seed: u64| on_fresh_thread(&story, &unit(seed), ExecutionMode::Tasks, None).attempt.outcome;
     let seed = (0..).find(|seed| Failure::of(&ran(*seed)).is_ok()).unwrap();
     let mut here = LocalCandidates::new(story.clone(), unit(seed));
     let mut search = Search::new(&mut here, Overrides::default());

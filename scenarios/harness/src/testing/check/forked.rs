@@ -7,7 +7,7 @@ use stormglass_sim::{Seed, guard};
 use super::{Progress, Run, failure_message};
 use crate::outcome::Outcome;
 use crate::run::fork::{self, Forks};
-use crate::run::way::{self, Attempt, Way};
+use crate::run::mode::{self, Attempt, ExecutionMode};
 use crate::testing::tally::fails_test;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
@@ -29,21 +29,21 @@ pub(super) fn check_after(first: &Outcome, progress: &Progress, run: Run<'_>) ->
     let rest = |attempt| {
         check(
             Progress { seeds: progress.seeds.starting_with(seed), ..progress.clone() },
-            way::needs_threads(attempt),
+            mode::needs_threads(attempt),
             run,
         )
     };
-    if way::needs_fork(first) {
+    if mode::needs_fork(first) {
         return rest(first);
     }
-    let silently = |seed, way| {
+    let silently = |seed, mode| {
         fork::silence();
-        run(seed, way)
+        run(seed, mode)
     };
     let second = in_forks(seed, &silently, |forks| forks.on_tasks());
     let place = |outcome: &Outcome| outcome.fall.as_ref().and_then(|violation| violation.place.clone());
     let message = failure_message(first);
-    match way::needs_fork(&second) {
+    match mode::needs_fork(&second) {
         true if place(first).is_some() && place(first) == place(&second) => return rest(&second),
         false if failure_message(&second) == message => return Err(message),
         false if fails_test(&second) => return Err(repeat(&second, false, run)),
@@ -60,11 +60,11 @@ pub(super) fn check_after(first: &Outcome, progress: &Progress, run: Run<'_>) ->
 /// write their output to a file, since output captured inside a fork is lost when the fork exits.
 pub(super) fn check_here(first: &Outcome, progress: &Progress, run: Run<'_>) -> Result<(), String> {
     let Ok(mut file) = tempfile::tempfile() else { return check_after(first, progress, run) };
-    let result = check_after(first, progress, &|seed, way| {
-        if !matches!(way, Way::Probe { .. }) {
+    let result = check_after(first, progress, &|seed, mode| {
+        if !matches!(mode, ExecutionMode::Probe { .. }) {
             fork::redirect_output(&file);
         }
-        guard::without_capture(|| run(seed, way))
+        guard::without_capture(|| run(seed, mode))
     });
     let mut output = Vec::new();
     match file.rewind().and_then(|()| file.read_to_end(&mut output)) {
@@ -94,5 +94,5 @@ fn repeat(outcome: &Outcome, mut on_threads: bool, run: Run<'_>) -> String {
 
 fn in_forks(seed: Seed, run: Run<'_>, f: impl FnOnce(Forks<'_>) -> Outcome) -> Outcome {
     let lost = |verdict, violation| Outcome::lost("", seed.0, None, verdict, violation);
-    f(Forks { run: &|way| run(seed, way), lost: &lost })
+    f(Forks { run: &|mode| run(seed, mode), lost: &lost })
 }

@@ -17,7 +17,7 @@ use crate::outcome::{Outcome, Verdict, Violation};
 use crate::report::{headline, witness};
 use crate::run;
 use crate::run::fork;
-use crate::run::way::{self, Attempt, Way};
+use crate::run::mode::{self, Attempt, ExecutionMode};
 use crate::story::Story;
 use crate::support::terminal::printable;
 use crate::testing::seeds::{Seeds, VARIABLE};
@@ -83,7 +83,7 @@ impl Story {
         let call = Call::begin(self);
         let mut story = self.clone();
         story.rules.is_test = true;
-        let run = |seed, way| run_once(&story, seed, way);
+        let run = |seed, mode| run_once(&story, seed, mode);
         let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
             check_all(
                 &call,
@@ -98,16 +98,16 @@ impl Story {
     }
 }
 
-fn run_once(story: &Story, seed: Seed, way: Way) -> Attempt {
+fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> Attempt {
     let story = story.clone();
     let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
-        run::for_check(&story, seed, &way)
+        run::for_check(&story, seed, &mode)
     });
     ran.unwrap_or_else(|step| {
         let has_exited = step == guard::EXIT;
         let violation = Violation::new("hang", "every step ends", step);
         let outcome = Outcome::lost("", seed.0, None, Verdict::Liveness, violation);
-        if has_exited { way::ask_for_threads(outcome) } else { outcome }.into()
+        if has_exited { mode::ask_for_threads(outcome) } else { outcome }.into()
     })
 }
 
@@ -127,13 +127,13 @@ impl Progress {
 }
 
 /// Runs a seed in the calling process.
-type Run<'a> = &'a (dyn Fn(Seed, Way) -> Attempt + Sync);
+type Run<'a> = &'a (dyn Fn(Seed, ExecutionMode) -> Attempt + Sync);
 
 /// Runs the seeds until one fails. Returns the message of the failure.
 fn check_all(call: &Call, mut progress: Progress, run: Run<'_>) -> Result<(), String> {
     let start = progress.clone();
     for seed in progress.seeds.iter() {
-        let attempt = run(seed, Way::Tasks);
+        let attempt = run(seed, ExecutionMode::Tasks);
         if tally::fails_test(&attempt.outcome) {
             return rerun::continue_after(call, &progress, attempt, run);
         }

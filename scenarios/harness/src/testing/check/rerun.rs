@@ -20,7 +20,7 @@ use stormglass_sim::guard;
 use super::call::Call;
 use super::{Progress, Run, failure_message, forked};
 use crate::outcome::Outcome;
-use crate::run::way::{self, Attempt};
+use crate::run::mode::{self, Attempt};
 use crate::testing::tally;
 
 /// The environment variable that tells a re-executed test program which `check` call to run.
@@ -139,13 +139,13 @@ pub(super) fn continue_after(
         match again(&first.outcome) {
             Ok(Some(repeated)) if repeated.result == failure => return failure,
             Ok(Some(repeated)) => return repeated.accept(),
-            Err(error) if way::needs_fork(&first.outcome) => return Err(error),
+            Err(error) if mode::needs_fork(&first.outcome) => return Err(error),
             Ok(None) | Err(_) => {}
         }
     }
     let first = forked::examine(first, run);
     // A program that is no test may do more than this call, so a mere failure does not start it again.
-    if !way::needs_fork(&first) {
+    if !mode::needs_fork(&first) {
         return failure;
     }
     let repeated = if call.test().is_none() { again(&first)? } else { None };

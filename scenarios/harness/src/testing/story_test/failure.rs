@@ -8,7 +8,7 @@ use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomi
 use crate::outcome::Outcome;
 use crate::page::Page;
 use crate::report::{self, headline};
-use crate::run::way;
+use crate::run::mode;
 use crate::shrink::{Effort, shrink};
 use crate::support::error::CommandError;
 use crate::support::link::link;
@@ -33,7 +33,7 @@ impl Failure {
         let by_seed =
             format!("{VARIABLE}={} {} {}", self.unit.seed, test.program.cargo_test(), test.program.test());
         let mut lines = Vec::new();
-        if way::needs_fork(&self.outcome) && !settings.has_threads() {
+        if mode::needs_fork(&self.outcome) && !settings.has_threads() {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         } else if !test.should_panic {
             let is_plain_seed = self.kept.is_none()

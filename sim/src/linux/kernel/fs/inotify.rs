@@ -6,7 +6,7 @@ use std::ffi::c_int;
 use std::rc::{Rc, Weak};
 use std::task::Poll;
 
-use super::place::{Place, decode, last_name, parent};
+use super::place::{Place, basename, decode, parent};
 use super::{FileId, Files};
 use crate::NodeId;
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Fd, Flags, bytes_of, c_struct};
@@ -131,7 +131,7 @@ impl Files {
             && path != "/"
             && let Ok(directory) = self.locate(parent(path))
         {
-            self.watches.report(directory.status.id(), mask, last_name(path), 0);
+            self.watches.report(directory.status.id(), mask, basename(path), 0);
         }
         self.watches.report(file, mask, "", 0);
     }

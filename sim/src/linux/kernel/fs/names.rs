@@ -6,7 +6,7 @@ use super::disks::{self, with_disk_of};
 use super::inode_file::Backing;
 use super::overlay::{change_attributes, touch};
 use super::path::Last;
-use super::place::{Entry, Place, decode, encode, is_within, last_name, parent, trimmed};
+use super::place::{Entry, Place, basename, decode, encode, is_within, parent, trimmed};
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Flags, Ptr};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::credentials::Capability;
@@ -48,7 +48,7 @@ impl Caller<'_> {
         cookie: u32,
     ) -> Result<()> {
         let mask = event | if is_directory { libc::IN_ISDIR } else { 0 };
-        self.kernel.files.watches.report(directory.status.id(), mask, last_name(&entry.path), cookie);
+        self.kernel.files.watches.report(directory.status.id(), mask, basename(&entry.path), cookie);
         touch(self.kernel.files.copy_up(directory)?)
     }
 
@@ -213,7 +213,7 @@ impl Caller<'_> {
         flags.allow(libc::AT_REMOVEDIR)?;
         let place = self.after_look_up(&path, self.named(dirfd, &path)).await?;
         let is_rmdir = flags.has(libc::AT_REMOVEDIR);
-        match last_name(&path) {
+        match basename(&path) {
             "" | "." | ".." if !is_rmdir => return errno(libc::EISDIR),
             "." => return errno(libc::EINVAL),
             ".." => return errno(libc::ENOTEMPTY),
@@ -250,7 +250,7 @@ impl Caller<'_> {
         self.walk(from_dirfd, trimmed(&from_path), Last::Keep)?;
         let to = self.walk_to_create(dirfd, trimmed(&to_path), Last::Keep)?;
         ensure(
-            [&from_path, &to_path].iter().all(|path| !matches!(last_name(path), "" | "." | "..")),
+            [&from_path, &to_path].iter().all(|path| !matches!(basename(path), "" | "." | "..")),
             libc::EBUSY,
         )?;
         let from = self.named(from_dirfd, &from_path)?;

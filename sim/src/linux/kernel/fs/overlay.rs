@@ -1,7 +1,7 @@
 //! The node's disk over the lower layer. What a program changes is first copied to the disk, and keeps its inode number.
 
 use super::disks::{self, with_disk_of};
-use super::place::{Entry, Place, join, last_name, names, parent};
+use super::place::{Entry, Place, basename, join, names, parent};
 use super::{Files, now};
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::model::container::REPORTS;
@@ -67,7 +67,7 @@ impl Files {
         let mut names = origin.map_or_else(Vec::new, |origin| self.lower.names(&origin));
         let targets = self.container().into_iter().flat_map(|it| &it.mounts).map(|it| it.target.as_str());
         let inner = targets.chain([REPORTS]).filter(|path| *path != "/" && parent(path) == directory.path);
-        names.extend(inner.map(|path| last_name(path).to_owned()));
+        names.extend(inner.map(|path| basename(path).to_owned()));
         Ok(names)
     }
 
@@ -98,9 +98,8 @@ impl Files {
         let attributes =
             Attributes { lower_ino: Some(status.ino), is_metacopy: status.is_regular(), ..status.attributes };
         let directory = self.provide_directory(parent(&place.path))?;
-        let number = with_disk_of(directory, |disk| {
-            disk.copy_up(directory, last_name(&place.path), what, attributes)
-        })?;
+        let number =
+            with_disk_of(directory, |disk| disk.copy_up(directory, basename(&place.path), what, attributes))?;
         for file in self.descriptions(status.id()) {
             file.inode().map_or(Ok(()), |file| file.move_to_disk(number))?;
         }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::disks::with_disk_of;
-use super::place::{Entry, Place, decode, encode, is_within, join, last_name, names, parent};
+use super::place::{Entry, Place, basename, decode, encode, is_within, join, names, parent};
 use super::pseudo::{self, Pseudo};
 use super::{host, is_system, with_disk};
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Fd, Flags, Ptr};
@@ -170,7 +170,7 @@ impl Caller<'_> {
     /// Looks up `path` on the host, but only if it names a shared library or, for a linked process,
     /// the test executable.
     pub(super) fn library(&self, path: &str) -> Option<Place> {
-        let (name, files) = (last_name(path), &self.kernel.files);
+        let (name, files) = (basename(path), &self.kernel.files);
         let is_own =
             || self.process.is_linked() && host::read_link("/proc/self/exe").is_ok_and(|own| own == path);
         if !(name.ends_with(".so") || name.contains(".so.") || is_own()) || !self.may_ask_machine(path) {

@@ -83,7 +83,7 @@ pub(super) fn names(path: &str) -> impl DoubleEndedIterator<Item = &str> {
     path.split('/').filter(|name| !name.is_empty())
 }
 
-pub(super) fn last_name(path: &str) -> &str {
+pub(super) fn basename(path: &str) -> &str {
     names(path).next_back().unwrap_or("")
 }
 

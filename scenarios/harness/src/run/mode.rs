@@ -16,7 +16,7 @@ use crate::outcome::{Outcome, Verdict, Violation, ViolationKind};
 
 /// Where tasks execute.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum Way {
+pub(crate) enum ExecutionMode {
     /// On the thread of the world.
     #[default]
     Tasks,
@@ -26,24 +26,24 @@ pub(crate) enum Way {
     Threads,
 }
 
-impl Way {
-    /// Returns the limit on the events of a run, if this way has one.
+impl ExecutionMode {
+    /// Returns the limit on the events of a run, if this mode has one.
     pub(crate) fn max_events(&self) -> Option<u64> {
         match self {
-            Way::Probe { events, .. } => Some(*events),
-            Way::Tasks | Way::Threads => None,
+            ExecutionMode::Probe { events, .. } => Some(*events),
+            ExecutionMode::Tasks | ExecutionMode::Threads => None,
         }
     }
 
-    /// Runs a test in this way.
+    /// Runs a test in this mode.
     pub(crate) fn run<F>(&self, sim: &mut Sim, test: impl FnOnce(World) -> F) -> stormglass_sim::Outcome<()>
     where
         F: Future<Output = ()> + 'static,
     {
         let _entered = match self {
-            Way::Threads => return sim.run(|world| process::on_threads(test(world))),
-            Way::Probe { runtime, .. } => runtime.as_ref().map(Handle::enter),
-            Way::Tasks => None,
+            ExecutionMode::Threads => return sim.run(|world| process::on_threads(test(world))),
+            ExecutionMode::Probe { runtime, .. } => runtime.as_ref().map(Handle::enter),
+            ExecutionMode::Tasks => None,
         };
         sim.run(test)
     }
@@ -60,11 +60,11 @@ pub(crate) struct Attempt {
 
 impl Attempt {
     /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
-    pub(crate) fn new(mut outcome: Outcome, way: &Way) -> Attempt {
+    pub(crate) fn new(mut outcome: Outcome, mode: &ExecutionMode) -> Attempt {
         let needs = Needs::take();
         let is_refused = outcome.violation_kind() == Some(ViolationKind::Refused);
         let is_panic = outcome.violation_kind() == Some(ViolationKind::Panic);
-        if !guard::COVERED || matches!(way, Way::Threads) {
+        if !guard::COVERED || matches!(mode, ExecutionMode::Threads) {
             return outcome.into();
         }
         if needs.fork {

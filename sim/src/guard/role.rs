@@ -8,7 +8,7 @@ use std::ptr::null;
 /// Linux reads the low byte at each system call of a thread that has the trap: 0 lets the call pass, 1 traps it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(u16)]
-pub(crate) enum Standing {
+pub(crate) enum ThreadRole {
     /// The simulator, a test, or a program without a simulation.
     Outside = 0x000,
     /// A new thread that is about to derive the keys of its hash maps from a seed.
@@ -24,19 +24,19 @@ pub(crate) enum Standing {
 thread_local! {
     // Constant and without a destructor, so that it is a plain load, valid before `main` and while a thread
     // ends.
-    pub(crate) static STANDING: Cell<Standing> = const { Cell::new(Standing::Outside) };
-    /// The standing that Linux reads, if this thread runs on the kernel thread of another one; null otherwise.
-    static CARRIER: Cell<*const Cell<Standing>> = const { Cell::new(null()) };
+    pub(crate) static ROLE: Cell<ThreadRole> = const { Cell::new(ThreadRole::Outside) };
+    /// The role that Linux reads, if this thread runs on the kernel thread of another one; null otherwise.
+    static CARRIER: Cell<*const Cell<ThreadRole>> = const { Cell::new(null()) };
 }
 
 /// The kernel thread on which code runs. The threads of processes run on that of their world.
 #[derive(Clone, Copy)]
-pub(crate) struct Carrier(*const Cell<Standing>);
+pub(crate) struct Carrier(*const Cell<ThreadRole>);
 
 impl Carrier {
     pub(crate) fn here() -> Carrier {
         let other = CARRIER.get();
-        Carrier(if other.is_null() { STANDING.with(std::ptr::from_ref) } else { other })
+        Carrier(if other.is_null() { ROLE.with(std::ptr::from_ref) } else { other })
     }
 
     /// Records that this thread runs on the kernel thread from here on.
@@ -50,7 +50,7 @@ impl Carrier {
 
     /// Records that this thread runs no more code of its world, and returns to its own kernel thread.
     pub(crate) fn leave() {
-        replace(Standing::Outside);
+        replace(ThreadRole::Outside);
         CARRIER.set(null());
     }
 }
@@ -59,36 +59,36 @@ impl Carrier {
 /// also without link-time optimisation.
 #[inline]
 #[expect(unsafe_code, reason = "the variable may belong to another thread, which waits")]
-pub(crate) fn replace(standing: Standing) -> Standing {
+pub(crate) fn replace(role: ThreadRole) -> ThreadRole {
     // SAFETY: null, or valid and not in use elsewhere by the contract of `Carrier::enter`.
     if let Some(carrier) = unsafe { CARRIER.try_with(Cell::get).unwrap_or(null()).as_ref() } {
-        carrier.set(standing);
+        carrier.set(role);
     }
-    STANDING.try_with(|current| current.replace(standing)).unwrap_or(standing)
+    ROLE.try_with(|current| current.replace(role)).unwrap_or(role)
 }
 
 /// Records that this thread is running node code from here on.
 #[inline]
 pub fn enter() {
-    _ = STANDING.try_with(|current| current.set(Standing::Inside));
+    _ = ROLE.try_with(|current| current.set(ThreadRole::Inside));
 }
 
 /// Records that this thread is running the simulator or the test from here on.
 #[inline]
 pub fn leave() {
-    _ = STANDING.try_with(|current| current.set(Standing::Outside));
+    _ = ROLE.try_with(|current| current.set(ThreadRole::Outside));
 }
 
 /// Returns whether this thread is running node code.
 #[inline]
 pub fn is_inside() -> bool {
-    matches!(STANDING.get(), Standing::Inside | Standing::Process)
+    matches!(ROLE.get(), ThreadRole::Inside | ThreadRole::Process)
 }
 
 /// Runs node code. The previous state is restored afterwards, also after a panic.
 #[inline]
 pub fn inside<R>(f: impl FnOnce() -> R) -> R {
-    let _restored = Restored::after(Standing::Inside);
+    let _restored = Restored::after(ThreadRole::Inside);
     f()
 }
 
@@ -97,17 +97,17 @@ pub fn inside<R>(f: impl FnOnce() -> R) -> R {
 /// needs the host. The previous state is restored afterwards, even after a panic.
 #[inline]
 pub fn suspend<R>(f: impl FnOnce() -> R) -> R {
-    let _restored = Restored::after(Standing::Outside);
+    let _restored = Restored::after(ThreadRole::Outside);
     f()
 }
 
 /// Restores the previous state of the thread when dropped.
-pub(crate) struct Restored(Standing);
+pub(crate) struct Restored(ThreadRole);
 
 impl Restored {
     #[inline]
-    pub(crate) fn after(standing: Standing) -> Self {
-        Self(replace(standing))
+    pub(crate) fn after(role: ThreadRole) -> Self {
+        Self(replace(role))
     }
 }
 
