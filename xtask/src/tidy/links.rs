@@ -1,4 +1,5 @@
-//! Checks that relative links and source paths in Markdown refer to existing files and headings.
+//! Checks that relative links in Markdown, and source paths in Markdown and Rust comments, refer to
+//! existing files and headings.
 
 use super::Violation;
 use super::tree::{File, Tree};
@@ -16,7 +17,7 @@ pub(super) fn links_resolve(tree: &Tree) -> Vec<Violation> {
     found
 }
 
-/// On every page, a path in backticks that starts with one of these folders must exist.
+/// On every page and in every comment, a path in backticks that starts with one of these folders must exist.
 const TOP_FOLDERS: [&str; 6] = ["checker/", "docs/", "scenarios/", "sim/", "systems/", "xtask/"];
 
 /// On pages with these path prefixes, every source path in backticks must exist. It may omit
@@ -25,12 +26,14 @@ const PAGES_ABOUT_CODE: [&str; 4] = ["ARCHITECTURE.md", "checker/", "docs/intern
 
 pub(super) fn quoted_paths_exist(tree: &Tree) -> Vec<Violation> {
     let mut found = Vec::new();
-    for page in tree.files().filter(|file| file.path.ends_with(".md") && file.path != "CHANGELOG.md") {
-        let is_about_code = PAGES_ABOUT_CODE.iter().any(|start| page.path.starts_with(start));
+    for page in tree.files().filter(|file| file.path != "CHANGELOG.md") {
+        let is_markdown = page.path.ends_with(".md");
+        let is_comment = |line: &str| page.path.ends_with(".rs") && line.trim_start().starts_with("//");
+        let is_about_code = is_markdown && PAGES_ABOUT_CODE.iter().any(|start| page.path.starts_with(start));
         let is_own = |text: &&str| {
             is_source_path(text) && (is_about_code || TOP_FOLDERS.iter().any(|top| text.starts_with(top)))
         };
-        for (number, line) in prose(&page.text) {
+        for (number, line) in prose(&page.text).filter(|(_, line)| is_markdown || is_comment(line)) {
             let paths = line.split('`').skip(1).step_by(2).filter(is_own);
             found.extend(paths.filter(|path| !tree.contains_anywhere(path)).map(|path| {
                 page.violation(number, format!("names `{path}`"), "name a file or folder that exists")
@@ -134,6 +137,12 @@ mod tests {
             caught(quoted_paths_exist, &files),
             ["ARCHITECTURE.md:2", "ARCHITECTURE.md:3", "docs/guide.md:2"]
         );
+    }
+
+    #[test]
+    fn dead_paths_in_comments_are_found() {
+        let code = "//! `sim/src/lib.rs`, `data/log`\n  // `sim/gone.rs`\nconst A: &str = \"`sim/gone.rs`\";";
+        assert_eq!(caught(quoted_paths_exist, &[("sim/src/lib.rs", code)]), ["sim/src/lib.rs:2"]);
     }
 
     #[test]

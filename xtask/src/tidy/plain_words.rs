@@ -29,7 +29,7 @@ const WORDS: [(&str, &str); 20] = [
 ];
 
 /// Paraphrases of standard terms, which the framework's comments and the manual must not use.
-const PARAPHRASES: [(&str, &str); 22] = [
+const PARAPHRASES: [(&str, &str); 26] = [
     ("on its way", "write `in flight`"),
     ("on their way", "write `in flight`"),
     ("again and again", "write `repeatedly`"),
@@ -43,6 +43,10 @@ const PARAPHRASES: [(&str, &str); 22] = [
     ("patience", "write `timeout`"),
     ("time limit", "write `timeout`, or `deadline`"),
     ("time limits", "write `timeouts`, or `deadlines`"),
+    ("processor time", "write `CPU time`"),
+    ("local socket", "write `Unix socket`"),
+    ("this machine", "write `the host`"),
+    ("ordinary node", "write `native node`"),
     ("mend", "write `fix`, or `heal`"),
     ("mends", "write `fixes`, or `heals`"),
     ("judge", "write `check`, or `checker`"),
