@@ -28,8 +28,8 @@ const WORKLOADS: [Workload; 7] = [
     ("W2: a message, 5 nodes", ["w2"; 2], [&["5", "3"], &["5", "6"]]),
     ("W3: a timer", ["w3"; 2], [&["1000", "2"], &["1000", "4"]]),
     ("W6: a world with 5 nodes and 50 messages", ["w6"; 2], [&["50"], &["100"]]),
-    ("W1 with processes", ["p1", "w1"], [&["2000"], &["4000"]]),
-    ("W2 with processes", ["p2", "w2"], [&["5", "3"], &["5", "6"]]),
+    ("W1, linked", ["p1", "w1"], [&["2000"], &["4000"]]),
+    ("W2, linked", ["p2", "w2"], [&["5", "3"], &["5", "6"]]),
 ];
 
 impl Instructions {

@@ -257,7 +257,7 @@ impl Exec {
         words.extend((memory != Limits::default().memory).then(|| format!("--memory={memory}")));
         words.extend(self.max_stall.map(|time| format!("--max-stall={}s", time.as_secs_f64())));
         words.extend(
-            (command.timeout != TIMEOUT).then(|| format!("--timeout={}s", command.timeout.as_secs_f64())),
+            (command.timeout != TIMEOUT).then(|| format!("--cpu-limit={}s", command.timeout.as_secs_f64())),
         );
         let option = |name: &str, path: &PathBuf| format!("--{name}={}", shell_word(&path.to_string_lossy()));
         words.extend(self.keep.iter().map(|path| option("keep", path)));

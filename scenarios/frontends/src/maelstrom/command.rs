@@ -131,7 +131,7 @@ fn mistyped_flag(words: &[OsString]) -> Option<&str> {
     own.find(|word| !word.starts_with('-') && word.trim_start_matches(is_blank).starts_with(is_dash))
 }
 
-/// Raises the default of `--timeout`: 25 interpreters may need minutes. A node that hangs is noticed without it.
+/// Raises the default of `--cpu-limit`: 25 interpreters may need minutes. A node that hangs is noticed without it.
 fn with_long_timeout(argument: Arg) -> Arg {
     if argument.get_id() == "timeout" { Limits::with_default_timeout(argument, "1h") } else { argument }
 }
@@ -196,7 +196,7 @@ impl Test {
     fn campaign(&self, store: &Store, story: &Story, seed: u64, seeds: u64) -> CommandResult {
         let (timeout, memory) = (self.limits.timeout(), self.limits.memory);
         let line = format!(
-            "fuzz --from {seed} --seeds {seeds} --timeout {}ms --memory {memory}",
+            "fuzz --from {seed} --seeds {seeds} --cpu-limit {}ms --memory {memory}",
             timeout.as_millis().max(1)
         );
         let mut words: Vec<OsString> = line.split(' ').map(OsString::from).collect();

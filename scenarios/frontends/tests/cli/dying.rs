@@ -57,7 +57,7 @@ fn crawls() {
         .code(2)
         .stdout("OUT OF TIME after")
         .stdout("3s of CPU time took the run to")
-        .stdout("--timeout gives more");
+        .stdout("raise the limit with --cpu-limit");
 }
 
 /// A blocked run uses no CPU time, so the wall-clock limit (ten times `--timeout`) must end it.
@@ -65,7 +65,7 @@ fn waits() {
     alone("fuzz rough/waits --from 0 --seeds 20 --jobs 2 --timeout 200ms")
         .code(2)
         .stdout(&format!("rough/waits  seed {FATAL}  "))
-        .stdout("HANG\n  the run had not ended after 2 s of real time: it is slow (--timeout gives more), or a step waits for something outside the run; killed");
+        .stdout("HANG\n  the run had not ended after 2 s of real time: it is slow (raise the limit with --cpu-limit), or a step waits for something outside the run; killed");
 }
 
 fn starves() {

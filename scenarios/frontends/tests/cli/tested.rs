@@ -196,7 +196,7 @@ fn a_slow_run_keeps_its_trace_and_names_the_option() {
     call(folder.path(), "run s.toml --seed 1 --trace t")
         .code(3)
         .stdout("OUT OF TIME after")
-        .stdout("--timeout");
+        .stdout("--cpu-limit");
     assert!(std::fs::read_to_string(folder.path().join("t")).unwrap().contains("begun"));
 }
 

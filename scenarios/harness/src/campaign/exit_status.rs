@@ -41,7 +41,7 @@ pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, outpu
         _ if output.contains(ALLOCATION_FAILED) => limit(
             ViolationKind::OutOfMemory,
             "the simulator's memory suffices",
-            "the simulator ran out of memory, in which it keeps the disks of all nodes\n--memory gives more",
+            "the simulator ran out of memory, in which it keeps the disks of all nodes\nraise the limit with --memory",
         ),
         _ => unit.lost(Verdict::Broken, violation),
     }
@@ -60,11 +60,11 @@ pub(super) enum Hang {
 pub(super) fn hung(hang: Hang, output: &str) -> Violation {
     let mut witness = match hang {
         Hang::Cpu(used) => format!(
-            "the run had not ended after {} s of CPU time: it is slow (--timeout gives more), or one of its steps does not return",
+            "the run had not ended after {} s of CPU time: it is slow (raise the limit with --cpu-limit), or one of its steps does not return",
             used.as_secs_f64()
         ),
         Hang::RealTime(passed) => format!(
-            "the run had not ended after {} s of real time: it is slow (--timeout gives more), or a step waits for something outside the run",
+            "the run had not ended after {} s of real time: it is slow (raise the limit with --cpu-limit), or a step waits for something outside the run",
             passed.as_secs_f64()
         ),
     };
@@ -111,7 +111,7 @@ pub(super) fn ended(status: ExitStatus, output: &str) -> Violation {
         ("exit", "the process survives", witness)
     };
     if output.contains(ALLOCATION_FAILED) {
-        witness.push_str(", because it ran out of memory (--memory gives more)");
+        witness.push_str(", because it ran out of memory (raise the limit with --memory)");
     }
     append_last_line(&mut witness, output);
     Violation::new(oracle, claim, witness)

@@ -19,7 +19,7 @@ pub fn cores() -> usize {
 pub struct Limits {
     /// Maximum CPU time of one run; the limit on real time is ten times this [default: the story's own
     /// limit, or else 30s, and 2m for a story file]
-    #[cfg_attr(not(lean), arg(long, visible_alias = "cpu-limit", alias = "patience", value_name = "TIME", value_parser = duration))]
+    #[cfg_attr(not(lean), arg(long = "cpu-limit", visible_alias = "timeout", alias = "patience", value_name = "TIME", value_parser = duration))]
     pub(crate) timeout: Option<Duration>,
     /// Memory limit of a worker process, and of each node that runs an executable
     #[cfg_attr(not(lean), arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes))]
@@ -37,7 +37,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Sets the default value and help text of the `--timeout` option, for commands that have no
+    /// Sets the default value and help text of the `--cpu-limit` option, for commands that have no
     /// story from which to take a timeout.
     #[cfg(not(lean))]
     pub fn with_default_timeout(option: clap::Arg, default: &'static str) -> clap::Arg {

@@ -48,13 +48,13 @@ pub(super) fn take_violation(
 
 fn exceeded(profile: Profile, resource: Resource, message: &str) -> (Verdict, Violation) {
     let (kind, option) = if resource == Resource::Time {
-        (ViolationKind::OutOfTime, "timeout")
+        (ViolationKind::OutOfTime, "cpu-limit")
     } else {
         (ViolationKind::OutOfMemory, "memory")
     };
     let verdict = if profile.fails_at_resource_limit() { Verdict::Liveness } else { Verdict::Undecided };
     let advice = match profile {
-        Profile::Cluster => format!("--{option}, or `{option}` in the story file,"),
+        Profile::Cluster => format!("--{option}, or with `{option}` in the story file"),
         _ => format!("--{option}"),
     };
     (
@@ -62,7 +62,7 @@ fn exceeded(profile: Profile, resource: Resource, message: &str) -> (Verdict, Vi
         Violation::new(
             kind.name(),
             format!("the {option} suffices"),
-            format!("{message}\n{advice} gives more"),
+            format!("{message}\nraise the limit with {advice}"),
         ),
     )
 }

@@ -46,7 +46,7 @@ pub struct Story {
     has_stalls: bool,
     epoch: Duration,
     threads: Threads,
-    /// The maximum CPU time for a run, unless `--timeout` overrides it.
+    /// The maximum CPU time for a run, unless `--cpu-limit` overrides it.
     pub(crate) timeout: Option<Duration>,
     /// How seeds are grouped to share a startup phase, or `None` if the story's runs cannot
     /// continue from a snapshot.
@@ -151,7 +151,7 @@ impl Story {
         self
     }
 
-    /// Sets the maximum CPU time for each run. The `--timeout` option overrides it.
+    /// Sets the maximum CPU time for each run. The `--cpu-limit` option overrides it.
     pub fn timeout(self, timeout: Duration) -> Story {
         Story { timeout: Some(timeout), ..self }
     }

@@ -57,7 +57,7 @@ fn what_is_not_supported_is_named() {
         ("volumes: ['./engine.sock:/s']", "/p/engine.sock is not supported"),
         ("volumes: ['v:/v']", "`v` is not among the `volumes`"),
         ("platform: linux/arm64", "`linux/arm64` is not supported"),
-        ("user: ${EMPTY:?set it}", "5: `user`: the variable EMPTY needs a value: set it"),
+        ("user: ${EMPTY:?set it}", "5: `user`: the environment variable EMPTY needs a value: set it"),
         ("depends_on: [s]", "a cycle among s"),
         ("depends_on: [t]", "`t`, which is no active service"),
         ("image: j", "5: the key `image` is in line 4 already"),

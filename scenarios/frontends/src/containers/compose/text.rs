@@ -69,14 +69,15 @@ fn interpolate_nested(mut text: &str, lookup: Lookup<'_>, depth: u32) -> Result<
             text = rest.strip_prefix('$').unwrap_or(rest);
         }
         if result.len() > MAX_BYTES {
-            return Err(format!("the variables expand to more than {} MiB", MAX_BYTES >> 20));
+            return Err(format!("the environment variables expand to more than {} MiB", MAX_BYTES >> 20));
         }
     }
     Ok(result + text)
 }
 
 fn braced(inside: &str, lookup: Lookup<'_>, depth: u32) -> Result<String, String> {
-    let invalid = || Err(format!("`${{{inside:.40}}}` is no variable; for a dollar sign write $$"));
+    let invalid =
+        || Err(format!("`${{{inside:.40}}}` is not a valid substitution; for a dollar sign write $$"));
     let (name, rest) = split_name(inside);
     if name.is_empty() || depth > MAX_DEPTH {
         return invalid();
@@ -90,7 +91,7 @@ fn braced(inside: &str, lookup: Lookup<'_>, depth: u32) -> Result<String, String
             interpolate_nested(other, lookup, depth)
         }
         (Some(("+", _)), None) => Ok(String::new()),
-        (Some(("?", why)), None) => Err(format!("the variable {name} needs a value: {why}")),
+        (Some(("?", why)), None) => Err(format!("the environment variable {name} needs a value: {why}")),
         _ => invalid(),
     }
 }

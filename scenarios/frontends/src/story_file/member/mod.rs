@@ -185,7 +185,10 @@ impl Member {
         let mut environment = BTreeMap::new();
         for (variable, value) in group.env.iter().chain(&first.env) {
             if variable.is_empty() || variable.contains(['=', '\0']) {
-                return Err(Mistake::at(value, format!("`{variable}` cannot be the name of a variable")));
+                return Err(Mistake::at(
+                    value,
+                    format!("`{variable}` cannot be the name of an environment variable"),
+                ));
             }
             environment.insert(variable.clone(), reader.fill(value.get_ref(), value)?);
         }
@@ -315,7 +318,7 @@ fn copy(
         return Ok(());
     }
     if !found.is_dir() || depth == MAX_DEPTH {
-        return Err(failed(&"it is no ordinary file or folder"));
+        return Err(failed(&"it is neither a regular file nor a folder"));
     }
     for name in inputs::names(&path).map_err(|error| failed(&error))? {
         copy(folder, &source.join(&name), &target.join(&name), files, depth + 1)?;
