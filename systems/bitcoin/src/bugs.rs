@@ -26,37 +26,37 @@ known_bugs! {
             breaks "B3 work_grows", caught_by "bitcoin/partition";
 
         /// Assumption: only those send headers who have done the work.
-        /// Needs: a lying node that changes a header.
+        /// Needs: a Byzantine node that changes a header.
         TrustsHeaders = "trusts-headers",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: a block is at least not from the future, and that is all that matters about its time.
-        /// Needs: a lying miner that dates its blocks back.
+        /// Needs: a Byzantine miner that dates its blocks back.
         IgnoresMedian = "ignores-median",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: each output that a transaction spends exists, so it spends no more than there is (CVE-2018-17144).
-        /// Needs: a lying miner that spends an output twice in one transaction.
+        /// Needs: a Byzantine miner that spends an output twice in one transaction.
         SpendsTwice = "spends-twice",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: sums of values are small numbers (CVE-2010-5139).
-        /// Needs: a lying miner with two very large outputs.
+        /// Needs: a Byzantine miner with two very large outputs.
         WrapsAround = "wraps-around",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: a reward is money like any other.
-        /// Needs: a lying miner that spends its reward at once.
+        /// Needs: a Byzantine miner that spends its reward at once.
         SpendsEarly = "spends-early",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: miners take the reward that is due.
-        /// Needs: a lying miner that takes more.
+        /// Needs: a Byzantine miner that takes more.
         TrustsRewards = "trusts-rewards",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: a block with wrong transactions is a wrong block (CVE-2012-2459).
-        /// Needs: a lying node that repeats transactions of a right block.
+        /// Needs: a Byzantine node that repeats transactions of a right block.
         CondemnsCopies = "condemns-copies",
             breaks "live", caught_by "bitcoin/lying_miner";
 

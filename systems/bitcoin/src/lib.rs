@@ -1,4 +1,4 @@
-//! Bitcoin: a ledger that strangers keep together, and that stays right while the honest ones have most of the computing power.
+//! Bitcoin: a peer-to-peer ledger that stays correct while honest nodes have most of the computing power.
 //!
 //! After Nakamoto, "Bitcoin: A Peer-to-Peer Electronic Cash System" (2008). Sections refer to it. It runs only in simulations and on
 //! networks of its own: rules, messages and addresses are not those of the real Bitcoin.

@@ -44,12 +44,12 @@ known_bugs! {
             breaks "H6 queries_see_the_last_commit", caught_by "chain/swarm";
 
         /// Assumption: a version is committed when its acknowledgement arrives. But the tail has committed it before.
-        /// Needs: a query at another server while the acknowledgement is on its way.
+        /// Needs: a query at another server while the acknowledgement is in flight.
         ReadsClean = "reads-clean",
             breaks "H6 queries_see_the_last_commit", caught_by "chain/swarm";
 
         /// Assumption: an update that the successor has is safe. But the successor may fail before it passes it on.
-        /// Needs: an update that is on its way to the tail.
+        /// Needs: an update that is in flight to the tail.
         CommitsWhenForwarded = "commits-when-forwarded",
             breaks "H1 updates_propagate", caught_by "chain/swarm";
 
@@ -74,7 +74,7 @@ known_bugs! {
         ForgetsClients = "forgets-clients",
             breaks "H4 commits_are_kept", caught_by "chain/failures";
 
-        /// Assumption: updates that a server had when it was removed are still on their way.
+        /// Assumption: updates that a server had when it was removed are still in flight.
         /// But the others have given their numbers to other updates.
         /// Needs: a removed head that joins again.
         KeepsUpdates = "keeps-updates",
@@ -91,7 +91,7 @@ known_bugs! {
         AnnouncesBeforeForce = "announces-before-force",
             breaks "H8 one_chain_per_epoch", caught_by "chain/failures";
 
-        /// Assumption: one of the servers is left, so the chain can go on.
+        /// Assumption: one of the servers is left, so the chain can continue.
         /// But it may be the new tail, which does not have all updates yet.
         /// Needs: a chain of which all but the new tail are silent.
         TrustsNewTail = "trusts-new-tail",

@@ -10,7 +10,7 @@ known_bugs! {
         SkipsTheDryRun = "skips-the-dry-run", breaks "live", caught_by "chardonnay/slow_storage";
 
         /// Assumption: all servers of the epoch service have the same epoch.
-        /// Needs: a read while a new epoch is on its way to them.
+        /// Needs: a read while a new epoch is in flight to them.
         TrustsOneReplica = "trusts-one-replica",
             breaks "C1 epochs_do_not_decrease", caught_by "chardonnay/epochs";
 

@@ -21,8 +21,8 @@ known_bugs! {
         /// the item as it was.
         /// Needs: a write between preparation and commit.
         IgnoresPendingCondition = "ignores-pending-condition", breaks "D8 conditions_hold", caught_by "dynamodb/transactions";
-        /// Assumption: an item that has not changed between two reads is that of the same moment. But a commit may be on its
-        /// way to it.
+        /// Assumption: an item that has not changed between two reads is that of the same moment. But a commit may be in
+        /// flight to it.
         /// Needs: reads during a commit.
         ReadsPendingItems = "reads-pending-items", breaks "serializable", caught_by "dynamodb/transactions";
         /// Assumption: the second round of reads is a formality.

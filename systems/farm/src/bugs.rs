@@ -43,7 +43,7 @@ known_bugs! {
             breaks "F4 only_members_answer", caught_by "farm/cut_off";
 
         /// Assumption: records of an earlier configuration are outdated. But their senders have acknowledgements.
-        /// Needs: a record that the processor has not seen before the change.
+        /// Needs: a record that the CPU has not processed before the change.
         DropsLogs = "drops-logs",
             breaks "F5 decisions_are_final", caught_by "farm/failures";
 

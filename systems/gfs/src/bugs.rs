@@ -20,7 +20,7 @@ known_bugs! {
             breaks "G1 one_primary", caught_by "gfs/cut_off";
 
         /// Assumption: mutations that all replicas have are done. But without a lease the chunk may have been copied meanwhile.
-        /// Needs: a lease that ends while a mutation is on its way.
+        /// Needs: a lease that ends while a mutation is in flight.
         AnswersAfterLease = "answers-after-lease",
             breaks "G3 answered_data_are_everywhere", caught_by "gfs/failures";
 
@@ -44,7 +44,7 @@ known_bugs! {
         ReturnsStale = "returns-stale",
             breaks "G4 answered_data_are_kept", caught_by "gfs/failures";
 
-        /// Assumption: the version may be logged while the lease is on its way.
+        /// Assumption: the version may be logged while the lease is in flight.
         /// Needs: a master that loses power at that moment.
         GrantsBeforeLog = "grants-before-log",
             breaks "G6 the_log_is_kept", caught_by "gfs/master";
@@ -59,7 +59,7 @@ known_bugs! {
         CollectsUnlisted = "collects-unlisted",
             breaks "G5 only_garbage_is_collected", caught_by "gfs/master";
 
-        /// Assumption: a copy has all data of its source. But the primary knows nothing of it, and goes on without it.
+        /// Assumption: a copy has all data of its source. But the primary knows nothing of it, and continues without it.
         /// Needs: mutations while a chunk is copied.
         CopiesUnderLease = "copies-under-lease",
             breaks "G4 answered_data_are_kept", caught_by "gfs/failures";

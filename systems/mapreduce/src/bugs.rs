@@ -111,16 +111,16 @@ known_bugs! {
         EmptyReadIsTheEnd = "empty-read-is-the-end",
             breaks "I1 output_is_sequential", caught_by "mapreduce/input_shrinks";
 
-        /// Assumption: a worker that was not heard for the time limit is dead. But a coordinator that was
+        /// Assumption: a worker that was silent for the whole timeout is dead. But a coordinator that was
         /// stopped hears no one.
-        /// Needs: a coordinator whose process is stopped for longer than the time limit.
+        /// Needs: a coordinator whose process is stopped for longer than the timeout.
         OwnSleepIsTheirSilence = "own-sleep-is-their-silence",
             breaks "no live worker is declared dead", caught_by "mapreduce/coordinator_sleeps";
 
         /// Assumption: the coordinator can check for dead workers every 250 ms, and treat any pause between
-        /// two checks that is longer than half the time limit as its own sleep. But with a short time limit,
+        /// two checks that is longer than half the timeout as its own sleep. But with a short timeout,
         /// every pause is longer.
-        /// Needs: a time limit of less than 500 ms.
+        /// Needs: a timeout of less than 500 ms.
         EveryGapIsOwnSleep = "every-gap-is-own-sleep",
             breaks "live", caught_by "mapreduce/short_patience";
 
@@ -132,7 +132,7 @@ known_bugs! {
 
         /// Assumption: the coordinator notices a dead worker by its silence, so a report of the death can be
         /// ignored.
-        /// Needs: a worker that is killed, and a long time limit.
+        /// Needs: a worker that is killed, and a long timeout.
         OnlySilenceTells = "only-silence-tells",
             breaks "live", caught_by "mapreduce/told_of_deaths";
 

@@ -65,7 +65,7 @@ known_bugs! {
         RemovesOwnMarker = "removes-own-marker",
             breaks "E7 writers_read_their_writes", caught_by "memcache/regions";
 
-        /// Assumption: one marker for each key is enough, as in the paper. But two writes may be on their way.
+        /// Assumption: one marker for each key is enough, as in the paper. But two writes may be in flight.
         /// Needs: two writes of a key, and a replica that has only the first.
         RemovesAllMarkers = "removes-all-markers",
             breaks "E7 writers_read_their_writes", caught_by "memcache/regions";

@@ -5,7 +5,7 @@ use stormglass_base::known_bugs;
 known_bugs! {
     /// A planted bug: a plausible but wrong assumption.
     "mutex" Bug {
-        /// Assumption (Lamport): a request that is the first in the own queue is the first. But an earlier one may be on its way.
+        /// Assumption (Lamport): a request that is the first in the own queue is the first. But an earlier one may be in flight.
         /// Needs: two members that request at the same time.
         TrustsOwnQueue = "trusts-own-queue",
             breaks "X1 one_client_is_inside", caught_by "mutex/contention";
@@ -82,7 +82,7 @@ known_bugs! {
         ForwardsItself = "forwards-itself",
             breaks "live", caught_by "mutex/lost_token";
     } harmless {
-        /// Lamport: a member whose own later request is on its way to the sender of a request sends no reply.
+        /// Lamport: a member whose own later request is in flight to the sender of a request sends no reply.
         SparesReplies = "spares-replies", survives "mutex/contention";
     }
 }

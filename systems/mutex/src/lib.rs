@@ -1,11 +1,11 @@
-//! Mutual exclusion among members that share no memory, by four algorithms, and a resource that protects itself when it fails.
+//! Mutual exclusion among members that share no memory, by five algorithms, and a resource that protects itself when it fails.
 //!
 //! | algorithm | source | messages for an entry |
 //! | --- | --- | --- |
 //! | [`Lamport`](protocol::Lamport) | Lamport, 1978: a queue in the order of logical time | 3 (N − 1) |
 //! | [`RicartAgrawala`](protocol::RicartAgrawala) | Ricart and Agrawala, 1981: all others agree | 2 (N − 1) |
 //! | [`Maekawa`](protocol::Maekawa) | Maekawa, 1985: K ≈ √N arbiters lock themselves | 3 (K − 1) to 5 (K − 1) |
-//! | [`TokenRing`](protocol::TokenRing) | Le Lann, 1977: a token passes round a ring | 1 if all want to enter, N if one does |
+//! | [`TokenRing`](protocol::TokenRing) | Le Lann, 1977: a token passes round a ring; two variants, which differ in their election | 1 if all want to enter, N if one does |
 //!
 //! `cargo xtask mutex-messages` counts them.
 //!
@@ -21,7 +21,7 @@
 //! # What the algorithms assume
 //! The first three assume members that never fail, and channels that lose nothing; Lamport's and Maekawa's also need messages in
 //! order. [`channels`](stormglass_base::channels) provides both on any network. Without them, two clients enter at once, or none ever does:
-//! `systems/tests/simulated/mutex.rs`. There, a failed member also blocks all others.
+//! `systems/tests/systems/mutex.rs`. There, a failed member also blocks all others.
 //!
 //! On a ring members may fail. The highest one that runs is elected, by the bully algorithm (Garcia-Molina, 1982) or on the
 //! ring (Chang and Roberts, 1979), and replaces a lost token. No member can know whether a token is lost or its holder only slow, so

@@ -16,7 +16,7 @@ known_bugs! {
             breaks "P3 commits_survive", caught_by "pbft/view_changes";
 
         /// Assumption: the new primary proposes what the view changes say.
-        /// Needs: a lying new primary.
+        /// Needs: a Byzantine new primary.
         TrustsNewView = "trusts-new-view",
             breaks "P3 commits_survive", caught_by "pbft/lying_primary";
 

@@ -18,7 +18,7 @@ known_bugs! {
         IgnoresOrder = "ignores-order", breaks "live", caught_by "ray/programs";
 
         /// Assumption: any result of a task is its result.
-        /// Needs: an attempt that was given up, and whose executor reports late.
+        /// Needs: an attempt that was abandoned, and whose executor reports late.
         AcceptsOldResults = "accepts-old-results",
             breaks "Y3 results_are_of_the_last_attempt", caught_by "ray/failures";
 

@@ -11,7 +11,7 @@ known_bugs! {
         RecordsLate = "records-late",
             breaks "S3 money_is_conserved", caught_by "snapshots/money";
 
-        /// Assumption: all money that arrives during a snapshot was on its way. But what follows a marker was sent after the snapshot.
+        /// Assumption: all money that arrives during a snapshot was in flight. But what follows a marker was sent after the snapshot.
         /// Needs: a transfer behind a marker.
         RecordsAfterMarker = "records-after-marker",
             breaks "S2 channels_hold_what_was_on_its_way", caught_by "snapshots/money";

@@ -46,7 +46,7 @@ known_bugs! {
         ForgetsAtOnce = "forgets-at-once", breaks "W2 newer_updates_win", caught_by "swim/failures";
 
         /// Assumption: members that have failed do not come back by themselves.
-        /// Needs: a partition that lasts until both sides have given up the other.
+        /// Needs: a partition that lasts until both sides have declared each other failed.
         GivesUpFaulty = "gives-up-faulty", breaks "live", caught_by "swim/partition";
 
         /// Assumption: a member that starts is new.

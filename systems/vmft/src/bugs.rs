@@ -31,7 +31,7 @@ known_bugs! {
         /// Needs: a lost reply of the shared disk.
         LosesToItself = "loses-to-itself", breaks "live", caught_by "vmft/split_brain";
 
-        /// Assumption: a host that does not reach the disk cannot ask, and one of the two must go on.
+        /// Assumption: a host that does not reach the disk cannot ask, and one of the two must continue.
         /// Needs: a host that reaches neither the other nor the disk.
         GoesOnWithoutDisk = "goes-on-without-disk", breaks "V2 one_host_goes_on", caught_by "vmft/split_brain";
 

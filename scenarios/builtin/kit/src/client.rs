@@ -26,7 +26,7 @@ pub fn print_result(text: &str, code: u8) -> CommandResult {
 #[derive(Args, Clone, Copy)]
 #[group(skip)]
 pub struct Timeout {
-    /// Time after which an operation is given up
+    /// Timeout for each operation
     #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub patience: Duration,
 }

@@ -10,9 +10,9 @@ use crate::message::{Epoch, Lock, Op, Tid};
 use crate::protocol::range_of;
 use crate::spec::{Observation, Steps};
 
-/// The transaction cannot go on. Its program must return this error, and may be called again.
+/// The transaction cannot continue. Its program must return this error, and may be called again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the transaction cannot go on")]
+#[error("the transaction cannot continue")]
 pub struct Interrupted;
 
 /// A transaction in progress.
@@ -39,7 +39,7 @@ impl Transaction<'_> {
     /// Reads a list, with what this transaction has appended to it.
     ///
     /// # Errors
-    /// If the transaction cannot go on.
+    /// If the transaction cannot continue.
     pub async fn read(&mut self, key: &str) -> Result<Vec<i64>, Interrupted> {
         self.access(key, false).await?;
         let own = self.appends.iter().filter(|(other, _)| other == key).map(|(_, value)| *value);
@@ -51,7 +51,7 @@ impl Transaction<'_> {
     /// Appends to a list, if the transaction commits.
     ///
     /// # Errors
-    /// If the transaction cannot go on.
+    /// If the transaction cannot continue.
     pub async fn append(&mut self, key: &str, value: i64) -> Result<(), Interrupted> {
         self.access(key, true).await?;
         self.appends.push((key.to_owned(), value));

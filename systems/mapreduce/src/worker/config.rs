@@ -111,7 +111,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The coordinator did not reply for [`Config::patience`].
-    #[error("no reply from the coordinator at {0} within the time limit")]
+    #[error("no reply from the coordinator at {0} within the timeout")]
     Alone(String),
     /// The thread for the worker's background tasks cannot be started.
     #[error("the worker cannot start a thread: {0}")]

@@ -73,7 +73,7 @@ known_bugs! {
         AnyRpcResetsTimer = "any-rpc-resets-timer",
             breaks "live", caught_by "raft/asymmetric_partition";
 
-        /// All election timeouts are equal: servers that time out together split the vote again and again
+        /// All election timeouts are equal: servers that time out together split the vote repeatedly
         /// (§5.2).
         FixedElectionTimeout = "fixed-election-timeout",
             breaks "live", caught_by "raft/lab_re_election";
@@ -176,7 +176,7 @@ known_bugs! {
         DeposedLeaderCounts = "deposed-leader-counts",
             breaks "I6 commit_quorum", caught_by "raft/figure_7";
 
-        /// Continues one entry after the index that the follower asked for, and is refused again and again.
+        /// Continues one entry after the index that the follower asked for, and is refused repeatedly.
         ConflictHintOffByOne = "conflict-hint-off-by-one",
             breaks "live", caught_by "raft/figure_7";
 

@@ -211,7 +211,7 @@ known_bugs! {
             breaks "a shard holds no more than it may", caught_by "shardkv/full_shards";
 
         /// Assumption: a group that has not answered after the usual timeout did not receive the message.
-        /// A large message may still be on its way.
+        /// A large message may still be in flight.
         /// Needs: a large shard moves over a slow connection.
         WaitsAlike = "waits-alike",
             breaks "live", caught_by "shardkv/heavy_shards";
@@ -266,7 +266,7 @@ known_bugs! {
             breaks "K10 snapshots_are_whole", caught_by "shardkv/shards_in_parts";
 
         /// Assumption: a transfer that failed can be repeated with the next round of transfers.
-        /// A round lasts until its slowest group has been given up, and one of them is down.
+        /// A round lasts until its slowest group has timed out, and one of them is down.
         /// Needs: one group elects a leader while another is down, and both are to receive shards.
         HandsOverInRounds = "hands-over-in-rounds",
             breaks "live", caught_by "shardkv/silent_group";

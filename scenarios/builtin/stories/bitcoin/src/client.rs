@@ -22,7 +22,7 @@ pub(crate) struct Client {
     /// File with the secret key of the owner; `serve bitcoin new-key` creates one
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
-    /// How many blocks, from that of the payment on, must confirm it
+    /// Number of confirmations to wait for, counting the payment's own block
     #[arg(long, value_name = "N", default_value_t = 6)]
     confirmations: u64,
     #[command(subcommand)]
@@ -39,7 +39,7 @@ enum Command {
         #[arg(value_parser = public_key)]
         to: PublicKey,
         value: u64,
-        /// What the miner gets
+        /// Transaction fee, paid to the miner
         #[arg(long, value_name = "VALUE", default_value_t = 1)]
         fee: u64,
     },

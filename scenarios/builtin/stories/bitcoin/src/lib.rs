@@ -13,13 +13,16 @@ use stormglass_signature::SecretKey;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("bitcoin", "Ledger that strangers keep together, by proofs of work", stories::stories)
+    System::new("bitcoin", "Peer-to-peer ledger with proof-of-work consensus", stories::stories)
         .bugs::<Bug>()
         .role::<serve::Node>("node", "Run one node, which can mine")
         .role::<serve::NewKey>("new-key", "Create the key of an owner, and print its public part")
-        .client::<client::Client>("Pay, and see what one can spend")
+        .client::<client::Client>("Make payments and show the balance")
         .cluster(cluster)
-        .known_failure("of two chains, the longer one counts, although less work is in it", "counts-blocks")
+        .known_failure(
+            "nodes follow the chain with the most blocks instead of the most work",
+            "counts-blocks",
+        )
 }
 
 /// The number of nodes in a cluster.

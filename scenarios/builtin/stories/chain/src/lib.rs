@@ -11,7 +11,7 @@ use stormglass_kit::{Deployment, System};
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("chain", "Objects replicated along a chain of servers, also as CRAQ", stories::stories)
+    System::new("chain", "Chain replication, with optional reads from any server (CRAQ)", stories::stories)
         .bugs::<Bug>()
         .role::<serve::Server>(
             "server",
@@ -23,7 +23,7 @@ pub fn system() -> System {
         )
         .client::<ObjectClient>("Read and change objects")
         .cluster(cluster)
-        .known_failure("a head answers with an update that is never committed", "answers-from-head")
+        .known_failure("the head acknowledges an update that is never committed", "answers-from-head")
 }
 
 /// A master and three servers, which all answer queries.

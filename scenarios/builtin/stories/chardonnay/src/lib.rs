@@ -15,7 +15,7 @@ use stormglass_kit::{Deployment, System};
 pub fn system() -> System {
     System::new(
         "chardonnay",
-        "Transactions on data on disk, whose locks are held only for a short time",
+        "On-disk transactions that prefetch their data to hold locks only briefly",
         stories::stories,
     )
     .bugs::<Bug>()

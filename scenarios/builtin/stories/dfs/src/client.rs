@@ -15,7 +15,7 @@ use stormglass_sim::real;
 pub(crate) struct Client {
     #[command(flatten)]
     server: OneServer,
-    /// How clients find out that their copies are no longer right
+    /// How clients find out that their cached copies are stale
     #[arg(long, value_enum, default_value = "promises")]
     caching: Choice,
     #[command(subcommand)]

@@ -12,12 +12,16 @@ use stormglass_kit::{Deployment, System};
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("dfs", "Files that clients copy (AFS, NFS), and memory that nodes share", stories::stories)
-        .bugs::<Bug>()
-        .role::<serve::Server>("server", "Run the file server")
-        .client::<client::Client>("Read and change files")
-        .cluster(cluster)
-        .known_failure("a client reads its copy of a file that another one has changed", "breaks-late")
+    System::new(
+        "dfs",
+        "File systems with client caches (AFS, NFS), and distributed shared memory (IVY)",
+        stories::stories,
+    )
+    .bugs::<Bug>()
+    .role::<serve::Server>("server", "Run the file server")
+    .client::<client::Client>("Read and change files")
+    .cluster(cluster)
+    .known_failure("a client reads a stale cached copy of a file", "breaks-late")
 }
 
 /// One file server, whose clients use their copies without asking.

@@ -45,7 +45,7 @@ enum Command {
         key: String,
         /// The value
         value: String,
-        /// Leave the present versions beside the new one, as a client does that does not know of them
+        /// Keep the current versions as siblings of the new one, as a blind write does
         #[arg(long)]
         blind: bool,
     },
@@ -75,7 +75,7 @@ enum Command {
     },
     /// Print what each node has, and which others do not answer it
     Status,
-    /// Fill shopping carts with many clients at once, read them when all nodes have the same, and record that
+    /// Fill shopping carts with many clients at once, and record their contents once the nodes converge
     Load(LoadCommand),
 }
 

@@ -11,16 +11,12 @@ use stormglass_kit::{Deployment, System};
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new(
-        "dynamo",
-        "A store that always accepts writes, whose nodes may differ for a while",
-        stories::stories,
-    )
-    .bugs::<Bug>()
-    .role::<serve::Node>("node", "Run one node")
-    .client::<client::Client>("Read and write keys and shopping carts, and change the ring")
-    .cluster(cluster)
-    .known_failure("something that was put into a shopping cart is lost", "last-write-wins")
+    System::new("dynamo", "Highly available, eventually consistent key/value store", stories::stories)
+        .bugs::<Bug>()
+        .role::<serve::Node>("node", "Run one node")
+        .client::<client::Client>("Read and write keys and shopping carts, and change the ring")
+        .cluster(cluster)
+        .known_failure("an item added to a shopping cart is lost", "last-write-wins")
 }
 
 /// Five nodes, whose carts are read when the load has ended.

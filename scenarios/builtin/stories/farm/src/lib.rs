@@ -11,13 +11,16 @@ use stormglass_kit::{Deployment, System};
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("farm", "Transactions on objects in memory, by one-sided reads and writes", stories::stories)
+    System::new("farm", "Optimistic in-memory transactions with one-sided reads and writes", stories::stories)
         .bugs::<Bug>()
         .role::<serve::Machine>("machine", "Run one machine, which keeps objects and executes transactions")
         .role::<serve::ConfigService>("config", "Run one server of the configuration service")
         .client::<client::Client>("Run transactions")
         .cluster(cluster)
-        .known_failure("two transactions read what the other one writes", "skips-validation")
+        .known_failure(
+            "two transactions commit although each overwrites what the other read (write skew)",
+            "skips-validation",
+        )
 }
 
 /// Four machines, and a configuration service of three.

@@ -14,7 +14,7 @@ use stormglass_paxos as paxos;
 pub(crate) struct Machine {
     #[command(flatten)]
     place: Place,
-    /// Index of this machine in --machines, from 0
+    /// Index of this server in --machines, from 0
     #[arg(long, value_name = "N")]
     index: u32,
     /// Addresses of all machines, in the same order for each

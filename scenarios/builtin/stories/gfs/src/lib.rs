@@ -13,7 +13,7 @@ use stormglass_kit::{Deployment, System};
 pub fn system() -> System {
     System::new(
         "gfs",
-        "File system for large files, in replicated chunks to which many clients append",
+        "Distributed file system with replicated chunks and concurrent record appends",
         stories::stories,
     )
     .bugs::<Bug>()
@@ -21,7 +21,7 @@ pub fn system() -> System {
     .role::<serve::Chunkserver>("chunkserver", "Run a chunkserver, which keeps replicas of chunks")
     .client::<client::Client>("Create files, append records to them, and read them")
     .cluster(cluster)
-    .known_failure("two servers lead the writes to a chunk", "grants-early")
+    .known_failure("a chunk has two primaries at once", "grants-early")
 }
 
 /// A master and four chunkservers, whose chunks and leases are small, so that there are many.

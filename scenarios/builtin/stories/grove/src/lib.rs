@@ -11,14 +11,18 @@ use stormglass_kit::{Deployment, System};
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("grove", "Replicated objects, read at every server by lease", stories::stories)
-        .bugs::<Bug>()
-        .role::<serve::Server>("server", "Run one server of the store")
-        .role::<serve::ConfigService>("config", "Run one server of the configuration service")
-        .role::<serve::Reconfigurer>("reconfigurer", "Run a reconfigurer, which replaces servers that fail")
-        .client::<ObjectClient>("Read and change objects")
-        .cluster(cluster)
-        .known_failure("a server that was replaced answers reads", "ignores-leases")
+    System::new(
+        "grove",
+        "Primary-backup replication with lease-based reads at every server",
+        stories::stories,
+    )
+    .bugs::<Bug>()
+    .role::<serve::Server>("server", "Run one server of the store")
+    .role::<serve::ConfigService>("config", "Run one server of the configuration service")
+    .role::<serve::Reconfigurer>("reconfigurer", "Run a reconfigurer, which replaces servers that fail")
+    .client::<ObjectClient>("Read and change objects")
+    .cluster(cluster)
+    .known_failure("a replaced server serves stale reads", "ignores-leases")
 }
 
 /// Three servers, a configuration service of three, and a reconfigurer.

@@ -18,7 +18,7 @@ pub fn system() -> System {
         .role::<serve::Serve>("server", "Run one server of a cluster that replicates a key/value store")
         .client::<Client>("Read and write keys")
         .cluster(cluster)
-        .known_failure("a leader that was deposed without knowing it answers reads", "reads-locally")
+        .known_failure("a deposed leader serves stale reads", "reads-locally")
 }
 
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {

@@ -11,14 +11,18 @@ use stormglass_lambda::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("lambda", "Functions whose containers start before their images are loaded", stories::stories)
-        .bugs::<Bug>()
-        .role::<serve::Origin>("origin", "Run the origin, which has all images")
-        .role::<serve::Cache>("cache", "Run a cache node")
-        .role::<serve::Worker>("worker", "Run a worker, which runs functions")
-        .client::<client::Client>("Upload images, and run functions")
-        .cluster(cluster)
-        .known_failure("a function reads what a damaged cache returns", "trusts-caches")
+    System::new(
+        "lambda",
+        "Serverless functions whose container images are loaded on demand",
+        stories::stories,
+    )
+    .bugs::<Bug>()
+    .role::<serve::Origin>("origin", "Run the origin, which has all images")
+    .role::<serve::Cache>("cache", "Run a cache node")
+    .role::<serve::Worker>("worker", "Run a worker, which runs functions")
+    .client::<client::Client>("Upload images, and run functions")
+    .cluster(cluster)
+    .known_failure("a function reads corrupted data from a cache", "trusts-caches")
 }
 
 /// The origin, five cache nodes and two workers.

@@ -13,9 +13,9 @@ use stormglass_mapreduce::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("mapreduce", "Map and reduce over files, on workers that may die", stories::stories)
+    System::new("mapreduce", "MapReduce over files, on workers that may crash", stories::stories)
         .bugs::<Bug>()
         .command::<command::MapReduce>("Run map and reduce tasks over files, with worker processes")
         .cluster(cluster::cluster)
-        .known_failure("the output of a worker that was given up is in the result", "writes-final-name")
+        .known_failure("a reducer's partial output is visible under the final file name", "writes-final-name")
 }

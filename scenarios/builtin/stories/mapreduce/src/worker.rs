@@ -39,7 +39,7 @@ pub(crate) struct Worker {
     /// Approximate size of the key/value pairs that are held in memory
     #[arg(long, value_name = "SIZE", default_value = "64M", value_parser = size)]
     memory: u64,
-    /// Time after which the worker gives up a coordinator that does not answer
+    /// How long the worker waits for an unresponsive coordinator before it exits
     #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "60s", value_parser = duration)]
     patience: Duration,
     /// The coordinator's input files are on this host, at the same paths

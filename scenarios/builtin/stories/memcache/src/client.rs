@@ -34,7 +34,7 @@ pub(crate) struct Client {
     /// Addresses of the memcached servers with the remote markers, if the database of this region is a replica
     #[arg(long, value_name = "ADDR,…", value_delimiter = ',', value_parser = address)]
     markers: Vec<String>,
-    /// Time after which a memcached server is taken for failed
+    /// Timeout after which a memcached server is considered failed
     #[arg(long, value_name = "TIME", default_value = "500ms", value_parser = duration)]
     reply: Duration,
     /// Time after which a row in the gutter is read again

@@ -11,7 +11,7 @@ use stormglass_memcache::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("memcache", "A database whose rows are cached in clusters and regions", stories::stories)
+    System::new("memcache", "Look-aside caching of a database across clusters and regions", stories::stories)
         .bugs::<Bug>()
         .role::<serve::Memcached>(
             "memcached",
@@ -23,7 +23,10 @@ pub fn system() -> System {
         )
         .client::<client::Client>("Read and write rows as a web server")
         .cluster(cluster)
-        .known_failure("a row that was read before a write stays in the cache", "sets-without-lease")
+        .known_failure(
+            "a reader caches a stale row after a write has invalidated it (stale set)",
+            "sets-without-lease",
+        )
 }
 
 /// A master database, a cluster of two memcached servers, and a gutter.

@@ -13,7 +13,7 @@ use stormglass_memcache::{database, memcached};
 pub(crate) struct Memcached {
     #[command(flatten)]
     listen: Listen,
-    /// Number of keys for which there is room
+    /// Capacity of the cache, in keys
     #[arg(long, value_name = "N", default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..))]
     keys: u32,
 }

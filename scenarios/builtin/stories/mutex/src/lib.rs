@@ -13,7 +13,7 @@ use stormglass_mutex::bugs::Bug;
 pub fn system() -> System {
     System::new(
         "mutex",
-        "Mutual exclusion by five algorithms, for a resource with fencing tokens",
+        "Five mutual exclusion algorithms, and a resource protected by fencing tokens",
         stories::stories,
     )
     .bugs::<Bug>()
@@ -21,7 +21,10 @@ pub fn system() -> System {
     .role::<serve::Resource>("resource", "Run the resource, which must not lose its --data")
     .client::<client::Client>("Read and change values in the critical section")
     .cluster(cluster)
-    .known_failure("a client that was paused writes after another one has entered", "accepts-old-entries")
+    .known_failure(
+        "a paused client resumes and writes after another has entered the critical section",
+        "accepts-old-entries",
+    )
 }
 
 /// A ring of three members, and the resource.

@@ -12,13 +12,13 @@ use stormglass_pbft::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("pbft", "Objects whose replicas agree although some of them lie", stories::stories)
+    System::new("pbft", "Byzantine fault-tolerant state machine replication", stories::stories)
         .bugs::<Bug>()
         .role::<serve::Replica>("replica", "Run one replica of a group")
         .role::<serve::NewKeys>("new-keys", "Create the keys of a group")
         .client::<client::Client>("Read and change objects")
         .cluster(cluster)
-        .known_failure("replicas believe what a Byzantine primary proposes", "trusts-primary")
+        .known_failure("replicas accept a request that a Byzantine primary forged", "trusts-primary")
 }
 
 /// Four replicas, of which one may fail in any way.

@@ -33,7 +33,7 @@ pub(crate) struct Replica {
 
 #[derive(Args)]
 pub(crate) struct NewKeys {
-    /// Number of replicas. Of 3f + 1, f may lie
+    /// Number of replicas. Of 3f + 1, f may be Byzantine
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100))]
     replicas: u64,
     /// Directory for the files `keys`, for all, and `secret-0`, `secret-1`, …, one for each

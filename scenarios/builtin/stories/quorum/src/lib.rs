@@ -13,7 +13,7 @@ use stormglass_quorum::bugs::Bug;
 pub fn system() -> System {
     System::new(
         "quorum",
-        "Replicas without a leader: registers by majority, and objects that converge",
+        "Leaderless replication: majority-quorum registers (ABD) and CRDTs",
         stories::stories,
     )
     .bugs::<Bug>()

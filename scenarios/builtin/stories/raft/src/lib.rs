@@ -22,7 +22,7 @@ pub fn system() -> System {
         .client::<client::Client>("Append to the list and read it; administer any cluster replicated by Raft")
         .cluster(cluster)
         .known_failure(
-            "an entry is lost that was committed because a majority had it (figure 8)",
+            "an entry from an earlier term is committed by counting replicas, then overwritten (figure 8)",
             "commits-old-terms",
         )
 }

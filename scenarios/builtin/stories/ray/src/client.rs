@@ -28,10 +28,10 @@ pub(crate) struct Client {
     /// Height of the tree, which has about three tasks for each of its leaves
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=16))]
     height: u32,
-    /// Number from which the leaves follow
+    /// Seed from which the values of the leaves are derived
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
-    /// Time after which the program is given up
+    /// Timeout for the whole program
     #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "10min", value_parser = duration)]
     patience: Duration,
     /// Write the result to FILE, too

@@ -11,13 +11,17 @@ use stormglass_ray::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("ray", "Tasks that create tasks on many workers, which may fail", stories::stories)
-        .bugs::<Bug>()
-        .role::<serve::Control>("control", "Run the control store, which decides who has failed")
-        .role::<serve::Worker>("worker", "Run a worker, which executes tasks")
-        .client::<client::Client>("Run a program of tasks")
-        .cluster(cluster)
-        .known_failure("an object is freed that another worker still needs", "borrows-late")
+    System::new(
+        "ray",
+        "Distributed futures: tasks that spawn tasks, on workers that may fail",
+        stories::stories,
+    )
+    .bugs::<Bug>()
+    .role::<serve::Control>("control", "Run the control store, which decides who has failed")
+    .role::<serve::Worker>("worker", "Run a worker, which executes tasks")
+    .client::<client::Client>("Run a program of tasks")
+    .cluster(cluster)
+    .known_failure("an object is freed while another worker still holds a reference to it", "borrows-late")
 }
 
 /// The control store, four workers, and a driver that computes a large tree.

@@ -20,7 +20,7 @@ pub fn system() -> System {
         .role::<serve::Group>("group", group)
         .client::<client::Client>("Read and write keys; add and remove groups, and move shards")
         .cluster(cluster)
-        .known_failure("a write to a shard that moves is lost", "frozen-takes-writes")
+        .known_failure("a write is lost during a shard migration", "frozen-takes-writes")
 }
 
 /// A controller and two groups, of which the second leaves and comes back.

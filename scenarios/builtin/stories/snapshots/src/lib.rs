@@ -13,7 +13,7 @@ use stormglass_snapshots::bugs::Bug;
 pub fn system() -> System {
     System::new(
         "snapshots",
-        "Bank whose branches take consistent snapshots while money is in flight, and clocks for causes",
+        "Chandy-Lamport snapshots of a bank, with logical clocks and causal broadcast",
         stories::stories,
     )
     .bugs::<Bug>()

@@ -31,7 +31,7 @@ enum Command {
     Transactions(transactions::Command),
     /// Read lists as they were some time ago, all at the same moment
     Past {
-        /// The time since then
+        /// How far in the past to read
         #[arg(value_name = "TIME", value_parser = duration)]
         ago: Duration,
         /// The keys

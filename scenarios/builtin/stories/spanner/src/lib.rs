@@ -15,12 +15,15 @@ use stormglass_spanner::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("spanner", "Transactions over replicated groups, in the order of real time", stories::stories)
+    System::new("spanner", "Externally consistent transactions over replicated groups", stories::stories)
         .bugs::<Bug>()
         .role::<serve::Serve>("server", "Run one server of a group, which keeps some of the keys")
         .client::<client::Client>("Run transactions, and read earlier versions")
         .cluster(cluster)
-        .known_failure("a transaction does not see one that had ended before", "skips-commit-wait")
+        .known_failure(
+            "a transaction misses the writes of one that finished before it started",
+            "skips-commit-wait",
+        )
 }
 
 /// What servers and clients must agree on.

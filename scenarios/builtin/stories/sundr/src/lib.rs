@@ -15,17 +15,13 @@ const USERS: usize = 16;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new(
-        "sundr",
-        "Files on a server that no user trusts, whose lies the users notice",
-        stories::stories,
-    )
-    .bugs::<Bug>()
-    .role::<serve::Server>("server", "Run the server")
-    .role::<serve::NewKeys>("new-keys", "Create the keys of the users")
-    .client::<client::Client>("Read and change files as one of the users")
-    .cluster(cluster)
-    .known_failure("a server takes back what a user has written", "forgets-own-version")
+    System::new("sundr", "Fork-consistent file system on an untrusted server", stories::stories)
+        .bugs::<Bug>()
+        .role::<serve::Server>("server", "Run the server")
+        .role::<serve::NewKeys>("new-keys", "Create the keys of the users")
+        .client::<client::Client>("Read and change files as one of the users")
+        .cluster(cluster)
+        .known_failure("the server rolls back a user's write undetected", "forgets-own-version")
 }
 
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {

@@ -12,12 +12,12 @@ use stormglass_swim::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new("swim", "Members that find out who has failed, joined or left", stories::stories)
+    System::new("swim", "Gossip-based group membership and failure detection", stories::stories)
         .bugs::<Bug>()
         .role::<serve::Member>("member", "Run one member")
         .client::<client::Client>("Ask members what they know, or to leave")
         .cluster(cluster)
-        .known_failure("a member that is alive is taken for failed", "confirms-at-once")
+        .known_failure("a live member is declared failed", "confirms-at-once")
 }
 
 /// Five members, and a client that records what they know of each other until each was killed and all agree.

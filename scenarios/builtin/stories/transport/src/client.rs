@@ -32,11 +32,11 @@ pub(crate) struct Client {
 #[derive(Clone, Copy, ValueEnum)]
 #[expect(clippy::enum_variant_names, reason = "these are the usual names")]
 enum How {
-    /// Once, and perhaps again
+    /// At least once
     AtLeastOnce,
-    /// Once or never; after a restart of the server it can be unknown
+    /// At most once; after a server restart the outcome may be unknown
     AtMostOnce,
-    /// Once
+    /// Exactly once
     ExactlyOnce,
 }
 
@@ -46,7 +46,7 @@ enum Command {
     Add {
         /// The name of the counter
         counter: String,
-        /// The difference
+        /// Amount to add; may be negative
         #[arg(allow_negative_numbers = true, default_value_t = 1)]
         by: i64,
     },

@@ -11,16 +11,12 @@ use stormglass_transport::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new(
-        "transport",
-        "Reliable connections over datagrams, and calls executed exactly once",
-        stories::stories,
-    )
-    .bugs::<Bug>()
-    .role::<serve::Serve>("server", "Run the server, which keeps counters")
-    .client::<client::Client>("Add to counters and read them")
-    .cluster(cluster)
-    .known_failure("a call is executed twice after a restart of the server", "ignores-incarnation")
+    System::new("transport", "Reliable connections over datagrams, and exactly-once RPC", stories::stories)
+        .bugs::<Bug>()
+        .role::<serve::Serve>("server", "Run the server, which keeps counters")
+        .client::<client::Client>("Add to counters and read them")
+        .cluster(cluster)
+        .known_failure("a call is executed twice after a restart of the server", "ignores-incarnation")
 }
 
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {

@@ -13,7 +13,7 @@ use stormglass_twopc::bugs::Bug;
 pub fn system() -> System {
     System::new(
         "twopc",
-        "Transactions over several servers, by two-phase locking and commit",
+        "Distributed transactions with two-phase locking and two-phase commit",
         stories::stories,
     )
     .bugs::<Bug>()

@@ -13,7 +13,7 @@ use stormglass_vmft::bugs::Bug;
 pub fn system() -> System {
     System::new(
         "vmft",
-        "Virtual machine that another host replays, and continues after a failure",
+        "Fault-tolerant virtual machine: a backup replays the primary and takes over if it fails",
         stories::stories,
     )
     .bugs::<Bug>()
@@ -24,7 +24,7 @@ pub fn system() -> System {
     .role::<serve::Disk>("disk", "Run the shared disk, which must not lose its --data while a host runs")
     .client::<ObjectClient>("Read and change objects in the machine")
     .cluster(cluster)
-    .known_failure("two hosts run the same machine", "ignores-flag")
+    .known_failure("the primary and the backup both go live (split brain)", "ignores-flag")
 }
 
 /// Three hosts, of which one is free, and the shared disk.

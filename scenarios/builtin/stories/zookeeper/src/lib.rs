@@ -12,16 +12,15 @@ use stormglass_zookeeper::bugs::Bug;
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {
-    System::new(
-        "zookeeper",
-        "Replicated tree of small nodes, with which clients coordinate: ZooKeeper and its protocol Zab",
-        stories::stories,
-    )
-    .bugs::<Bug>()
-    .role::<serve::Serve>("server", "Run a server of an ensemble")
-    .client::<client::Client>("Read and write nodes")
-    .cluster(cluster)
-    .known_failure("a server without the last transactions leads, and they are lost", "elects-by-id")
+    System::new("zookeeper", "Coordination service: a tree of znodes, replicated by Zab", stories::stories)
+        .bugs::<Bug>()
+        .role::<serve::Serve>("server", "Run a server of an ensemble")
+        .client::<client::Client>("Read and write nodes")
+        .cluster(cluster)
+        .known_failure(
+            "a server that lacks committed transactions is elected leader, and they are lost",
+            "elects-by-id",
+        )
 }
 
 /// Three servers.

@@ -18,7 +18,7 @@ use super::played::Peer;
 pub(super) fn lying_miner() -> Story {
     Story::new(
         "bitcoin/lying_miner",
-        "Nodes accept no wrong block, although a lying miner has done the work for it, and go on",
+        "Nodes reject a Byzantine miner's invalid blocks despite their proof of work, and keep making progress",
         |stage: Stage| async move {
             let mut plan = Plan::new(&stage, 4, 2);
             plan.liars = 1;
@@ -35,7 +35,7 @@ pub(super) fn lying_miner() -> Story {
 pub(super) fn selfish_miner() -> Story {
     Story::new(
         "bitcoin/selfish_miner",
-        "A miner that keeps its blocks back wastes the work of others, but stops no payment",
+        "A selfish miner that withholds blocks wastes the work of others, but stops no payment",
         run_selfish_miner,
     )
     .requires_fair_schedule()
@@ -111,7 +111,7 @@ async fn check_withheld(cluster: &Cluster) {
 pub(super) fn double_spend() -> Story {
     Story::new(
         "bitcoin/double_spend",
-        "A miner with most of the computing power can take back a payment that was accepted, as the paper says",
+        "A miner with most of the hash power can reverse an accepted payment, as the paper says",
         run_double_spend,
     )
     .sometimes(REVERSED)

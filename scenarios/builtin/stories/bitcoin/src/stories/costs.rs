@@ -14,7 +14,7 @@ use super::played::now;
 pub(super) fn story() -> Story {
     Story::new(
         "bitcoin/costs",
-        "Each node gets each block once, and soon; nodes at rest only ask at times whether there is more",
+        "Each node receives each block once, and promptly; idle nodes only poll occasionally",
         run,
     )
     .requires_fair_schedule()

@@ -50,7 +50,7 @@ async fn run_power_loss(stage: Stage) {
 pub(super) fn away() -> Story {
     Story::new(
         "bitcoin/away",
-        "A node that was away soon has what it has missed, also with an empty disk and a bad network",
+        "A node that was offline soon catches up, even with an empty disk and a bad network",
         run_away,
     )
     .requires_fair_schedule()

@@ -21,7 +21,7 @@ use super::played::{Author, now};
 pub(super) fn story() -> Story {
     Story::new(
         "bitcoin/false_proofs",
-        "A wallet believes only what a node proves, and gives a payment up only if all nodes refuse it again and again",
+        "A wallet trusts only what a node proves, and abandons a payment only if all nodes repeatedly reject it",
         run,
     )
     .requires_fair_schedule()

@@ -29,7 +29,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "bitcoin/partition",
-            "After a partition all nodes follow the chain with the most work, and payments of the other one take place, too",
+            "After a partition all nodes follow the chain with the most work, and the losing fork's payments are confirmed too",
             partition,
         )
         .sometimes(LOST),
@@ -47,7 +47,7 @@ pub(super) fn stories() -> Vec<Story> {
         costs::story(),
         Story::new(
             "bitcoin/swarm",
-            "All payments take place and all nodes agree in the end, whatever faults and lies there were",
+            "All payments are confirmed and all nodes eventually agree, despite faults and Byzantine nodes",
             swarm,
         ),
     ]

@@ -16,7 +16,7 @@ use super::cluster::{Cluster, HASH_RATE, Plan};
 pub(super) fn story() -> Story {
     Story::new(
         "bitcoin/wallets",
-        "A wallet spends as few coins as possible, and knows soon that a payment is deep enough",
+        "A wallet spends as few coins as possible, and soon learns that a payment has enough confirmations",
         run,
     )
     .requires_fair_schedule()

@@ -22,12 +22,12 @@ pub(super) fn stories() -> Vec<Story> {
         costs::story(),
         Story::new(
             "chain/lost_messages",
-            "Each update ends although messages are lost, also if it is the only one",
+            "Each update completes despite message loss, even if it is the only one",
             lost_messages,
         ),
         Story::new(
             "chain/swarm",
-            "Objects are linearizable and all requests end, whatever faults there were",
+            "Objects are linearizable and all requests complete, despite faults",
             swarm,
         )
         .sometimes("chain: a server fetched updates")

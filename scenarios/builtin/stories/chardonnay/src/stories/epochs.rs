@@ -16,7 +16,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "chardonnay/epochs",
-            "Epochs never decrease for those who read them one after the other, and go on while a majority works",
+            "Successive reads of the epoch never decrease, and the epoch advances while a majority is up",
             epochs,
         )
         .sometimes("chardonnay: another server advances the epoch"),

@@ -26,7 +26,7 @@ pub(super) fn stories() -> Vec<Story> {
         .sometimes("chardonnay: a range asks for a decision"),
         Story::new(
             "chardonnay/leaders",
-            "A range whose leader fails goes on with another one, which knows all prepared transactions",
+            "A range whose leader fails continues with a new leader, which knows all prepared transactions",
             leaders,
         )
         .sometimes("a leader was replaced")
@@ -39,7 +39,7 @@ pub(super) fn stories() -> Vec<Story> {
         .requires_fair_schedule(),
         Story::new(
             "chardonnay/deposed",
-            "A leader that has not heard of its successor confirms no commit of that one's epochs",
+            "A leader that is unaware of its successor acknowledges no commit in the successor's epochs",
             deposed,
         )
         .requires_fair_schedule(),

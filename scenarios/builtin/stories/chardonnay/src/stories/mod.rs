@@ -44,7 +44,7 @@ pub(super) fn stories() -> Vec<Story> {
         ),
         Story::new(
             "chardonnay/swarm",
-            "Transactions are strictly serializable and all end, whatever faults there were",
+            "Transactions are strictly serializable and all complete, despite faults",
             swarm,
         )
         .sometimes("a leader was replaced"),

@@ -17,7 +17,7 @@ use super::shared_memory::config_of;
 pub(super) fn story() -> Story {
     Story::new(
         "dfs/costs",
-        "A client with a promise asks nothing, and one without asks for the version only",
+        "A client with a callback promise sends no requests, and one without asks only for the version",
         run,
     )
     .requires_fair_schedule()

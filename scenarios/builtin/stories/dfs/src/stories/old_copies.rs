@@ -14,7 +14,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "dfs/old_copies",
-        "A client that asks only from time to time reads an old file, for that time and no longer",
+        "A client that revalidates its cache periodically reads stale data for at most one period",
         run,
     )
     .requires_fair_schedule()

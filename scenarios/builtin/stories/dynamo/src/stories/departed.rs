@@ -15,7 +15,7 @@ const ABSENT: &str = "222020221302221301032223221311";
 pub(super) fn story() -> Story {
     Story::new(
         "dynamo/departed",
-        "A node that leaves sends each owner only what that lacks, and the others hardly think of it afterwards",
+        "A leaving node hands off only what each owner lacks, and the others rarely contact it afterwards",
         run,
     )
     .requires_fair_schedule()

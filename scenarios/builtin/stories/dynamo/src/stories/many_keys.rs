@@ -15,12 +15,8 @@ use super::cluster::{Cluster, PERIOD, REPLICAS};
 const COUNT: usize = 130;
 
 pub(super) fn story() -> Story {
-    Story::new(
-        "dynamo/many_keys",
-        "A node that has missed puts receives these and no others, some in each message",
-        run,
-    )
-    .requires_fair_schedule()
+    Story::new("dynamo/many_keys", "Anti-entropy sends a node only the puts that it missed, in batches", run)
+        .requires_fair_schedule()
 }
 
 async fn run(stage: Stage) {

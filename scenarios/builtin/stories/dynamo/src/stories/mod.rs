@@ -21,7 +21,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "dynamo/carts",
-            "No item is lost from a shopping cart, whatever faults there were, and all owners have the same soon after",
+            "No item is lost from a shopping cart despite faults, and all replicas converge soon afterwards",
             carts,
         )
         .sometimes("dynamo: a node handed off all that it had of a key")

@@ -11,7 +11,7 @@ use stormglass_sim::time::sleep;
 use super::cluster::{Cluster, REPLICAS, address};
 
 pub(super) fn story() -> Story {
-    Story::new("dynamo/read_repair", "A read brings an owner up to date that has missed a put", run)
+    Story::new("dynamo/read_repair", "Read repair updates a replica that missed a put", run)
         .requires_fair_schedule()
 }
 

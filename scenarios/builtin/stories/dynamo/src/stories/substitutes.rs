@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_millis(200);
 pub(super) fn story() -> Story {
     Story::new(
         "dynamo/substitutes",
-        "While two nodes fail, the next ones have their keys, and no client waits for those that are known to have failed",
+        "While two nodes are down, the next in the preference list hold their keys, and no client waits for the failed ones",
         run,
     )
     .requires_fair_schedule()

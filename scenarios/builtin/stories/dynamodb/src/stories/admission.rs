@@ -20,7 +20,7 @@ const WORK: u64 = 10;
 pub(super) fn story() -> Story {
     Story::new(
         "dynamodb/admission",
-        "A partition gets its part of the throughput, unused parts later, and with global admission control the whole",
+        "A partition gets its share of the throughput, can use unused capacity later, and gets all with global admission control",
         run,
     )
     .sometimes("dynamodb: the table is throttled")

@@ -18,7 +18,7 @@ use super::cluster::{Cluster, Plan, millis};
 pub(super) fn story() -> Story {
     Story::new(
         "dynamodb/item_by_item",
-        "Single reads see a transaction item by item, which only a read of both items rules out",
+        "Single-item reads may see a transaction partly applied; only a read of both items sees it atomically",
         run,
     )
     .requires_fair_schedule()

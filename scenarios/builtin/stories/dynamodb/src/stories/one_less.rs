@@ -15,7 +15,7 @@ use super::cluster::{Cluster, Plan, millis};
 pub(super) fn story() -> Story {
     Story::new(
         "dynamodb/one_less",
-        "Without one server of each kind everything is answered soon, and no read misses a write",
+        "With one server of each kind down, all requests are answered promptly, and no read misses a write",
         run,
     )
     .requires_fair_schedule()

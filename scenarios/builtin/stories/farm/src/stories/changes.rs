@@ -18,7 +18,7 @@ const BLOCK: usize = 2;
 pub(super) fn story() -> Story {
     Story::new(
         "farm/changes",
-        "A machine that fails or returns costs one change, with few messages and in little time",
+        "A machine that fails or returns causes one quick reconfiguration, with few messages",
         run,
     )
     .requires_fair_schedule()

@@ -18,7 +18,7 @@ use super::cluster::Cluster;
 const ONE_WAY: Duration = Duration::from_millis(5);
 
 pub(super) fn story() -> Story {
-    Story::new("farm/costs", "Without faults, a transaction has the messages and the time of the paper", run)
+    Story::new("farm/costs", "Without faults, a transaction's message count and latency match the paper", run)
         .requires_fair_schedule()
 }
 

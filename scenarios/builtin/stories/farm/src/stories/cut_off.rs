@@ -17,7 +17,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "farm/cut_off",
-        "Machines that only the others cannot reach are removed, and answer nothing that is outdated",
+        "Machines that are cut off from their peers but not from clients are removed, and serve no stale data",
         run,
     )
     .requires_fair_schedule()

@@ -14,7 +14,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "farm/failures",
-        "No commit is lost when machines fail, and interrupted transactions end as one",
+        "No commit is lost when machines fail, and interrupted transactions commit or abort atomically",
         run,
     )
     .sometimes("the manager failed")

@@ -14,7 +14,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "farm/half_cut_off",
-        "A machine whose links work in one direction is removed, once, and transactions go on without it",
+        "A machine behind a one-way partition is removed once, and transactions continue without it",
         run,
     )
     .requires_fair_schedule()

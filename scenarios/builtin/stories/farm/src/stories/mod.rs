@@ -26,7 +26,7 @@ pub(super) fn stories() -> Vec<Story> {
         changes::story(),
         Story::new(
             "farm/contention",
-            "Transactions that want the same objects are serializable, and all of them end",
+            "Transactions that contend for the same objects are serializable, and all complete",
             contention,
         )
         .sometimes("a transaction was aborted"),
@@ -38,12 +38,8 @@ pub(super) fn stories() -> Vec<Story> {
         one_by_one::story(),
         outage::hanging_disk(),
         outage::story(),
-        Story::new(
-            "farm/swarm",
-            "Transactions are serializable and all end, whatever faults there were",
-            swarm,
-        )
-        .sometimes("farm: a machine replaced the configuration"),
+        Story::new("farm/swarm", "Transactions are serializable and all complete, despite faults", swarm)
+            .sometimes("farm: a machine replaced the configuration"),
     ]
 }
 

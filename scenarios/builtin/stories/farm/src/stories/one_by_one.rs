@@ -15,7 +15,7 @@ use super::cluster::{Client, Cluster, address};
 pub(super) fn story() -> Story {
     Story::new(
         "farm/one_by_one",
-        "Machines stop one after the other, and transactions go on until two of five are left",
+        "Machines stop one by one, and transactions continue until two of five are left",
         run,
     )
     .requires_fair_schedule()

@@ -14,7 +14,7 @@ use super::KEYS;
 use super::cluster::Cluster;
 
 pub(super) fn hanging_disk() -> Story {
-    Story::new("farm/hanging_disk", "While the disk of a machine hangs, the others go on without it", hang)
+    Story::new("farm/hanging_disk", "While one machine's disk hangs, the others continue without it", hang)
         .requires_fair_schedule()
 }
 

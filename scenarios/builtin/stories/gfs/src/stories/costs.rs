@@ -13,7 +13,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "gfs/costs",
-        "An append takes the messages of the paper, and most of them without the master",
+        "An append's message count matches the paper, and most appends do not involve the master",
         run,
     )
     .requires_fair_schedule()

@@ -11,7 +11,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "gfs/deaf_server",
-        "A chunkserver that carries out no orders does not keep chunks from having their replicas",
+        "A chunkserver that misses the master's commands does not leave chunks under-replicated",
         run,
     )
     .requires_fair_schedule()

@@ -43,7 +43,7 @@ pub(super) fn stories() -> Vec<Story> {
         wrong_clocks::story(),
         Story::new(
             "gfs/swarm",
-            "Appended records are at all replicas, and all requests end, whatever faults there were",
+            "Appended records reach all replicas and all requests complete, despite faults",
             swarm,
         )
         .sometimes("gfs: a replica was replaced")

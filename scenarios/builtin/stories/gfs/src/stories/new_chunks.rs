@@ -15,7 +15,7 @@ use super::cluster::{Cluster, MASTER};
 pub(super) fn story() -> Story {
     Story::new(
         "gfs/new_chunks",
-        "New chunks, snapshots and deleted files cost what they must, and all chunkservers have their part",
+        "New chunks, snapshots and deletions cost no more than necessary, and load is spread over all chunkservers",
         run,
     )
     .requires_fair_schedule()

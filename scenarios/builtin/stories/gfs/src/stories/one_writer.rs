@@ -10,7 +10,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "gfs/one_writer",
-        "A file has what its only writer has written, across chunks and with zeros between",
+        "A single writer reads back what it wrote, across chunk boundaries and with zeros in the holes",
         run,
     )
     .requires_fair_schedule()

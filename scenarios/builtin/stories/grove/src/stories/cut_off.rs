@@ -15,7 +15,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "grove/cut_off",
-        "A server that only the reconfigurers cannot reach is replaced, and answers nothing that is outdated",
+        "A server that is cut off only from the reconfigurers is replaced, and serves no stale data",
         run,
     )
     .requires_fair_schedule()

@@ -18,7 +18,7 @@ pub(super) fn stories() -> Vec<Story> {
         costs::story(),
         Story::new(
             "grove/swarm",
-            "Objects are linearizable and all requests end, whatever faults there were",
+            "Objects are linearizable and all requests complete, despite faults",
             swarm,
         )
         .sometimes("grove: a reconfigurer replaced the servers"),

@@ -14,16 +14,12 @@ use super::power_loss::small_log;
 
 pub(super) fn stories() -> Vec<Story> {
     vec![
-        Story::new(
-            "kv/copies_and_restarts",
-            "A copy of a put is not answered after a restart either",
-            copies,
-        ),
+        Story::new("kv/copies_and_restarts", "A duplicate put is not answered, even after a restart", copies),
         Story::new("kv/puts_in_a_row", "Versions of one key that share a sync are all durable", in_a_row),
         Story::new("kv/many_clerks", "The server remembers only as many clerks as it is told to", many),
         Story::new(
             "kv/impatient_clerks",
-            "An operation ends within its time limit, and locks work although puts end as unknown",
+            "An operation returns within its timeout, and locks work even if the outcome of a put is unknown",
             impatient,
         )
         .requires_fair_schedule(),

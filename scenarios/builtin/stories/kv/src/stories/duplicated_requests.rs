@@ -16,7 +16,7 @@ pub(super) const NAME: &str = "kv/duplicated_requests";
 pub(super) fn story() -> Story {
     Story::new(
         NAME,
-        "A copy of a request is not answered, so that no client sees an installed put as rejected",
+        "A duplicate request is not answered, so that no client sees an installed put as rejected",
         run,
     )
 }

@@ -33,8 +33,12 @@ const MARGIN: Duration = Duration::from_millis(200);
 const ALL: u64 = u64::MAX;
 
 pub(super) fn story() -> Story {
-    Story::new("kv/results", "A single client gets the results of a map, and no more doubt than needed", run)
-        .requires_fair_schedule()
+    Story::new(
+        "kv/results",
+        "To a single client the store behaves like a map, and reports an uncertain outcome only when it must",
+        run,
+    )
+    .requires_fair_schedule()
 }
 
 async fn run(stage: Stage) {

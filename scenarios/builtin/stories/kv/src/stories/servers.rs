@@ -23,8 +23,16 @@ const START: Duration = Duration::from_secs(1);
 pub(super) fn stories() -> Vec<Story> {
     let stories = [
         Story::new("kv/remembered_clerks", "No old message of a remembered clerk is answered", remembered),
-        Story::new("kv/queue_limits", "As many requests wait, and share a sync, as are allowed to", limits),
-        Story::new("kv/server_errors", "A server ends with the reason if its port or its log fails", errors),
+        Story::new(
+            "kv/queue_limits",
+            "The request queue and the batch that shares a sync fill up to their configured limits",
+            limits,
+        ),
+        Story::new(
+            "kv/server_errors",
+            "A server exits and reports the cause if its port or its log fails",
+            errors,
+        ),
     ];
     stories.map(Story::requires_fair_schedule).into()
 }

@@ -12,7 +12,7 @@ use super::cluster::Cluster;
 pub(super) const NAME: &str = "kvonce/late_copies";
 
 pub(super) fn story() -> Story {
-    Story::new(NAME, "A copy of a request that arrives after the clerk's next operation is not executed", run)
+    Story::new(NAME, "A duplicate request that arrives after the clerk's next operation is not executed", run)
 }
 
 async fn run(stage: Stage) {

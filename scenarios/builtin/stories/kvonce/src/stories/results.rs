@@ -20,7 +20,7 @@ const SHORT: Duration = Duration::from_millis(20);
 pub(super) fn story() -> Story {
     Story::new(
         "kvonce/results",
-        "A single client gets the results of a map, also after it gave up a call",
+        "To a single client the store behaves like a map, even after an abandoned call",
         run,
     )
     .requires_fair_schedule()

@@ -25,7 +25,8 @@ const SERVER: &str = "s1:7000";
 const REPLY: Duration = Duration::from_secs(1);
 
 pub(super) fn stories() -> Vec<Story> {
-    let claim = "A server takes the route that a request names, and tells its client what the log has said";
+    let claim =
+        "A server uses the read path that a request names, and reports the log's result to its client";
     vec![Story::new("kvraft/handlers", claim, run).requires_fair_schedule()]
 }
 

@@ -26,7 +26,7 @@ pub(super) fn stories() -> Vec<Story> {
         .sometimes("a copy was not executed again"),
         Story::new(
             "kvraft/late_copies",
-            "A copy that arrives after its client's next write is not executed",
+            "A duplicate that arrives after its client's next write is not executed",
             late_copies,
         )
         .sometimes("a copy was not executed again"),

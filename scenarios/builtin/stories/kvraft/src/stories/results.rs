@@ -20,7 +20,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "kvraft/results",
-            "A single client gets the results of a map, with empty, long and unusual keys and values",
+            "To a single client the store behaves like a map, with empty, long and unusual keys and values",
             results,
         )
         .requires_fair_schedule()

@@ -19,17 +19,17 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "lambda/functions",
-            "A function has the image that was uploaded last, whatever faults there were, and all operations end",
+            "A function sees the latest uploaded image and all operations complete, despite faults",
             functions,
         ),
         Story::new(
             "lambda/damaged_caches",
-            "Functions read their images although cache nodes return something else",
+            "Functions read their images correctly although cache nodes return corrupted data",
             damaged_caches,
         ),
         Story::new(
             "lambda/deletion",
-            "Old images are deleted, but none that a function has, and none from which one reads",
+            "Old images are deleted, unless a function still refers to them or reads from them",
             deletion,
         )
         .requires_fair_schedule()

@@ -27,8 +27,12 @@ pub(super) fn story() -> Story {
 }
 
 pub(super) fn combined() -> Story {
-    Story::new("mapreduce/combined", "Equal words of a map task are added before they are sent", combine)
-        .requires_fair_schedule()
+    Story::new(
+        "mapreduce/combined",
+        "A map task combines the counts of equal words before it sends them",
+        combine,
+    )
+    .requires_fair_schedule()
 }
 
 pub(super) fn limits() -> Story {

@@ -12,7 +12,7 @@ use super::setup::{Setup, between};
 pub(super) const NAME: &str = "mapreduce/short_patience";
 
 pub(super) fn story() -> Story {
-    Story::new(NAME, "A dead worker is noticed with a very short time limit, too", run)
+    Story::new(NAME, "A dead worker is detected even with a very short timeout", run)
         .requires_fair_schedule() // an unfair schedule can make a live worker silent
         .sometimes("a worker was declared dead")
 }

@@ -12,7 +12,7 @@ use super::cluster::{Cluster, Layout};
 pub(super) fn story() -> Story {
     Story::new(
         "memcache/cold_cluster",
-        "A cold cluster spares the database, and keeps no old row of the warm one, even if a delete is late there",
+        "A cold cluster fills from a warm one, and keeps no stale row even if a delete reaches the warm one late",
         run,
     )
     .requires_fair_schedule()

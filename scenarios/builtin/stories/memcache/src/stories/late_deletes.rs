@@ -19,7 +19,7 @@ const SOON: Duration = Duration::from_millis(300);
 pub(super) fn story() -> Story {
     Story::new(
         "memcache/late_deletes",
-        "A server that lacks deletes neither delays those of others, nor gives them old rows, and then receives all",
+        "A server that misses deletes does not delay them for others or spread stale rows, and later catches up",
         run,
     )
     .requires_fair_schedule()

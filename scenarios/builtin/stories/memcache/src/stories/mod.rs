@@ -45,7 +45,7 @@ pub(super) fn stories() -> Vec<Story> {
         ),
         Story::new(
             "memcache/swarm",
-            "Old rows stay in no cache, and all requests end, whatever faults there were",
+            "No cache keeps a stale row and all requests complete, despite faults",
             swarm,
         ),
     ]

@@ -13,7 +13,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "mutex/costs",
-        "An entry takes the messages of the paper, and clients go on soon after an outage of all servers",
+        "The message count per entry matches the paper, and clients resume soon after an outage of all servers",
         run,
     )
     .requires_fair_schedule()

@@ -26,7 +26,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "mutex/contention",
-            "Whatever the network does to the messages, one client enters at a time, and all do",
+            "Despite network faults, one client is in the critical section at a time, and none starves",
             contention,
         ),
         Story::new(
@@ -47,11 +47,7 @@ pub(super) fn stories() -> Vec<Story> {
         by_hand::story(),
         queue::story(),
         costs::story(),
-        Story::new(
-            "mutex/swarm",
-            "Values are linearizable and all requests end, whatever faults there were",
-            swarm,
-        ),
+        Story::new("mutex/swarm", "Values are linearizable and all requests complete, despite faults", swarm),
     ]
 }
 

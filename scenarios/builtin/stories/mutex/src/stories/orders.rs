@@ -17,7 +17,7 @@ const ENTRIES: u32 = 6;
 pub(super) fn story() -> Story {
     Story::new(
         "mutex/orders",
-        "In whatever order messages arrive, one member is inside at a time, all enter, and that costs what the papers say",
+        "In any message order, mutual exclusion holds, no member starves, and message counts match the papers",
         run,
     )
 }

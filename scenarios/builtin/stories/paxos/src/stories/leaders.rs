@@ -25,7 +25,7 @@ pub(super) fn stories() -> Vec<Story> {
         .sometimes("paxos: a new leader fills a gap"),
         Story::new(
             "paxos/lease",
-            "A leader answers reads alone only as long as no other can be elected",
+            "A leader serves reads locally only while no other leader can be elected",
             lease,
         ),
     ]

@@ -53,7 +53,7 @@ async fn run_view_changes(stage: Stage) {
 pub(super) fn power_loss() -> Story {
     Story::new(
         "pbft/power_loss",
-        "Replicas keep their word although all of them lose power, several times",
+        "Replicas never contradict their earlier messages, although all of them lose power repeatedly",
         run_power_loss,
     )
 }
@@ -97,7 +97,7 @@ async fn run_power_loss(stage: Stage) {
 pub(super) fn too_many_liars() -> Story {
     Story::new(
         "pbft/too_many_liars",
-        "With two lying replicas of four the honest ones may disagree, as the paper says",
+        "With two Byzantine replicas out of four, the honest ones may disagree, as the paper says",
         run_too_many_liars,
     )
     .sometimes(DISAGREE)

@@ -20,7 +20,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "pbft/lying_primary",
-            "Replicas agree and requests are executed although one replica lies, also as the primary",
+            "Replicas agree and execute requests although one is Byzantine, even if it is the primary",
             lying_primary,
         )
         .sometimes("a lying replica became the primary"),
@@ -32,7 +32,7 @@ pub(super) fn stories() -> Vec<Story> {
         one_replica::story(),
         Story::new(
             "pbft/swarm",
-            "Objects are linearizable and all requests end, whatever faults and lies there were",
+            "Objects are linearizable and all requests complete, despite faults and Byzantine replicas",
             swarm,
         ),
     ]

@@ -18,7 +18,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "quorum/registers",
-            "Registers are linearizable, whatever faults there were, and all operations end",
+            "Registers are linearizable and all operations complete, despite faults",
             registers,
         ),
         partial_write::story(),

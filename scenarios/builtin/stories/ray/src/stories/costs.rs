@@ -10,7 +10,7 @@ use stormglass_ray::programs::Program;
 use super::cluster::{Cluster, keep};
 
 pub(super) fn costs() -> Story {
-    Story::new("ray/costs", "Each task is executed once, and workers at rest only send heartbeats", run_costs)
+    Story::new("ray/costs", "Each task is executed once, and idle workers send only heartbeats", run_costs)
         .requires_fair_schedule()
 }
 

@@ -19,7 +19,7 @@ const WORK: Duration = Duration::from_millis(5);
 pub(super) fn story() -> Story {
     Story::new(
         "ray/lost_process",
-        "Workers soon keep nothing for a failed driver, and soon replace a failed worker",
+        "Workers soon free the state of a failed driver, and a failed worker is soon replaced",
         run,
     )
     .requires_fair_schedule()

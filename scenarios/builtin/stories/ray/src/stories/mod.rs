@@ -17,13 +17,13 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "ray/programs",
-            "Programs have the same result as without tasks, and leave nothing behind",
+            "Programs return the same result as a sequential run, and leak nothing",
             programs,
         )
         .requires_fair_schedule(),
         Story::new(
             "ray/failures",
-            "Programs have their result although workers fail with values, tasks and references",
+            "Programs return their result although failing workers lose values, tasks and references",
             failures,
         )
         .requires_fair_schedule(),

@@ -54,8 +54,12 @@ type Running = Rc<()>;
 type Tasks = Vec<(Object, String)>;
 
 pub(super) fn story() -> Story {
-    Story::new("ray/repeated", "A failure repeats exactly the tasks whose values it took", run)
-        .requires_fair_schedule()
+    Story::new(
+        "ray/repeated",
+        "After a failure, exactly the tasks whose values were lost are re-executed",
+        run,
+    )
+    .requires_fair_schedule()
 }
 
 async fn run(stage: Stage) {

@@ -27,7 +27,7 @@ pub(super) fn stories() -> Vec<Story> {
         .requires_fair_schedule(),
         Story::new(
             "shardkv/copies_of_writes",
-            "A write is executed once and reported truly, whether its copy comes early or late",
+            "A write is executed once and reported correctly, whether its duplicate arrives early or late",
             copies,
         )
         .requires_fair_schedule(),

@@ -26,7 +26,7 @@ pub(super) fn stories() -> Vec<Story> {
         .requires_fair_schedule(),
         Story::new(
             "shardkv/directory_outage",
-            "A clerk needs the directory only to learn of changes, and keeps its time limit without it",
+            "A clerk needs the directory only to learn of changes, and respects its timeout while the directory is down",
             directory_outage,
         )
         .requires_fair_schedule(),

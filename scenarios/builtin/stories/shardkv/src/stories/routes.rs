@@ -32,7 +32,7 @@ pub(super) fn stories() -> Vec<Story> {
         .requires_fair_schedule(),
         Story::new(
             "shardkv/leader_search",
-            "A clerk pauses only after it has tried all servers of a group, and then it does",
+            "A clerk backs off after it has tried all servers of a group, and no sooner",
             leader_search,
         )
         .requires_fair_schedule(),

@@ -18,7 +18,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "shardkv/steps_out_of_turn",
-            "A group tells a repeated step from a late one and from an impossible one",
+            "A group distinguishes duplicate, late and invalid steps",
             out_of_turn,
         )
         .requires_fair_schedule(),

@@ -18,16 +18,20 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "snapshots/money",
-            "Each snapshot has all money once, also that on its way, whatever the network does",
+            "Each snapshot counts all money exactly once, including money in flight, despite network faults",
             money,
         )
         .sometimes("a cut that no instant saw"),
         Story::new(
             "snapshots/notices",
-            "No branch shows an answer without its question, and all show all posts",
+            "Every branch shows all posts, in causal order: no answer before its question",
             notices,
         ),
-        Story::new("snapshots/clocks", "Hybrid times follow causes although the clocks are wrong", clocks),
+        Story::new(
+            "snapshots/clocks",
+            "Hybrid logical clocks respect causality although the physical clocks are wrong",
+            clocks,
+        ),
         Story::new("snapshots/costs", "A snapshot takes one marker for each channel, and little time", costs)
             .requires_fair_schedule(),
     ]

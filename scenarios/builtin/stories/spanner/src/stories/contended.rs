@@ -19,7 +19,7 @@ use super::costs::{read_past, sent};
 pub(super) fn story() -> Story {
     Story::new(
         "spanner/contended_costs",
-        "Transactions that want the same keys wait only for each other, and each message is sent once",
+        "Transactions that contend for the same keys wait only for each other, and each message is sent once",
         run,
     )
     .requires_fair_schedule()

@@ -19,7 +19,7 @@ pub(super) fn stories() -> Vec<Story> {
     vec![
         Story::new(
             "spanner/leaders",
-            "A group whose leader fails goes on with another one, which knows all prepared transactions",
+            "A group whose leader fails continues with a new leader, which knows all prepared transactions",
             fail,
         )
         .sometimes("a leader was replaced")

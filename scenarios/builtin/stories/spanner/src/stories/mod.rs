@@ -26,13 +26,13 @@ pub(super) fn stories() -> Vec<Story> {
         wrong_clocks::story(),
         Story::new(
             "spanner/clocks",
-            "Transactions are in the order of real time, although clocks are as wrong as they may be",
+            "Transactions are externally consistent, even with clock errors at the uncertainty bound",
             clocks,
         )
         .sometimes("a transaction was committed in several groups"),
         Story::new(
             "spanner/contention",
-            "Transactions that want the same keys in two groups are serializable, and all of them end",
+            "Transactions that contend for the same keys in two groups are serializable, and all complete",
             contention,
         )
         .sometimes("a transaction was aborted")
@@ -44,16 +44,12 @@ pub(super) fn stories() -> Vec<Story> {
         ),
         Story::new(
             "spanner/snapshots",
-            "A read at a time finds the same at every server, and whenever it is repeated",
+            "A read at a given timestamp returns the same result at every server, every time",
             snapshots,
         )
         .sometimes("spanner: a follower answers a read"),
-        Story::new(
-            "spanner/swarm",
-            "Transactions are serializable and all end, whatever faults there were",
-            swarm,
-        )
-        .sometimes("a leader was replaced"),
+        Story::new("spanner/swarm", "Transactions are serializable and all complete, despite faults", swarm)
+            .sometimes("a leader was replaced"),
     ];
     stories.extend(leaders::stories());
     stories.extend(late::stories());

@@ -16,7 +16,7 @@ const TALKS: Duration = Duration::from_secs(10);
 pub(super) fn story() -> Story {
     Story::new(
         "sundr/costs",
-        "An operation takes two round trips, a change one more for its blocks, and users at rest only talk",
+        "An operation takes two round trips, a write one more for its blocks, and idle users only gossip",
         run,
     )
     .requires_fair_schedule()

@@ -16,7 +16,7 @@ const APART: &str = "users read different things in one file, and none noticed";
 pub(super) fn story() -> Story {
     Story::new(
         "sundr/fork",
-        "Users to whom the server tells different histories do not notice it until they talk, and then they do",
+        "Users detect a fork attack by the server once they talk to each other, and no sooner",
         run,
     )
     .sometimes(APART)

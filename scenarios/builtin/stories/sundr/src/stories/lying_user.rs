@@ -19,7 +19,7 @@ use super::mistakes::{Liar, Mistake, OF_CERTIFICATES, OF_STRUCTURES, OF_VERSIONS
 pub(super) fn story() -> Story {
     Story::new(
         "sundr/lying_user",
-        "An honest server accepts no wrong operation, so that a lying user cannot make others accuse it",
+        "An honest server rejects invalid operations, so a Byzantine user cannot make others accuse it",
         run,
     )
     .requires_fair_schedule()

@@ -33,7 +33,7 @@ pub(super) fn stories() -> Vec<Story> {
         ),
         Story::new(
             "sundr/restarts",
-            "Users and an honest server keep their word although they lose power, several times",
+            "Users and an honest server never contradict their earlier messages, although they lose power repeatedly",
             restarts,
         ),
         lying_user::story(),

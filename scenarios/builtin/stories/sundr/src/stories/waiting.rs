@@ -13,7 +13,7 @@ use super::cluster::{Cluster, TALKS};
 pub(super) fn story() -> Story {
     Story::new(
         "sundr/waiting",
-        "Who reads a file that another user changes asks seldom whether this is done, and has it soon afterwards",
+        "A reader that waits for another user's write polls rarely, and gets the file soon after the write",
         run,
     )
     .requires_fair_schedule()

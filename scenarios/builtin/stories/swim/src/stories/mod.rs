@@ -34,7 +34,7 @@ pub(super) fn stories() -> Vec<Story> {
         .sometimes("swim: a member was reached through another one"),
         Story::new(
             "swim/partition",
-            "The sides of a partition give each other up, and know each other again soon after it",
+            "The sides of a partition declare each other failed, and merge soon after it heals",
             partition,
         )
         .requires_fair_schedule(),

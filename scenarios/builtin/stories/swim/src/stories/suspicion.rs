@@ -13,7 +13,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "swim/suspicion",
-        "A suspected member hears of that from each one that it reaches, so that it is not given up",
+        "A suspected member learns of the suspicion from any member that it reaches, and refutes it in time",
         run,
     )
     .requires_fair_schedule()

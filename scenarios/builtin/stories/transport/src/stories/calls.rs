@@ -40,7 +40,7 @@ pub(super) fn at_most_once() -> Story {
 pub(super) fn at_least_once() -> Story {
     Story::new(
         "transport/at_least_once",
-        "Each call is executed, and some are executed again: the promise is no more",
+        "At-least-once semantics: each call is executed, and some more than once",
         |stage| run(stage, Semantics::AtLeastOnce),
     )
     .sometimes("a call was executed again")

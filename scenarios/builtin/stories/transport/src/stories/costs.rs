@@ -21,7 +21,7 @@ use super::echo;
 pub(super) fn story() -> Story {
     Story::new(
         "transport/costs",
-        "A call takes one round trip, and a row of messages as many as it has windows",
+        "A call takes one round trip, and a stream of messages takes one per window",
         run,
     )
     .requires_fair_schedule()

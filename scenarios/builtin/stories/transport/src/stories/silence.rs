@@ -22,7 +22,7 @@ const LATENCY: Duration = Duration::from_millis(5);
 pub(super) fn story() -> Story {
     Story::new(
         "transport/silence",
-        "An idle connection stays open, and one to an end that is gone does not",
+        "An idle connection stays open, and a connection to a dead peer is closed",
         run,
     )
     .requires_fair_schedule()

@@ -21,7 +21,7 @@ use super::cluster::{Client, Cluster};
 pub(super) fn story() -> Story {
     Story::new(
         "twopc/costs",
-        "Each transaction takes the messages that it needs, and soon after a failure all end",
+        "Transactions send no unnecessary messages, and all complete soon after a failure",
         run,
     )
     .requires_fair_schedule()

@@ -24,7 +24,7 @@ pub(super) fn stories() -> Vec<Story> {
         lost_message::story(),
         Story::new(
             "twopc/contention",
-            "Transactions that want the same keys are serializable, and all of them end",
+            "Transactions that contend for the same keys are serializable, and all complete",
             contention,
         )
         .sometimes("a transaction was aborted"),
@@ -35,12 +35,8 @@ pub(super) fn stories() -> Vec<Story> {
         )
         .sometimes("a participant restarted in doubt")
         .sometimes("twopc: a restarted coordinator delivers a commit"),
-        Story::new(
-            "twopc/swarm",
-            "Transactions are serializable and all end, whatever faults there were",
-            swarm,
-        )
-        .sometimes("twopc: a participant asked for a decision"),
+        Story::new("twopc/swarm", "Transactions are serializable and all complete, despite faults", swarm)
+            .sometimes("twopc: a participant asked for a decision"),
     ]
 }
 

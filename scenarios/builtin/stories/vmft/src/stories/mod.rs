@@ -18,14 +18,14 @@ use stormglass_sim::time::sleep;
 pub(super) fn stories() -> Vec<Story> {
     vec![
         costs::story(),
-        Story::new("vmft/failures", "The machine goes on when its hosts fail one after the other", failures)
+        Story::new("vmft/failures", "The virtual machine keeps running when its hosts fail one after the other", failures)
             .sometimes("the primary failed")
             .sometimes("the backup failed"),
         split_brain::story(),
         joining::story(),
         Story::new(
             "vmft/lagging_backup",
-            "A backup that is slower than the primary goes on soon, and has all that clients have seen",
+            "A backup that is slower than the primary takes over promptly, with all state that clients have seen",
             lagging_backup,
         )
         .requires_fair_schedule()
@@ -39,7 +39,7 @@ pub(super) fn stories() -> Vec<Story> {
         .requires_fair_schedule(),
         Story::new(
             "vmft/swarm",
-            "Objects are linearizable and all requests end, whatever faults there were",
+            "Objects are linearizable and all requests complete, despite faults",
             swarm,
         ),
     ]

@@ -15,7 +15,7 @@ use super::cluster::Cluster;
 pub(super) fn story() -> Story {
     Story::new(
         "vmft/split_brain",
-        "When the logging channel is cut, one host goes on, and the other answers nothing",
+        "When the logging channel is cut, one host goes live, and the other answers nothing",
         run,
     )
     .requires_fair_schedule()

@@ -15,7 +15,7 @@ use super::cluster::{Client, Cluster, SESSION, create, read};
 pub(super) fn story() -> Story {
     Story::new(
         "zookeeper/costs",
-        "Each operation takes the messages that it needs, and soon after a failure all are answered",
+        "Operations send no unnecessary messages, and all are answered soon after a failure",
         run,
     )
     .requires_fair_schedule()

@@ -13,7 +13,7 @@ use super::cluster::{Client, Cluster, create};
 pub(super) fn story() -> Story {
     Story::new(
         "zookeeper/interrupted_sync",
-        "A server that loses power while it takes over a history does not lead with a part of it",
+        "A server that loses power while it syncs with the leader does not later lead with a partial history",
         run,
     )
     .requires_fair_schedule()

@@ -66,7 +66,7 @@ pub(super) fn story() -> Story {
 }
 
 pub(super) fn patience() -> Story {
-    let claim = "A worker repeats its requests with pauses, and gives up only when its patience has ended";
+    let claim = "A worker retries its requests with pauses, and gives up only after its timeout";
     Story::new("mapreduce/patience", claim, async |stage: Stage| {
         let (coordinator, draw) = (FakeCoordinator::new(&stage), stage.world().stream("patience"));
         let (poll, patience) = (ms(80 + draw.below(70)), ms(2000 + draw.below(2000)));

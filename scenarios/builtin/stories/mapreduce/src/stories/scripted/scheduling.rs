@@ -26,7 +26,7 @@ pub(super) fn story() -> Story {
 }
 
 pub(super) fn silence() -> Story {
-    let claim = "A worker is declared dead soon after its time limit, and stays dead";
+    let claim = "A worker is declared dead soon after its timeout, and stays dead";
     Story::new("mapreduce/silence", claim, async |stage: Stage| {
         let workers = FakeWorkers::new(&stage);
         for is_busy in stage.each("silence", [false, true]) {
