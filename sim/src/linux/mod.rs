@@ -6,6 +6,7 @@
 //! workarounds for language runtimes.
 
 pub(crate) mod fork;
+mod host_proc;
 pub(crate) mod interpose;
 mod kernel;
 pub(crate) mod linked;

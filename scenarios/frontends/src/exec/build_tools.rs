@@ -189,7 +189,7 @@ fn record(
     // Refer to the hook through `/proc`, because go and cargo split the hook's command at spaces
     // and the folder's path may contain spaces.
     let opened = fs::File::open(folder.path())?;
-    prepare(&mut tool, Path::new(&format!("/proc/{}/fd/{}/hook", process::id(), opened.as_raw_fd())));
+    prepare(&mut tool, &fs::canonicalize("/proc/self/fd")?.join(format!("{}/hook", opened.as_raw_fd())));
     // Hide the build tool's stdout unless it fails. It would claim that the tests have passed,
     // although none has run yet.
     let built = tool.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?;

@@ -69,14 +69,17 @@ fn state() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn path_of(journal: &File) -> PathBuf {
-    format!("/proc/{}/fd/{}", std::process::id(), journal.as_raw_fd()).into()
+/// Returns a path through which other processes can open the journal. It resolves `/proc/self`
+/// because our PID names another process if `/proc` belongs to an outer PID namespace.
+fn path_of(journal: &File) -> io::Result<PathBuf> {
+    Ok(std::fs::canonicalize("/proc/self/fd")?.join(journal.as_raw_fd().to_string()))
 }
 
 impl State {
     fn start(&mut self, replayed: Option<Manifest>) -> io::Result<()> {
-        let journal = self.journal.insert(tempfile::tempfile()?);
-        inputs::start(&path_of(journal), replayed.as_ref().map(Manifest::recording));
+        let journal = tempfile::tempfile()?;
+        inputs::start(&path_of(&journal)?, replayed.as_ref().map(Manifest::recording));
+        self.journal = Some(journal);
         self.replayed = replayed;
         Ok(())
     }
@@ -185,7 +188,7 @@ pub fn end() {
 
 pub(crate) fn pass_to(worker: &mut Command) {
     let state = state();
-    worker.envs(state.journal.as_ref().map(|journal| (JOURNAL, path_of(journal))));
+    worker.envs(state.journal.as_ref().and_then(|journal| Some((JOURNAL, path_of(journal).ok()?))));
     worker.envs(state.replayed.as_ref().map(|manifest| (MANIFEST, manifest.path())));
     let trusted = match &state.trust {
         Trust::Any => None,

@@ -18,8 +18,8 @@ pub(super) enum Excess {
 #[derive(Debug)]
 pub(super) struct Meter {
     clock: clockid_t,
-    /// The folder of the process or thread in `/proc`.
-    folder: PathBuf,
+    /// The folder of the process or thread in `/proc`, if it could be found.
+    folder: Option<PathBuf>,
     limit: Duration,
     last: Duration,
     /// The CPU time used since the last reset.
@@ -29,7 +29,7 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    pub(super) fn new(clock: clockid_t, folder: PathBuf, limit: Duration) -> Meter {
+    pub(super) fn new(clock: clockid_t, folder: Option<PathBuf>, limit: Duration) -> Meter {
         let zero = Duration::ZERO;
         Meter { clock, folder, limit, last: zero, computed: zero, idle: zero }
     }
@@ -55,6 +55,7 @@ impl Meter {
     /// Returns whether no thread is runnable or waiting for the host's disk, as they would be on a busy
     /// machine.
     fn is_asleep(&self) -> bool {
+        let Some(own) = &self.folder else { return true };
         let state = |folder: PathBuf| {
             let status = fs::read_to_string(folder.join("stat")).ok()?;
             // The name before it may contain parentheses and spaces.
@@ -62,8 +63,8 @@ impl Meter {
         };
         let is_asleep = |folder| state(folder).is_none_or(|state| state == 'S');
         // Only a process has such a folder.
-        let others = fs::read_dir(self.folder.join("task")).into_iter().flatten().flatten();
-        is_asleep(self.folder.clone()) && others.map(|thread| thread.path()).all(is_asleep)
+        let others = fs::read_dir(own.join("task")).into_iter().flatten().flatten();
+        is_asleep(own.clone()) && others.map(|thread| thread.path()).all(is_asleep)
     }
 
     /// Restarts the measurement, because the code has made progress.
@@ -81,16 +82,16 @@ mod tests {
     fn only_code_that_does_not_want_to_run_is_blocked() {
         let limit = Duration::from_secs(1);
         // The clock does not exist, so no time is used, as on a machine too busy to run the code.
-        let measure = |folder: &str| Meter::new(i32::MAX, folder.into(), limit).measure(limit);
-        assert_eq!(measure("/proc/self"), None, "this thread runs");
+        let measure = |folder: PathBuf| Meter::new(i32::MAX, Some(folder), limit).measure(limit);
+        assert_eq!(measure("/proc/self".into()), None, "this thread runs");
         let (ends, ended) = std::sync::mpsc::channel::<()>();
         let (begins, begun) = std::sync::mpsc::channel();
         let blocked = std::thread::spawn(move || {
-            begins.send(super::super::progress::thread_id()).unwrap();
+            begins.send(crate::linux::host_proc::folder_of_this_thread().unwrap()).unwrap();
             ended.recv()
         });
-        let thread = format!("/proc/self/task/{}", begun.recv().unwrap());
-        while measure(&thread).is_none() {
+        let thread = begun.recv().unwrap();
+        while measure(thread.clone()).is_none() {
             std::thread::yield_now();
         }
         drop(ends);

@@ -227,7 +227,7 @@ fn collect(
     let (mut result, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
     let (mut last, mut events, mut repeats) = (0, None, 0);
     // `(!child << 3) | 2` is how Linux encodes the id of the child's CPU-time clock.
-    let mut meter = Meter::new((!child << 3) | 2, format!("/proc/{child}").into(), limit);
+    let mut meter = Meter::new((!child << 3) | 2, super::host_proc::folder_of(child).ok(), limit);
     loop {
         let mut ready = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
         // SAFETY: one valid element.

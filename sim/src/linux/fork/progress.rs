@@ -209,7 +209,7 @@ pub(super) fn use_on_this_thread(state: Arc<State>) {
 }
 
 /// Returns the kernel's id of this thread.
-pub(super) fn thread_id() -> c_int {
+fn thread_id() -> c_int {
     // SAFETY: only returns a number.
     unsafe { libc::syscall(libc::SYS_gettid) as c_int }
 }

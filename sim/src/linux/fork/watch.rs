@@ -4,15 +4,17 @@
 
 use std::os::unix::thread::JoinHandleExt;
 use std::panic::resume_unwind;
+use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use libc::{c_int, pthread_t};
+use libc::pthread_t;
 
 use super::is_fork;
 use super::meter::{Excess, Meter};
 use super::progress::{self, State, Step};
 use crate::guard::{EXIT, fresh_thread, on_fresh_thread, suspend};
+use crate::linux::host_proc;
 
 /// The watchdog's polling interval.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -46,16 +48,16 @@ pub fn on_watched_thread<R: Send + 'static>(
             // Before the first signal, whose handler cannot allocate.
             progress::use_on_this_thread(own_state);
             // The receiver waits for this thread.
-            let _ = begins.send(progress::thread_id());
+            let _ = begins.send(host_proc::folder_of_this_thread().ok());
             // Dropped at the end, also by a panic.
             let _ends = begins;
             fresh_thread::fix_hash_keys(hash_seed);
             f()
         });
         let thread = started.unwrap_or_else(|error| panic!("cannot start a thread for a world: {error}"));
-        let number = events.recv().expect("the thread sends its number first");
+        let folder = events.recv().expect("the thread sends its folder first");
         // The cast is for musl, where it is a pointer.
-        let mut watch = Watch::new(thread.as_pthread_t() as pthread_t, number, state, limit);
+        let mut watch = Watch::new(thread.as_pthread_t() as pthread_t, folder, state, limit);
         let interval = INTERVAL.min(limit);
         while events.recv_timeout(interval) == Err(mpsc::RecvTimeoutError::Timeout) {
             if watch.state.is_blocked() {
@@ -83,11 +85,11 @@ struct Watch {
 }
 
 impl Watch {
-    fn new(thread: pthread_t, number: c_int, state: Arc<State>, limit: Duration) -> Watch {
+    fn new(thread: pthread_t, folder: Option<PathBuf>, state: Arc<State>, limit: Duration) -> Watch {
         let mut clock = 0;
         // SAFETY: the thread has not been joined.
         unsafe { libc::pthread_getcpuclockid(thread, &raw mut clock) };
-        let meter = Meter::new(clock, format!("/proc/self/task/{number}").into(), limit);
+        let meter = Meter::new(clock, folder, limit);
         Watch { thread, state, meter, events: None, repeats: 0 }
     }
 

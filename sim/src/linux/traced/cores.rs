@@ -124,7 +124,7 @@ fn segments(space: &Space) -> io::Result<Vec<Segment>> {
             && addresses.end - addresses.start <= super::LARGEST_READ)
             .then_some(Segment { addresses, flags })
     };
-    let maps = fs::read(format!("/proc/{}/maps", space.tracee.pid()))?;
+    let maps = fs::read(space.tracee.proc_file("maps")?)?;
     // The number of headers has 16 bits.
     Ok(String::from_utf8_lossy(&maps).lines().filter_map(parse).take(0xfff0).collect())
 }

@@ -42,6 +42,8 @@ struct Child<'a> {
 const TRACING: &str = "it forbids ptrace, or a debugger or strace traces this program already. Allow tracing of one's own \
      children: kernel.yama.ptrace_scope at most 1, or in a container --cap-add=SYS_PTRACE";
 const MEMORY_FILES: &str = "it does not run programs from a memfd: see vm.memfd_noexec";
+const OUTER_PROC: &str =
+    "its /proc belongs to an outer PID namespace, and pidfd_open fails: mount /proc again";
 const RESOURCES: &str = "it has refused a process, a file or memory";
 
 fn unavailable<T>(why: &str, failure: Failure) -> Result<T> {
@@ -86,6 +88,7 @@ impl Launcher {
     /// Starts a real process that has no memory but the image.
     pub(super) fn launch(self: &Rc<Launcher>) -> Result<Tracee> {
         let tracee = Tracee::adopt(self.clone(), self.spawn()?)?;
+        tracee.proc_file("maps").map(drop).or_else(|error| unavailable(OUTER_PROC, error.into()))?;
         let prepared = tracee.set_options().and_then(|()| {
             let end = image::ADDRESSES.end;
             tracee.call(libc::SYS_munmap, [end, layout::TOP - end, 0, 0, 0, 0])?;

@@ -68,7 +68,7 @@ impl Area {
 /// Reads the file `maps` or `smaps` of a process.
 pub(super) fn read(tracee: &Tracee, file: &str) -> io::Result<Vec<Area>> {
     let mut areas: Vec<Area> = Vec::new();
-    for line in String::from_utf8_lossy(&std::fs::read(format!("/proc/{}/{file}", tracee.pid()))?).lines() {
+    for line in String::from_utf8_lossy(&std::fs::read(tracee.proc_file(file)?)?).lines() {
         match line.strip_prefix("VmFlags:").zip(areas.last_mut()) {
             Some((flags, area)) => area.flags = flags.to_owned(),
             None => areas.extend(Area::parse(line)),

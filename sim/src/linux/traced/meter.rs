@@ -55,7 +55,7 @@ pub(super) fn processor_time(tracee: &Tracee) -> Duration {
 
 /// Returns the sum of some sizes in a file of the real `/proc`, in bytes; `None` if one is missing.
 fn sizes(tracee: &Tracee, file: &str, labels: &[&str]) -> Option<u64> {
-    let text = std::fs::read_to_string(format!("/proc/{}/{file}", tracee.pid())).ok()?;
+    let text = std::fs::read_to_string(tracee.proc_file(file).ok()?).ok()?;
     let size = |label: &&str| {
         text.lines().find_map(|line| line.strip_prefix(label)?.strip_suffix("kB")?.trim().parse::<u64>().ok())
     };

@@ -179,8 +179,8 @@ fn whole_state(tracee: &Tracee) -> Option<u64> {
     let mut bytes = Vec::new();
     tracee.get_vectors(&mut bytes).ok()?;
     let mut all = hash((state(tracee).ok()?, &bytes));
-    let maps = std::fs::read(format!("/proc/{}/maps", tracee.pid())).ok()?;
-    let table = File::open(format!("/proc/{}/pagemap", tracee.pid())).ok()?;
+    let maps = std::fs::read(tracee.proc_file("maps").ok()?).ok()?;
+    let table = File::open(tracee.proc_file("pagemap").ok()?).ok()?;
     for line in String::from_utf8_lossy(&maps).lines() {
         let mut fields = line.split(['-', ' ']);
         let mut next_page = || u64::from_str_radix(fields.next()?, 16).ok().map(|address| address / PAGE);

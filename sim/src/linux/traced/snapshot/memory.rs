@@ -142,7 +142,7 @@ impl Memories {
 
 /// Opens the memory of a process. Access through this file ignores the protection of pages.
 fn open_memory(tracee: &Tracee) -> Result<File> {
-    Ok(File::options().read(true).write(true).open(format!("/proc/{}/mem", tracee.pid()))?)
+    Ok(File::options().read(true).write(true).open(tracee.proc_file("mem")?)?)
 }
 
 fn sparse_copy(file: &File) -> Result<File> {
@@ -193,7 +193,7 @@ fn written_pages(tracee: &Tracee, area: &Area) -> Result<Vec<u64>> {
     const PRESENT_OR_SWAPPED: u8 = 0xc0;
     const OF_FILE: u8 = 0x20;
     let mut entries = vec![[0; 8]; (area.length() / PAGE) as usize];
-    File::open(format!("/proc/{}/pagemap", tracee.pid()))?
+    File::open(tracee.proc_file("pagemap")?)?
         .read_exact_at(entries.as_flattened_mut(), area.addresses.start / PAGE * 8)?;
     let pages = area.addresses.clone().step_by(PAGE as usize).zip(entries);
     let written = pages.filter(|(_, [.., bits])| bits & PRESENT_OR_SWAPPED != 0 && bits & OF_FILE == 0);

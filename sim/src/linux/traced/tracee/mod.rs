@@ -114,6 +114,11 @@ impl Tracee {
         self.pid.get()
     }
 
+    /// Returns the path of one of the process's files in the host's `/proc`.
+    pub(super) fn proc_file(&self, name: &str) -> std::io::Result<std::path::PathBuf> {
+        Ok(crate::linux::host_proc::folder_of(self.pid())?.join(name))
+    }
+
     /// # Safety
     /// `data` must be valid for the request.
     unsafe fn request(&self, request: u64, address: u64, data: u64) -> Result<()> {

@@ -38,14 +38,10 @@ impl Tracee {
     }
 
     fn open_memory(&self) -> Option<File> {
-        // Give up if `/proc` belongs to an outer PID namespace, where the tracee's pid would name
-        // an unrelated process.
-        let status = std::fs::read_to_string("/proc/self/status").ok()?;
-        let own_pids = status.lines().find_map(|line| line.strip_prefix("NSpid:"))?;
-        if own_pids.split_whitespace().count() != 1 || self.has_ended.get() {
+        if self.has_ended.get() {
             return None;
         }
-        File::options().read(true).write(true).open(format!("/proc/{}/mem", self.pid())).ok()
+        File::options().read(true).write(true).open(self.proc_file("mem").ok()?).ok()
     }
 }
 
