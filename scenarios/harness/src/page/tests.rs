@@ -118,3 +118,11 @@ fn a_cluster_is_told_by_its_faults_results_and_unusual_lines() {
     assert!(cause.starts_with("[5 ns a] is cut off from b and c"), "{cause}");
     assert!(!cause.contains("0a ff") && !cause.contains("main.f"), "{cause}");
 }
+
+#[test]
+fn an_error_of_several_lines_is_one_readable_step() {
+    let error = json!({"at": 0, "node": "b", "event": "error", "message": "exit code 1\n  bad log\n\n  bye"});
+    let trace = format!("{error}\n{}", trace(1));
+    let cause = Page { trace: &trace, ..Page::default() }.cause().unwrap();
+    assert!(cause.contains("ends with an error: exit code 1 | bad log | bye"), "{cause}");
+}

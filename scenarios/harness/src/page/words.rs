@@ -26,6 +26,11 @@ pub(super) fn list(names: &[&str]) -> String {
     }
 }
 
+/// Joins the non-empty lines of `text` into one line.
+pub(super) fn join_lines(text: &str) -> String {
+    Vec::from_iter(text.lines().map(str::trim).filter(|line| !line.is_empty())).join(" | ")
+}
+
 /// Returns a duration in nanoseconds as text.
 pub(super) fn time(nanos: u64) -> String {
     span(Duration::from_nanos(nanos))
