@@ -120,6 +120,8 @@ fn a_node_that_is_never_ready_is_quoted() {
         run(&toml, "echo no quorum; sleep 9")
             .map(|ran| ran.code(2).stdout(expected).stdout("| db: no quorum"));
     }
+    let toml = "deadline = '2s'\n[[node]]\nname = 'db'\ncount = 3\nrun = ['sh', 'c.sh']\nready = 'up'";
+    run(toml, "sleep 9").map(|ran| ran.code(2).stdout("db1 (like db2, db3) has not printed"));
 }
 
 fn each_fault_reaches_the_program() {

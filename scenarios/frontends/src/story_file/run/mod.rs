@@ -233,10 +233,11 @@ impl Run {
     async fn wait_until_ready(&self, nodes: &[Rc<Node>], claim: &str) {
         let nodes = Vec::from_iter(nodes.iter().filter(|node| !self.stage.is_damaged(node.id)));
         let describe = || {
-            let waiting = Vec::from_iter(
-                nodes.iter().filter_map(|node| Some(format!("{} {}", node.name(), node.obstacle.take()?))),
-            );
-            format!("{} (`deadline` gives more time){}", waiting.join("; "), self.last_lines(&[]))
+            format!(
+                "{} (`deadline` gives more time){}",
+                nodes::describe_obstacles(&nodes),
+                self.last_lines(&[])
+            )
         };
         self.within_deadline(claim, join_all(nodes.iter().map(|node| node.ready())), describe).await;
     }

@@ -1,8 +1,9 @@
 //! The life of a node: its setup, its starts and ends, and the commands that run on it.
 
+mod probes;
+
 use std::cell::{Cell, RefCell};
 use std::future::pending;
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
@@ -10,17 +11,16 @@ use std::time::Duration;
 use futures::future::{join_all, select};
 use stormglass_harness::internal::verdict::{COMPANION_STAYS, End, ProcessLog};
 use stormglass_harness::weather::Kind;
-use stormglass_sim::net::TcpStream;
 use stormglass_sim::process::{Exit, Program};
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, task};
 
+pub(super) use self::probes::describe_obstacles;
 use super::Run;
 use super::process_logs::Logs;
 use super::service::Service;
 
 use crate::output;
-use crate::story_file::endpoint::Endpoint;
 use crate::story_file::invariants::Monitor;
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
@@ -28,10 +28,6 @@ use crate::story_file::schema::Condition;
 /// The pause between two looks at a node, and between two tries of a command.
 pub(super) const POLL: Duration = Duration::from_millis(20);
 const RETRY: Duration = Duration::from_millis(500);
-
-/// The time that the test of `ready` has, and that of `leader`, for which a fault waits.
-const READY_TIMEOUT: Duration = Duration::from_secs(10);
-const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 
 const SIGTERM: i32 = 15;
 
@@ -56,7 +52,7 @@ pub(super) struct Node {
     /// The monitors of the invariants, which all nodes share.
     pub(super) monitors: Rc<[Monitor]>,
     /// The reason why the node is not ready yet, while the story waits for the node.
-    pub(super) obstacle: Cell<Option<String>>,
+    obstacle: Cell<Option<String>>,
     /// For each of its `commands` that has run, whether it has ever exited with 0.
     pub(super) commands: RefCell<std::collections::BTreeMap<&'static str, bool>>,
 }
@@ -287,106 +283,6 @@ impl Node {
             self.log().became_ready();
         }
         self.log().ended(end);
-    }
-
-    /// Waits until it is set up, has run `started`, and meets `ready`.
-    pub(super) async fn ready(&self) {
-        self.overcome_obstacles().await;
-        self.obstacle.set(None);
-        self.persist_first_start();
-        self.service.was_ready.set(!self.service.is_done.get());
-        if self.member.ready.is_some() && self.run.world.is_up(self.id) {
-            self.observe();
-            self.logs.main.became_ready();
-            if !matches!(self.member.ready, Some(Condition::Text(_))) {
-                self.logs.main.passed_probe();
-            }
-        }
-    }
-
-    async fn overcome_obstacles(&self) {
-        let limit = self.member.base.as_ref().map_or(READY_TIMEOUT, |base| base.health_timeout);
-        while !(self.service.is_done.get() || self.service.was_ready.get() && self.has_finished()) {
-            if let Some(obstacle) = self.obstacle_as_service() {
-                self.obstacle.set(Some(obstacle));
-                sleep(POLL).await;
-                continue;
-            }
-            let start = self.start.get();
-            let obstacle = match &self.member.ready {
-                _ if !self.is_set_up.get() => "has not finished its `setup`".to_owned(),
-                _ if self.member.started.is_some() && !start.has_run_started => {
-                    "has not run `started` with success".to_owned()
-                }
-                Some(Condition::Text(text)) if !start.has_printed_ready => {
-                    let Some(endpoint) = Endpoint::parse(text, self.name()) else {
-                        self.obstacle.set(Some(format!("has not printed {text:?}; `ready` may also be a port, a URL or a command in a list")));
-                        sleep(POLL).await;
-                        continue;
-                    };
-                    // Wait before probing: the URL may be meant as a log text, which the server
-                    // prints when it is ready.
-                    sleep(RETRY).await;
-                    if self.start.get().has_printed_ready {
-                        return;
-                    }
-                    match self.probe(&endpoint, limit).await {
-                        Ok(()) => return,
-                        Err(why) => format!("does not serve {text:?} to other nodes: {why}"),
-                    }
-                }
-                None | Some(Condition::Text(_)) => return,
-                Some(test) => {
-                    self.obstacle.set(Some(match test {
-                        Condition::Port(port) => format!("accepts no connection at port {port}"),
-                        _ if self.member.is_service => "fails its `healthcheck`".to_owned(),
-                        _ => "fails the command of `ready`".to_owned(),
-                    }));
-                    if self.passes(test, limit).await {
-                        return;
-                    }
-                    sleep(if matches!(test, Condition::Port(_)) { RETRY / 5 } else { RETRY }).await;
-                    continue;
-                }
-            };
-            self.obstacle.set(Some(obstacle));
-            sleep(POLL).await;
-        }
-    }
-
-    /// Returns when it was last known to lead, by its key `leader`.
-    async fn leads_since(&self) -> Option<Duration> {
-        let runs = matches!(self.run.stage.fault_of(self.id), None | Some(Kind::Stalls | Kind::SlowNodes));
-        match self.member.leader.as_ref().filter(|_| runs)? {
-            Condition::Text(text) => {
-                match Endpoint::parse(text, self.name()).filter(|it| it.path.is_some()) {
-                    Some(url) if self.probe(&url, LEADER_TIMEOUT).await.is_ok() => Some(self.run.world.now()),
-                    _ => self.start.get().printed_leader_at,
-                }
-            }
-            test => self.passes(test, LEADER_TIMEOUT).await.then(|| self.run.world.now()),
-        }
-    }
-
-    async fn probe(&self, endpoint: &Endpoint<'_>, limit: Duration) -> std::io::Result<()> {
-        let probe = endpoint.probe(self.run.world.ip(self.id));
-        timeout(limit, probe).await.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
-    }
-
-    /// Tries a port or a command once.
-    async fn passes(&self, test: &Condition<Command>, limit: Duration) -> bool {
-        let world = self.run.world;
-        match test {
-            Condition::Port(port) => matches!(
-                timeout(limit, TcpStream::connect(SocketAddr::new(world.ip(self.id), *port))).await,
-                Ok(Ok(_))
-            ),
-            Condition::Command(command) => {
-                let job = world.run_on(self.id, self.run.program(self.member, command));
-                timeout(limit, job.wait()).await.inspect_err(|_| job.kill()).is_ok_and(Exit::is_success)
-            }
-            Condition::Text(_) => false,
-        }
     }
 }
 

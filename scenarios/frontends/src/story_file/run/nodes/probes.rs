@@ -1,0 +1,135 @@
+//! Evaluates a node's `ready` and `leader` conditions.
+
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_harness::weather::Kind;
+use stormglass_sim::net::TcpStream;
+use stormglass_sim::process::Exit;
+use stormglass_sim::time::{sleep, timeout};
+
+use super::{Node, POLL, RETRY};
+use crate::story_file::endpoint::Endpoint;
+use crate::story_file::member::Command;
+use crate::story_file::schema::Condition;
+
+/// The timeouts of one probe. That of `leader` is short, because a fault waits for its result.
+const READY_TIMEOUT: Duration = Duration::from_secs(10);
+const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
+
+impl Node {
+    /// Waits until the node is set up, has run `started`, and meets `ready`.
+    pub(in super::super) async fn ready(&self) {
+        self.overcome_obstacles().await;
+        self.obstacle.set(None);
+        self.persist_first_start();
+        self.service.was_ready.set(!self.service.is_done.get());
+        if self.member.ready.is_some() && self.run.world.is_up(self.id) {
+            self.observe();
+            self.logs.main.became_ready();
+            if !matches!(self.member.ready, Some(Condition::Text(_))) {
+                self.logs.main.passed_probe();
+            }
+        }
+    }
+
+    async fn overcome_obstacles(&self) {
+        let limit = self.member.base.as_ref().map_or(READY_TIMEOUT, |base| base.health_timeout);
+        while !(self.service.is_done.get() || self.service.was_ready.get() && self.has_finished()) {
+            if let Some(obstacle) = self.obstacle_as_service() {
+                self.obstacle.set(Some(obstacle));
+                sleep(POLL).await;
+                continue;
+            }
+            let start = self.start.get();
+            let obstacle = match &self.member.ready {
+                _ if !self.is_set_up.get() => "has not finished its `setup`".to_owned(),
+                _ if self.member.started.is_some() && !start.has_run_started => {
+                    "has not run `started` with success".to_owned()
+                }
+                Some(Condition::Text(text)) if !start.has_printed_ready => {
+                    let Some(endpoint) = Endpoint::parse(text, self.name()) else {
+                        self.obstacle.set(Some(format!("has not printed {text:?}; `ready` may also be a port, a URL or a command in a list")));
+                        sleep(POLL).await;
+                        continue;
+                    };
+                    // Wait before probing: the URL may be meant as a log text, which the server
+                    // prints when it is ready.
+                    sleep(RETRY).await;
+                    if self.start.get().has_printed_ready {
+                        return;
+                    }
+                    match self.probe(&endpoint, limit).await {
+                        Ok(()) => return,
+                        Err(why) => format!("does not serve {text:?} to other nodes: {why}"),
+                    }
+                }
+                None | Some(Condition::Text(_)) => return,
+                Some(test) => {
+                    self.obstacle.set(Some(match test {
+                        Condition::Port(port) => format!("accepts no connection at port {port}"),
+                        _ if self.member.is_service => "fails its `healthcheck`".to_owned(),
+                        _ => "fails the command of `ready`".to_owned(),
+                    }));
+                    if self.passes(test, limit).await {
+                        return;
+                    }
+                    sleep(if matches!(test, Condition::Port(_)) { RETRY / 5 } else { RETRY }).await;
+                    continue;
+                }
+            };
+            self.obstacle.set(Some(obstacle));
+            sleep(POLL).await;
+        }
+    }
+
+    /// Returns the last time at which the node met its `leader` condition.
+    pub(super) async fn leads_since(&self) -> Option<Duration> {
+        let runs = matches!(self.run.stage.fault_of(self.id), None | Some(Kind::Stalls | Kind::SlowNodes));
+        match self.member.leader.as_ref().filter(|_| runs)? {
+            Condition::Text(text) => {
+                match Endpoint::parse(text, self.name()).filter(|it| it.path.is_some()) {
+                    Some(url) if self.probe(&url, LEADER_TIMEOUT).await.is_ok() => Some(self.run.world.now()),
+                    _ => self.start.get().printed_leader_at,
+                }
+            }
+            test => self.passes(test, LEADER_TIMEOUT).await.then(|| self.run.world.now()),
+        }
+    }
+
+    async fn probe(&self, endpoint: &Endpoint<'_>, limit: Duration) -> std::io::Result<()> {
+        let probe = endpoint.probe(self.run.world.ip(self.id));
+        timeout(limit, probe).await.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
+    }
+
+    /// Tries a port or a command once.
+    async fn passes(&self, test: &Condition<Command>, limit: Duration) -> bool {
+        let world = self.run.world;
+        match test {
+            Condition::Port(port) => matches!(
+                timeout(limit, TcpStream::connect(SocketAddr::new(world.ip(self.id), *port))).await,
+                Ok(Ok(_))
+            ),
+            Condition::Command(command) => {
+                let job = world.run_on(self.id, self.run.program(self.member, command));
+                timeout(limit, job.wait()).await.inspect_err(|_| job.kill()).is_ok_and(Exit::is_success)
+            }
+            Condition::Text(_) => false,
+        }
+    }
+}
+
+/// Says why the nodes are not ready. Neighbours in `nodes` that have the same reason share one clause.
+pub(in super::super) fn describe_obstacles(nodes: &[&Rc<Node>]) -> String {
+    let mut waiting = nodes.iter().filter_map(|node| Some((node.name(), node.obstacle.take()?))).peekable();
+    let mut clauses = Vec::new();
+    while let Some((name, obstacle)) = waiting.next() {
+        let alike = std::iter::from_fn(|| waiting.next_if(|(_, other)| *other == obstacle));
+        clauses.push(match &Vec::from_iter(alike.map(|(name, _)| name))[..] {
+            [] => format!("{name} {obstacle}"),
+            others => format!("{name} (like {}) {obstacle}", others.join(", ")),
+        });
+    }
+    clauses.join("; ")
+}
