@@ -9,8 +9,8 @@ use crate::numbering::Crate;
 use crate::request::Request;
 use crate::workspace::{Workspace, cargo};
 
-/// Returns where the code is that had this path before the split: `systems/src/raft` is `systems/raft/src`, and
-/// `systems/src/rsm` is the module `rsm` of any subcrate. Other paths stay.
+/// Translates a released path of the form `systems/src/NAME` to the current place of that code: the
+/// subcrate `systems/NAME/src`, or the module `NAME` of any subcrate. Other paths are unchanged.
 pub(crate) fn moved(crates: &[Crate], path: &Path) -> Vec<PathBuf> {
     let has_places = |path: &PathBuf| {
         let mut files = crates.iter().flat_map(|of| &of.files);
