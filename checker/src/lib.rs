@@ -35,6 +35,8 @@
 //! the existing ones, [`mod@format`] for files, the source of
 //! `wing_gong` for the search, [`online`] for a history that still grows, [`transactions`] for isolation
 //! levels, [`workloads`] for the checks of Maelstrom and Jepsen.
+// The lean crate shares this source, but lacks the dependencies of its unit tests.
+#![cfg(not(all(lean, test)))]
 
 mod bars;
 mod check;

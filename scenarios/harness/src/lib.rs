@@ -4,6 +4,8 @@
 //!
 //! To read the source, start with `run` (one run), `campaign` (many runs in worker processes) and `cli` (one file per
 //! subcommand).
+// The lean crate shares this source, but lacks the dependencies of its unit tests.
+#![cfg(not(all(lean, test)))]
 
 mod campaign;
 #[cfg_attr(lean, path = "cli/absent.rs")]
