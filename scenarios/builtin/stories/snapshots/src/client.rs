@@ -36,7 +36,7 @@ enum Command {
         /// The amount
         amount: u64,
     },
-    /// Take a snapshot: the money of each branch, and the money in flight to it
+    /// Take a snapshot: each bank branch's balance, and the transfers in flight to it
     Snapshot,
     /// Write on the notice board
     Write {
@@ -84,7 +84,7 @@ impl Client {
                 Ok(snapshot) => {
                     for (branch, part) in &snapshot {
                         let (balance, coming) = (part.balance, part.total() - part.balance);
-                        print_line(&format!("branch {branch}: {balance}, and {coming} in flight to it"))?;
+                        print_line(&format!("branch {branch}: {balance}, and {coming} on its way to it"))?;
                     }
                     print_result(&format!("total: {}", total(&snapshot)), 0)
                 }
