@@ -25,8 +25,8 @@ known_bugs! {
         RestoresNothing = "restores-nothing",
             breaks "B3 work_grows", caught_by "bitcoin/partition";
 
-        /// Assumption: only those send headers who have done the work.
-        /// Needs: a Byzantine node that changes a header.
+        /// Assumption: every block header that a peer sends has a valid proof of work.
+        /// Needs: a Byzantine node that sends a tampered header.
         TrustsHeaders = "trusts-headers",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
@@ -51,12 +51,12 @@ known_bugs! {
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: miners take the reward that is due.
-        /// Needs: a Byzantine miner that takes more.
+        /// Needs: a Byzantine miner that pays itself more than the reward and fees.
         TrustsRewards = "trusts-rewards",
             breaks "B1 blocks_are_valid", caught_by "bitcoin/lying_miner";
 
         /// Assumption: a block with wrong transactions is a wrong block (CVE-2012-2459).
-        /// Needs: a Byzantine node that repeats transactions of a right block.
+        /// Needs: a Byzantine node that repeats transactions of a valid block.
         CondemnsCopies = "condemns-copies",
             breaks "live", caught_by "bitcoin/lying_miner";
 

@@ -42,8 +42,8 @@ known_bugs! {
         LeasesFromReply = "leases-from-reply",
             breaks "F4 only_members_answer", caught_by "farm/cut_off";
 
-        /// Assumption: records of an earlier configuration are outdated. But their senders have acknowledgements.
-        /// Needs: a record that the CPU has not processed before the change.
+        /// Assumption: log records of an earlier configuration can be dropped. But they were already acknowledged.
+        /// Needs: a reconfiguration while a machine has unprocessed records in its log.
         DropsLogs = "drops-logs",
             breaks "F5 decisions_are_final", caught_by "farm/failures";
 

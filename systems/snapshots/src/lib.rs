@@ -20,7 +20,7 @@
 //! | V3: a post is shown after those that its author had seen (Birman, Schiper and Stephenson, 1991) | [`protocol::Notices`] |
 //!
 //! The papers assume channels that lose nothing, and for snapshots also keep the order: [`channels`](stormglass_base::channels) provides them.
-//! `systems/tests/systems/snapshots.rs` shows what happens without.
+//! `systems/tests/systems/snapshots.rs` shows what goes wrong without these guarantees.
 //!
 //! # Differences from the papers
 //! - Each branch has a channel to each other one. Chandy and Lamport need only a path from those that begin to all others (3.3).

@@ -176,7 +176,7 @@ known_bugs! {
         DeposedLeaderCounts = "deposed-leader-counts",
             breaks "I6 commit_quorum", caught_by "raft/figure_7";
 
-        /// Continues one entry after the index that the follower asked for, and is refused repeatedly.
+        /// The leader retries one entry past the follower's conflict hint, so the follower keeps rejecting it.
         ConflictHintOffByOne = "conflict-hint-off-by-one",
             breaks "live", caught_by "raft/figure_7";
 

@@ -120,7 +120,7 @@ impl Node {
     }
 }
 
-/// Says why the nodes are not ready. Neighbours in `nodes` that have the same reason share one clause.
+/// Describes why the nodes are not ready. Consecutive nodes with the same reason are reported together.
 pub(in super::super) fn describe_obstacles(nodes: &[&Rc<Node>]) -> String {
     let mut waiting = nodes.iter().filter_map(|node| Some((node.name(), node.obstacle.take()?))).peekable();
     let mut clauses = Vec::new();
