@@ -13,6 +13,8 @@ mod gap;
 mod process;
 mod recovery;
 mod rust_story;
+#[cfg(test)]
+mod tests;
 
 pub use command::{COMMAND_CLAIM, Hang, HangCause};
 pub(crate) use evidence::Extent;

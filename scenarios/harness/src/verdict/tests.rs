@@ -1,0 +1,200 @@
+//! The tables of `docs/reference/verdicts.md`, as tests of [`conclude`].
+
+use std::time::Duration;
+
+use stormglass_sim::activity::{Activity, Phase};
+use stormglass_sim::process::Exit::{self, Code, Signal, Stopped};
+
+use super::Expectation::*;
+use super::*;
+use crate::outcome::Verdict::*;
+
+const SIGTERM: i32 = 15;
+
+fn running(seconds: u64) -> Start {
+    Start { lasted: Duration::from_secs(seconds), ..Start::default() }
+}
+
+fn ended(seconds: u64, exit: Exit) -> Start {
+    Start { end: Some(End::new(exit, String::new())), ..running(seconds) }
+}
+
+fn restarted(seconds: u64, exit: Exit) -> Start {
+    Start { end: Some(End { is_supervised: true, ..End::new(exit, String::new()) }), ..running(seconds) }
+}
+
+fn asked_to_stop(exit: Exit) -> Start {
+    Start { end: Some(End { stop_signal: Some(SIGTERM), ..End::new(exit, String::new()) }), ..running(9) }
+}
+
+fn after(touch: Touch, start: Start) -> Start {
+    Start { touch: Some(touch), ..start }
+}
+
+fn listening(start: Start) -> Start {
+    Start { has_listened: true, ..start }
+}
+
+/// Returns the record of a complete run with one fault and nothing else.
+fn record() -> RunRecord {
+    let mut activity = Activity::default();
+    activity.add_fault("crash");
+    ["call", "return"].into_iter().for_each(|stage| activity.add_operation(0, stage));
+    let mut evidence = Evidence::default();
+    evidence.expects_faults = true;
+    evidence.ended_at = Duration::from_secs(60);
+    evidence.clients_finished_at = Some(Duration::from_secs(50));
+    RunRecord { extent: Extent::Complete, evidence, activity, objections: Vec::new(), inconclusive: None }
+}
+
+/// Returns the record of a run with a healthy server and a process that had these starts.
+fn with_process(subject: Subject, expectation: Expectation, starts: Vec<Start>) -> RunRecord {
+    let mut record = record();
+    let healthy = Process { starts: vec![running(60)], ..Process::new("web", "web", Subject::Node, Server) };
+    record.evidence.processes = vec![Process::new("db1", "db", subject, expectation), healthy];
+    for start in starts {
+        record.evidence.processes[0].starts.push(start);
+        let failure = failure_of_last_exit(&record.evidence, &record.evidence.processes[0]);
+        record.objections.extend(failure.map(|violation| Objection { verdict: Safety, violation }));
+    }
+    record
+}
+
+fn objection(verdict: Verdict, claim: &str) -> Objection {
+    Objection { verdict, violation: Violation::new("claim", claim, "") }
+}
+
+#[test]
+fn each_end_of_a_node_has_its_verdict() {
+    use Touch::*;
+    let up = || running(40);
+    let table = [
+        (Server, vec![up()], Holds),
+        (Server, vec![ended(9, Stopped), up()], Holds),
+        (Server, vec![ended(9, Stopped)], Undecided),
+        (Server, vec![ended(9, Code(1))], Safety),
+        (Server, vec![ended(9, Signal(9))], Safety),
+        (Server, vec![asked_to_stop(Code(0)), up()], Holds),
+        (Server, vec![asked_to_stop(Code(128 + SIGTERM)), up()], Holds),
+        (Server, vec![asked_to_stop(Signal(SIGTERM)), up()], Holds),
+        (Server, vec![asked_to_stop(Code(2)), up()], Safety),
+        (Server, vec![restarted(9, Signal(4)), up()], Safety),
+        (Server, vec![restarted(9, Signal(7)), up()], Safety),
+        (Server, vec![restarted(9, Signal(8)), up()], Safety),
+        (Server, vec![restarted(9, Code(139)), up()], Safety),
+        (Server, vec![after(DiskError, restarted(9, Signal(11))), up()], Holds),
+        (Server, vec![restarted(9, Signal(6)), up()], Holds),
+        (Server, vec![restarted(9, Code(1)), running(19)], Holds),
+        (Server, vec![restarted(9, Code(1)), running(18)], Liveness),
+        (Server, vec![restarted(25, Code(1)), running(30)], Holds),
+        (Server, vec![listening(ended(47, Code(0)))], Liveness),
+        (Server, vec![listening(ended(49, Code(0)))], Holds),
+        (Server, vec![after(DiskError, ended(9, Code(0))), up()], Holds),
+        (Server, vec![after(DiskError, ended(9, Code(1))), up()], Safety),
+        (Server, vec![after(Command, ended(9, Code(0)))], Holds),
+        (Server, vec![after(Command, ended(9, Code(1)))], Safety),
+        (Server, vec![after(Damage, ended(9, Signal(11))), up()], Holds),
+        (Server, vec![after(Damage, ended(9, Code(1)))], Undecided),
+        (Server, vec![listening(ended(9, Stopped)), up()], Undecided),
+        (Server, vec![listening(ended(9, Stopped)), Start { was_probed: true, ..up() }], Holds),
+        (Starting, vec![restarted(0, Code(1)), restarted(0, Code(1))], Undecided),
+        (Unknown, vec![listening(ended(9, Code(0)))], Undecided),
+        (Unknown, vec![ended(9, Code(0))], Holds),
+        (Resident, vec![ended(59, Code(0))], Safety),
+        (Job, vec![ended(9, Code(0))], Holds),
+        (Job, vec![up()], Liveness),
+    ];
+    for (row, (expectation, starts, verdict)) in table.into_iter().enumerate() {
+        assert_eq!(conclude(with_process(Subject::Node, expectation, starts)).verdict, verdict, "row {row}");
+    }
+}
+
+#[test]
+fn each_end_of_a_client_or_companion_has_its_verdict() {
+    let table = [
+        (Subject::Client, Job, vec![ended(1, Code(0))], Holds),
+        (Subject::Client, Job, vec![ended(1, Code(1))], Safety),
+        (Subject::Client, Job, vec![ended(1, Stopped)], Liveness),
+        (Subject::Client, Workload, vec![ended(1, Stopped)], Holds),
+        (Subject::Started, Companion, vec![ended(1, Code(1)), ended(1, Code(0))], Holds),
+        (Subject::Started, Companion, vec![ended(3, Code(1)), running(40)], Safety),
+    ];
+    for (row, (subject, expectation, starts, verdict)) in table.into_iter().enumerate() {
+        assert_eq!(conclude(with_process(subject, expectation, starts)).verdict, verdict, "row {row}");
+    }
+}
+
+#[test]
+fn a_run_without_telling_answers_has_tested_nothing() {
+    let enough = Answers {
+        answered: 9,
+        last_read: Some(Phase::Calm),
+        has_called_write: true,
+        first_write: Some(Phase::Before),
+        writes: 4,
+        unread_writes: 3,
+    };
+    for (answers, verdict, untested) in [
+        (enough, Holds, 0),
+        (Answers::default(), Undecided, 1),
+        (Answers { last_read: None, ..enough }, Undecided, 1),
+        (Answers { last_read: Some(Phase::Before), ..enough }, Undecided, 1),
+        (Answers { first_write: None, ..enough }, Undecided, 1),
+        (Answers { unread_writes: 4, ..enough }, Undecided, 1),
+        (Answers { first_write: Some(Phase::Calm), ..enough }, Holds, 1),
+    ] {
+        let mut record = record();
+        record.evidence.answers = Some(answers);
+        let conclusion = conclude(record);
+        assert_eq!(
+            (conclusion.verdict, conclusion.tested.untested_runs()),
+            (verdict, untested),
+            "{answers:?}"
+        );
+    }
+}
+
+#[test]
+fn missing_evidence_has_its_verdict() {
+    let name = String::new;
+    for (gap, verdict, untested) in [
+        (Gap::CommandFailed { name: name() }, Holds, 1),
+        (Gap::OperationFailed { name: name() }, Holds, 1),
+        (Gap::LastWritesFailed, Undecided, 1),
+        (Gap::Unreachable { attempt: name() }, Undecided, 1),
+        (Gap::ClientsStopped, Undecided, 1),
+        (Gap::ClientSkipped { name: name(), reason: name() }, Undecided, 1),
+        (Gap::NoWriteAfterRecovery, Undecided, 0),
+    ] {
+        let mut record = record();
+        record.evidence.add_gap(gap.clone());
+        let conclusion = conclude(record);
+        assert_eq!((conclusion.verdict, conclusion.tested.untested_runs()), (verdict, untested), "{gap:?}");
+    }
+    let calm = conclude(RunRecord { activity: Activity::default(), ..record() });
+    assert_eq!((calm.verdict, calm.tested.untested_runs()), (Holds, 1));
+    assert!(!is_mostly_untested(2, &calm.tested) && is_mostly_untested(1, &calm.tested));
+    let mut unchecked = record();
+    unchecked.evidence.request_check("the history");
+    assert_eq!(conclude(unchecked).verdict, Undecided);
+    assert_eq!(conclude(RunRecord { extent: Extent::Aborted, ..record() }).verdict, Undecided);
+    assert_eq!(conclude(RunRecord { extent: Extent::CutOff, ..record() }).verdict, Holds);
+}
+
+#[test]
+fn the_most_severe_failure_decides_and_only_a_stall_can_be_inconclusive() {
+    for (verdicts, is_inconclusive, verdict, code) in [
+        (&[][..], false, Holds, 0),
+        (&[Undecided], false, Undecided, 3),
+        (&[Undecided, Liveness], false, Liveness, 2),
+        (&[Liveness, Safety], false, Safety, 1),
+        (&[Safety, Broken], false, Broken, 70),
+        (&[Liveness], true, Excused, 0),
+        (&[Liveness, Safety], true, Safety, 1),
+    ] {
+        let objections = verdicts.iter().map(|it| objection(*it, &it.to_string())).collect();
+        let inconclusive = is_inconclusive.then(String::new);
+        let found = conclude(RunRecord { objections, inconclusive, ..record() }).verdict;
+        assert_eq!((found, found.exit_code()), (verdict, code), "{verdicts:?}");
+    }
+}
