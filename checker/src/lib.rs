@@ -35,20 +35,16 @@
 //! the existing ones, [`mod@format`] for files, the source of
 //! `wing_gong` for the search, [`online`] for a history that still grows, [`transactions`] for isolation
 //! levels, [`workloads`] for the checks of Maelstrom and Jepsen.
-// The lean crate shares this source, but lacks the dependencies of its unit tests.
-#![cfg(not(all(lean, test)))]
 
 mod bars;
 mod check;
 mod client_names;
 mod client_order;
 mod combine;
-#[cfg(not(lean))]
 pub mod consistency;
 mod direct;
 mod explain;
 mod fault;
-#[cfg(not(lean))]
 pub mod format;
 mod grouped;
 mod history;
@@ -58,7 +54,6 @@ mod model;
 pub mod models;
 mod object;
 pub mod online;
-#[cfg(not(lean))]
 pub mod page;
 mod partitions;
 mod path;
@@ -68,11 +63,9 @@ mod role;
 mod round_robin;
 mod shrink;
 mod sort;
-#[cfg(not(lean))]
 pub mod transactions;
 mod verdict;
 mod wing_gong;
-#[cfg(not(lean))]
 pub mod workloads;
 
 pub use check::{Checker, check, check_detailed, check_parallel, holds};

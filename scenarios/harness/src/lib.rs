@@ -4,27 +4,13 @@
 //!
 //! To read the source, start with `run` (one run), `campaign` (many runs in worker processes) and `cli` (one file per
 //! subcommand).
-// The lean crate shares this source, but lacks the dependencies of its unit tests.
-#![cfg(not(all(lean, test)))]
 
 mod campaign;
-#[cfg_attr(lean, path = "cli/absent.rs")]
 mod cli;
-#[cfg(not(lean))]
 mod confirm;
 mod explain;
 #[doc(hidden)]
-#[cfg(not(lean))]
 pub mod internal;
-/// The items that `#[stormglass::story]` refers to.
-#[doc(hidden)]
-#[cfg(lean)]
-pub mod internal {
-    pub use crate::cli::test_command;
-    pub use crate::support::test_program::TestProgram;
-    pub use crate::testing::story_test::{Settings, StoryTest};
-}
-#[cfg(not(lean))]
 mod mutants;
 mod outcome;
 mod page;

@@ -1,4 +1,4 @@
-//! Without the command line, a story test still finds, shrinks, explains and keeps a failure.
+//! Through the re-export, a story test still finds, shrinks, explains and keeps a failure.
 
 extern crate stormglass_test as stormglass;
 
@@ -34,11 +34,4 @@ fn a_failure_is_shrunk_reported_and_replayed() {
     }
     let second = run(folder.path(), &["--ignored"], 101);
     assert!(second.contains("one step") && !second.contains("kept:"), "{second}");
-    assert!(!second.contains("-- stormglass"), "{second}");
-}
-
-#[test]
-fn a_command_names_the_crate_that_has_it() {
-    let folder = tempfile::tempdir().unwrap();
-    assert!(run(folder.path(), &["stormglass", "fuzz"], 64).contains("stormglass-harness"));
 }

@@ -177,7 +177,8 @@ impl Ci {
     /// Returns the `cargo test` step for `selection`. Property tests get a fixed seed, so that they
     /// cannot fail at random. It uses four threads because tests with real servers mostly wait.
     fn tests(&self, selection: &str) -> Step {
-        let tests = self.build(format!("test {selection}")).with(RUNNING, "1");
+        let wrapper = if cfg!(unix) { "--config build.rustc-wrapper=\"xtask/rustc\" " } else { "" };
+        let tests = self.build(format!("test {wrapper}{selection}")).with(RUNNING, "1");
         tests.with("PROPTEST_RNG_SEED", "1").with("RUST_TEST_THREADS", "4")
     }
 

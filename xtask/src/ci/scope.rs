@@ -46,11 +46,6 @@ impl Scope {
             }
         }
         let mut packages = workspace.with_dependents(changed.clone());
-        if packages.contains("stormglass-harness") {
-            // `stormglass-test` compiles the harness's source files without depending on its
-            // package, so it is affected too.
-            packages.insert("stormglass-test".to_owned());
-        }
         let mut systems: BTreeSet<String> =
             packages.iter().filter_map(|name| Some(name.strip_prefix(STORIES)?.to_owned())).collect();
         if guides {

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-#[cfg(not(lean))]
 use clap::builder::RangedU64ValueParser;
 
 use super::Pool;
@@ -14,19 +13,18 @@ pub fn cores() -> usize {
 }
 
 /// The limits on one run.
-#[cfg_attr(not(lean), derive(clap::Args))]
-#[derive(Clone, Copy, Debug)]
+#[derive(clap::Args, Clone, Copy, Debug)]
 pub struct Limits {
     /// Maximum CPU time of one run; the limit on real time is ten times this [default: the story's own
     /// limit, or else 30s, and 2m for a story file]
-    #[cfg_attr(not(lean), arg(long = "cpu-limit", visible_alias = "timeout", alias = "patience", value_name = "TIME", value_parser = duration))]
+    #[arg(long = "cpu-limit", visible_alias = "timeout", alias = "patience", value_name = "TIME", value_parser = duration)]
     pub(crate) timeout: Option<Duration>,
     /// Memory limit of a worker process, and of each node that runs an executable
-    #[cfg_attr(not(lean), arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes))]
+    #[arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes)]
     pub memory: u64,
     /// Let the worker run with address randomisation; it then runs no world with processes, which need fixed
     /// addresses
-    #[cfg_attr(not(lean), arg(long, hide = true))]
+    #[arg(long, hide = true)]
     pub(crate) any_addresses: bool,
 }
 
@@ -39,7 +37,6 @@ impl Default for Limits {
 impl Limits {
     /// Sets the default value and help text of the `--cpu-limit` option, for commands that have no
     /// story from which to take a timeout.
-    #[cfg(not(lean))]
     pub fn with_default_timeout(option: clap::Arg, default: &'static str) -> clap::Arg {
         option
             .default_value(default)
@@ -59,13 +56,12 @@ impl Limits {
 }
 
 /// The number of workers and the limits on each run.
-#[cfg_attr(not(lean), derive(clap::Args))]
-#[derive(Clone, Copy, Default)]
+#[derive(clap::Args, Clone, Copy, Default)]
 pub struct Workers {
     /// Number of worker processes [default: number of cores]
-    #[cfg_attr(not(lean), arg(long, short, value_name = "J", value_parser = RangedU64ValueParser::<usize>::new().range(1..)))]
+    #[arg(long, short, value_name = "J", value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     jobs: Option<usize>,
-    #[cfg_attr(not(lean), command(flatten))]
+    #[command(flatten)]
     limits: Limits,
 }
 

@@ -41,9 +41,6 @@ impl Failure {
                 && self.unit.schedule == settings.schedules.of(self.unit.seed);
             let kept = if self.kept.is_none() { self.reduce_and_keep(settings, &mut lines) } else { None };
             let replay = match self.kept.as_ref().filter(|_| !is_plain_seed) {
-                // The `stormglass-test` crate has no `replay` command. Suggest rerunning the test,
-                // which replays its saved findings first.
-                Some(_) if cfg!(lean) => format!("{} {}", test.program.cargo_test(), test.program.test()),
                 Some(kept) => {
                     report::command(&format!("replay {}", shell_word(&kept.path.to_string_lossy())))
                 }
