@@ -64,7 +64,7 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &Outcome) -> bool {
         let is_test = matches!(identity, Identity::Test { .. });
         let name = match identity {
             Identity::Test { name, .. } => name,
-            Identity::Exit { .. } | Identity::Signal { .. } => {
+            Identity::Exit { .. } | Identity::Signal { .. } | Identity::Unexplained { .. } => {
                 format!("FAILED: {}", failure_title(&identity, outcome))
             }
             // The name stands for many runs, so it must not include this run's failure time.

@@ -174,8 +174,8 @@ impl Command {
         }
         end.output.extend(end.symptoms.tests.iter().flat_map(|name| ["\nfailed test: ", name]));
         end.output += hints;
-        if let Some(test) = self.test.as_ref().filter(|test| end.symptoms.tests.contains(test)) {
-            end.symptoms.tests = vec![test.clone()];
+        if let Some(test) = &self.test {
+            end.symptoms.keep_only_test(test);
         }
         end
     }

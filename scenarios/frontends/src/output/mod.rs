@@ -1,9 +1,12 @@
 //! What programs print: the last lines for a witness, and all of them for a person.
 
-mod failed_tests;
-mod last_error;
+mod errors;
+#[cfg(test)]
+mod identity_tests;
+mod released;
+mod runners;
 mod symptoms;
-mod test_reports;
+mod text;
 
 pub(crate) use symptoms::without_colors;
 

@@ -7,9 +7,9 @@ use std::rc::Rc;
 use stormglass_harness::internal::{Origin, Symptoms};
 use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 
-use super::failed_tests::FailedTests;
-use super::last_error::LastError;
-use super::test_reports::TestReports;
+use super::errors::Errors;
+use super::released::ReleasedReader;
+use super::runners::Runners;
 use crate::stack::top_functions;
 
 const SIGABRT: i32 = 6;
@@ -24,9 +24,9 @@ const MAX_LINE: usize = 2000;
 /// Collects the failed tests, error messages and crash stack of one execution of a program.
 #[derive(Default)]
 pub(super) struct SymptomReader {
-    tests: FailedTests,
-    reports: TestReports,
-    error: LastError,
+    errors: Errors,
+    runners: Runners,
+    released: ReleasedReader,
     crash: Option<Crash>,
 }
 
@@ -51,7 +51,7 @@ impl SymptomReader {
         )
     }
 
-    fn read(&mut self, stream: Stream, line: &[u8]) {
+    pub(super) fn read(&mut self, stream: Stream, line: &[u8]) {
         // Skip the simulator's own note about an unsupported Linux feature. Many programs probe for
         // such features and carry on, so the note does not identify a failure.
         if line.starts_with(UNSUPPORTED_NOTE.as_bytes()) {
@@ -66,32 +66,71 @@ impl SymptomReader {
             return;
         }
         let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(MAX_LINE)]));
-        self.tests.read(&line);
-        self.reports.read(&line);
-        self.error.read(stream, &line);
+        self.errors.read(stream, &line);
+        self.runners.read(stream, &line);
+        self.released.read(stream, &line);
     }
 
     pub(super) fn finish(self, exit: Exit) -> Symptoms {
-        let assertions = self.reports.assertions(&self.tests.names);
-        Symptoms { origin: self.origin(exit), assertions, tests: self.tests.names }
+        let tests = self.released.tests().to_vec();
+        let assertions = self.released.assertions();
+        Symptoms {
+            origin: self.origin(exit),
+            further_origins: self.reasons(exit).skip(1).collect(),
+            former_origin: self.is_deliberate(exit).then(|| self.released.origin(self.stack(exit))),
+            report: self.runners.finish(&tests, &assertions),
+            tests,
+            assertions,
+        }
     }
 
-    fn origin(&self, exit: Exit) -> Origin {
-        // Use the recorded crash only if its signal caused the exit. A shell whose child is killed
-        // by a signal exits with 128 plus the signal number.
-        let is_cause = |it: &&Crash| exit == Exit::Signal(it.signal) || exit == Exit::Code(128 + it.signal);
-        let crash = self.crash.as_ref().filter(is_cause);
-        let frames = crash.map(|crash| crash.frames.clone()).unwrap_or_default();
-        let is_deliberate = match crash {
+    /// Returns the latest exception, fatal message or error line, even if the program has survived it.
+    #[cfg_attr(not(test), expect(dead_code, reason = "stalls are not yet identified by their last error"))]
+    pub(super) fn last_error(&self) -> Option<String> {
+        self.errors.latest()
+    }
+
+    /// Returns the main reason that the program would have if it ended now in this way.
+    pub(super) fn origin(&self, exit: Exit) -> Origin {
+        self.reasons(exit).next().unwrap_or_else(|| Origin {
+            message: self.errors.last_line().filter(|_| self.is_deliberate(exit)),
+            ..self.stack(exit)
+        })
+    }
+
+    fn reasons(&self, exit: Exit) -> impl Iterator<Item = Origin> {
+        let reasons = if self.is_deliberate(exit) { self.errors.reasons() } else { Vec::new() };
+        reasons.into_iter().map(|mut origin| {
+            // Outside of tests, an assertion needs its source line only if its message has no words.
+            let text = origin.message.as_deref().unwrap_or_default().trim_start_matches("AssertionError");
+            let before_values = text.split(['[', '{', '(']).next().unwrap_or_default();
+            origin.statement.take_if(|_| before_values.contains(char::is_alphabetic));
+            origin
+        })
+    }
+
+    /// Returns the recorded crash if its signal caused the exit. A shell whose child is killed by a
+    /// signal exits with 128 plus the signal number.
+    fn fatal_crash(&self, exit: Exit) -> Option<&Crash> {
+        self.crash
+            .as_ref()
+            .filter(|it| exit == Exit::Signal(it.signal) || exit == Exit::Code(128 + it.signal))
+    }
+
+    fn stack(&self, exit: Exit) -> Origin {
+        Origin {
+            frames: self.fatal_crash(exit).map(|it| it.frames.clone()).unwrap_or_default(),
+            ..Origin::default()
+        }
+    }
+
+    /// Returns whether the program aborted or exited with an error code. After a signal such as
+    /// SIGSEGV or SIGKILL, its last output is unrelated to the cause.
+    fn is_deliberate(&self, exit: Exit) -> bool {
+        match self.fatal_crash(exit) {
             Some(crash) => crash.signal == SIGABRT,
             None => matches!(exit, Exit::Code(1..) | Exit::Signal(SIGABRT)),
-        };
-        // Look for an error message only if the program aborted or exited with an error code. After
-        // a signal such as SIGSEGV or SIGKILL, its last output is unrelated to the cause.
-        if !is_deliberate {
-            return Origin { message: None, frames };
         }
-        self.error.report().unwrap_or_else(|| Origin { message: self.error.last_line(), frames })
     }
 }
 

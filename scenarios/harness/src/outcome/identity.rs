@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use stormglass_sim::process::Exit;
 
-use super::mask::without_values;
+use super::mask::{without_operands, without_values};
+use super::symptoms::Origin;
 use super::{EventCounts, Outcome, Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
 
@@ -49,7 +49,15 @@ pub enum Identity {
         /// The text of the test's failed assertion. It is ignored when identities are compared.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         assertion: Option<String>,
+        /// Whether `name` certainly comes from a test runner, so that numbers in it are not values.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        has_exact_name: bool,
+        /// The parts of the assertion or exception that are compared.
+        #[serde(default, skip_serializing_if = "Origin::is_empty")]
+        cause: Origin,
     },
+    /// A test runner has failures that its output does not name, or it ended before its summary.
+    Unexplained { role: String },
     /// An assertion in a program failed. The message is a constant, so it is compared exactly,
     /// including any numbers in it.
     Assertion { message: String },
@@ -59,57 +67,6 @@ pub enum Identity {
     Check { verdict: Verdict, violation: Violation },
 }
 
-/// The error message and stack frames that show why a program exited or crashed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Origin {
-    /// The program's panic message, exception, failed assertion or last error.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub message: Option<String>,
-    /// The functions at the top of the program's stack, innermost first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub frames: Vec<String>,
-}
-
-impl Origin {
-    fn key(&self) -> String {
-        let frames = self.frames.iter().map(|function| format!(" < {function}"));
-        let message = self.message.iter().map(|message| format!(": {}", without_values(message)));
-        frames.chain(message).collect()
-    }
-}
-
-/// The evidence in a program's output and stack about why it ended.
-#[derive(Clone, Debug, Default)]
-pub struct Symptoms {
-    /// The tests that the program reported as failed.
-    pub tests: Vec<String>,
-    /// The failed assertion of each test, indexed by test name.
-    pub assertions: BTreeMap<String, String>,
-    /// The program's last error and stack.
-    pub origin: Origin,
-}
-
-impl Symptoms {
-    /// Returns the identities for a program whose exit counts as a failure: one for each failed
-    /// test, plus one for the exit itself unless the failed tests explain it.
-    pub fn identities(self, role: &str, exit: Exit) -> Vec<Identity> {
-        let Symptoms { tests, mut assertions, origin } = self;
-        let role = role.to_owned();
-        let test = |name| Identity::Test { role: role.clone(), assertion: assertions.remove(&name), name };
-        let mut identities = Vec::from_iter(tests.into_iter().map(test));
-        // Failed tests explain an exit code, but not a signal.
-        match exit {
-            Exit::Code(code) if identities.is_empty() => {
-                identities.push(Identity::Exit { role, code, origin })
-            }
-            Exit::Signal(signal) => identities.push(Identity::Signal { role, signal, origin }),
-            _ => {}
-        }
-        identities
-    }
-}
-
 impl Identity {
     /// Returns the string by which identities are compared. Within one build, it is the same for
     /// every occurrence of this failure.
@@ -117,16 +74,23 @@ impl Identity {
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
         match self {
-            Identity::Exit { role, code, origin } => format!("exit {code}: {role}{}", origin.key()),
-            Identity::Signal { role, signal, origin } => format!("signal {signal}: {role}{}", origin.key()),
+            Identity::Exit { role, code, origin } => {
+                format!("exit {code}: {role}{}", origin.key(without_values))
+            }
+            Identity::Signal { role, signal, origin } => {
+                format!("signal {signal}: {role}{}", origin.key(without_values))
+            }
             // Mask the values in a test name that looks like a sentence. It may really be a
             // script's error message, such as `FAIL: order 17 is lost`.
-            Identity::Test { role, name, .. }
+            Identity::Test { role, name, cause, has_exact_name: false, .. }
                 if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
             {
-                format!("test: {role}: {}", without_values(name))
+                format!("test: {role}: {}{}", without_values(name), cause.key(without_operands))
             }
-            Identity::Test { role, name, .. } => format!("test: {role}: {name}"),
+            Identity::Test { role, name, cause, .. } => {
+                format!("test: {role}: {name}{}", cause.key(without_operands))
+            }
+            Identity::Unexplained { role } => format!("unexplained: {role}"),
             Identity::Assertion { message } => format!("claim: {message}"),
             Identity::NotInitialized => "not initialized".to_owned(),
             Identity::Anomaly { class } => format!("anomaly: {class}"),
@@ -144,7 +108,7 @@ impl Identity {
     /// Returns the identity that this failure would have if the program had printed nothing.
     pub(crate) fn without_message(mut self) -> Identity {
         if let Identity::Exit { origin, .. } | Identity::Signal { origin, .. } = &mut self {
-            origin.message = None;
+            *origin = Origin { frames: std::mem::take(&mut origin.frames), ..Origin::default() };
         }
         self
     }

@@ -5,6 +5,8 @@ const MAX_LENGTH: usize = 160;
 
 /// Replaces the variable parts of a message with `#`: words with a digit, temporary paths, quoted
 /// words, and text in square or curly brackets. For example, `db2 lost 3, 4` becomes `# lost #`.
+///
+/// Released ids depend on the result, so it must not change.
 pub(super) fn without_values(message: &str) -> String {
     let mut masked = String::new();
     let mut rest = message.trim();
@@ -27,6 +29,29 @@ pub(super) fn without_values(message: &str) -> String {
         rest = &rest[length..];
     }
     masked.chars().take(MAX_LENGTH).collect()
+}
+
+/// Like `without_values`, but also masks what a test's assertion has compared: constants such as
+/// `nil`, words in angle brackets, and the bare words in `got alice, want bob`.
+pub(super) fn without_operands(message: &str) -> String {
+    const CONSTANTS: [&str; 8] = ["true", "false", "True", "False", "nil", "null", "None", "undefined"];
+    let is_comparison = message.contains(" want");
+    let mut previous = "";
+    let mask = |part: &str, previous: &str| {
+        let value = part.trim_end_matches([',', ';']);
+        let is_operand = CONSTANTS.contains(&value)
+            || is_comparison
+                && matches!(previous.trim_end_matches(':'), "got" | "want" | "=")
+                && word(value) == value;
+        // Rewrite each operand to a form that `without_values` masks.
+        match value.split_once('<').filter(|_| value.ends_with('>')) {
+            Some((label, _)) => format!("{label}0{}", &part[value.len()..]),
+            None if is_operand => format!("0{}", &part[value.len()..]),
+            None => part.to_owned(),
+        }
+    };
+    let parts = message.split(' ').map(|part| mask(part, std::mem::replace(&mut previous, part)));
+    without_values(&Vec::from_iter(parts).join(" "))
 }
 
 fn word(text: &str) -> &str {
@@ -63,6 +88,18 @@ fn value_length(text: &str) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_operands_of_an_assertion_are_masked() {
+        for (message, masked) in [
+            ("owner: got alice, want bob", "owner: got #, want #"),
+            ("Owner(7) = <nil>, want true", "Owner(#) = #, want #"),
+            ("expected:<alice> but was:<bob>", "expected:# but was:#"),
+            ("the order got lost", "the order got lost"),
+        ] {
+            assert_eq!(without_operands(message), masked);
+        }
+    }
 
     #[test]
     fn values_are_masked_and_words_stay() {

@@ -4,6 +4,7 @@ mod identity;
 mod kind;
 mod mask;
 mod profile;
+mod symptoms;
 mod tested;
 
 use std::collections::BTreeMap;
@@ -13,10 +14,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
+pub use identity::Identity;
 pub(crate) use identity::{ID_LENGTH, store as store_identities, take as take_identities};
-pub use identity::{Identity, Origin, Symptoms};
 pub use kind::ViolationKind;
 pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
+pub use symptoms::{FailedTest, Identified, Origin, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 
 /// The name of the check that finds a run to have tested nothing.

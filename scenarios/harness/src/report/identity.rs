@@ -15,9 +15,12 @@ pub fn title(identity: &Identity, outcome: &Outcome) -> String {
     let text = match identity {
         Identity::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
         Identity::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
-        Identity::Test { role, name, assertion: None } => format!("{role}: {name} failed"),
-        Identity::Test { role, name, assertion: Some(assertion) } => {
-            format!("{role}: {name} failed: {assertion}")
+        Identity::Test { role, name, assertion: None, .. } => format!("{role}: {name} failed"),
+        Identity::Test { role, name, assertion: Some(assertion), cause, .. } => {
+            format!("{role}: {name} failed: {assertion}{}{}", frames(cause), details(cause))
+        }
+        Identity::Unexplained { role } => {
+            format!("{role}: the test runner has a failure that its output does not name")
         }
         Identity::Assertion { message } => format!("assertion failed: {message}"),
         Identity::NotInitialized => "a node did not answer `init`".to_owned(),
@@ -35,12 +38,17 @@ pub(crate) fn titles(outcome: &Outcome) -> String {
 }
 
 fn ended(role: &str, exit: Exit, origin: &Origin) -> String {
-    let mut text = format!("{role} ended with {exit}");
-    if !origin.frames.is_empty() {
-        text += &format!(" in {}", origin.frames.join(" < "));
-    }
-    text.extend(origin.message.iter().map(|message| format!(": {message}")));
-    text
+    let message = origin.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+    format!("{role} ended with {exit}{}{message}{}", frames(origin), details(origin))
+}
+
+fn frames(origin: &Origin) -> String {
+    if origin.frames.is_empty() { String::new() } else { format!(" in {}", origin.frames.join(" < ")) }
+}
+
+fn details(origin: &Origin) -> String {
+    let statement = origin.statement.iter().map(|statement| format!(" at `{statement}`"));
+    statement.chain(origin.context.iter().map(|context| format!(" ({context})"))).collect()
 }
 
 /// Returns the headline for a failed check. A claim states the expected behaviour, so it gets a

@@ -72,9 +72,9 @@ pub(super) fn identities(process: &Process, reported: &Violation) -> Option<Vec<
     let mut symptoms = end.symptoms.clone();
     // Ignore failed tests in a server's output: they may be log lines that resemble a test report.
     if matches!(process.expectation, Expectation::Server | Expectation::Resident) {
-        symptoms.tests.clear();
+        symptoms.forget_tests();
     }
-    Some(symptoms.identities(&process.identity_role, end.exit))
+    Some(symptoms.identities(&process.identity_role, end.exit).into_iter().map(|it| it.identity).collect())
 }
 
 /// Describes each exit of a process that was tolerated, with the reason.

@@ -179,8 +179,14 @@ impl RustStory {
     /// Returns the identities of a violation, if it is about an exit.
     pub(super) fn identities(&self, violation: &Violation) -> Option<Vec<Identity>> {
         let FailedExit { process, end, .. } = self.first_failure()?;
-        (self.failed_exit()?.violation == *violation)
-            .then(|| end.symptoms.clone().identities(&process.role, end.exit))
+        (self.failed_exit()?.violation == *violation).then(|| {
+            end.symptoms
+                .clone()
+                .identities(&process.role, end.exit)
+                .into_iter()
+                .map(|it| it.identity)
+                .collect()
+        })
     }
 
     fn failed_exit(&self) -> Option<Objection> {

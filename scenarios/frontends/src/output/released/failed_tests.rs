@@ -46,7 +46,7 @@ impl FailedTests {
     }
 }
 
-pub(super) fn name_in(line: &str) -> Option<&str> {
+pub(in crate::output) fn name_in(line: &str) -> Option<&str> {
     // unittest's errors begin like many logs.
     if let Some(name) = line.strip_prefix("ERROR: ").filter(|it| it.starts_with("test") && it.ends_with(')'))
     {

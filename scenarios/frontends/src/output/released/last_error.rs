@@ -79,7 +79,7 @@ impl LastError {
 
     fn begin(&mut self, message: Option<String>, expected: Expected) {
         *self =
-            LastError { report: Origin { message, frames: Vec::new() }, expected, ..LastError::default() };
+            LastError { report: Origin { message, ..Origin::default() }, expected, ..LastError::default() };
     }
 
     /// Adds a line to the current error report. Returns false if the line does not belong to the
@@ -146,7 +146,7 @@ impl LastError {
 
 /// If the line `text` announces a fatal error, such as an uncaught exception or a failed assertion,
 /// returns the error message.
-fn fatal_message(text: &str) -> Option<String> {
+pub(in crate::output) fn fatal_message(text: &str) -> Option<String> {
     // Java prints `Exception in thread "NAME" MESSAGE`. Sanitizers end their reports with a line
     // such as `SUMMARY: AddressSanitizer: MESSAGE`.
     let of_java = || Some(text.strip_prefix("Exception in thread \"")?.split_once("\" ")?.1);

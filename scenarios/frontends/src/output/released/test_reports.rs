@@ -174,13 +174,13 @@ fn starts_with(line: &str, beginnings: &[&str]) -> bool {
 
 /// Extracts `MESSAGE` from a line of the form `FILE:LINE: MESSAGE`. `file` is the end of the file
 /// name with the colon, such as `.py:`.
-fn after_place<'a>(line: &'a str, file: &str) -> Option<&'a str> {
+pub(in crate::output) fn after_place<'a>(line: &'a str, file: &str) -> Option<&'a str> {
     let (number, message) = line.split_once(file)?.1.split_once(':')?;
     number.parse::<u32>().ok().map(|_| message.trim())
 }
 
 /// Returns the title in a heading of pytest, such as `____ test_total ____`.
-fn between_rulers(line: &str) -> Option<&str> {
+pub(in crate::output) fn between_rulers(line: &str) -> Option<&str> {
     let ruler = line.chars().next().filter(|first| ['_', '='].contains(first))?;
     let title = line.trim_matches(ruler).strip_prefix(' ')?.strip_suffix(' ')?;
     title.contains(char::is_alphanumeric).then_some(title)

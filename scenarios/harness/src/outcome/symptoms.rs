@@ -1,0 +1,183 @@
+//! Turns the evidence in a program's output and stack into the identities of its failures.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::process::Exit;
+
+use super::identity::Identity;
+
+/// The error message and stack frames that show why a program ended or a test failed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Origin {
+    /// The program's panic message, exception, failed assertion or last error.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// The functions at the top of the program's stack, innermost first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub frames: Vec<String>,
+    /// A second message that may be the real reason, such as the exception that was being handled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub context: Option<String>,
+    /// The source code of a failed assertion. It is compared exactly.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub statement: Option<String>,
+}
+
+impl Origin {
+    /// Returns an origin that has only a message.
+    pub fn of(message: impl Into<String>) -> Origin {
+        Origin { message: Some(message.into()), ..Origin::default() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Origin::default()
+    }
+
+    /// Returns the origin's part of a key. `mask` removes the values from a message.
+    pub(super) fn key(&self, mask: fn(&str) -> String) -> String {
+        let frames = self.frames.iter().map(|function| format!(" < {function}"));
+        let message = self.message.iter().map(|message| format!(": {}", mask(message)));
+        let context = self.context.iter().map(|context| format!(" ({})", mask(context)));
+        let statement = self.statement.iter().map(|statement| format!(" at `{statement}`"));
+        frames.chain(message).chain(context).chain(statement).collect()
+    }
+}
+
+/// One failure of a test. A test with several failed assertions has several.
+#[derive(Clone, Debug, Default)]
+pub struct FailedTest {
+    /// The name of the test, including its suites and its subtest.
+    pub name: String,
+    /// Whether `name` certainly comes from a test runner, so that numbers in it are not values.
+    pub has_exact_name: bool,
+    /// The message to show, with its values.
+    pub assertion: Option<String>,
+    /// What distinguishes this failure from others of the same test.
+    pub cause: Origin,
+    /// The names under which it may appear in [`Symptoms::tests`], the most specific first.
+    pub former_names: Vec<String>,
+}
+
+/// What the test runners in a program's output have reported.
+#[derive(Clone, Debug, Default)]
+pub struct TestReport {
+    /// The failures, the main one first.
+    pub failures: Vec<FailedTest>,
+    /// The fatal errors outside of tests, such as a build failure or an exception after the summary.
+    pub other_errors: Vec<Origin>,
+    /// Whether a runner has counted failures that are not in `failures`.
+    pub has_unnamed: bool,
+    /// Whether a runner has ended before its summary, for an unknown reason.
+    pub is_cut_short: bool,
+}
+
+/// The evidence in a program's output and stack about why it ended.
+#[derive(Clone, Debug, Default)]
+pub struct Symptoms {
+    /// The failed tests as version 0.2.1 named them. The texts of violations use these names.
+    pub tests: Vec<String>,
+    /// The failed assertion of each of `tests`.
+    pub assertions: BTreeMap<String, String>,
+    /// The failed tests by which the failure is identified.
+    pub report: TestReport,
+    /// The main reason for the program's end.
+    pub origin: Origin,
+    /// Its further reasons, such as the other members of an exception group.
+    pub further_origins: Vec<Origin>,
+    /// The origin that version 0.2.1 found. `None` stands for `origin`.
+    pub former_origin: Option<Origin>,
+}
+
+/// An identity, together with the one under which users' files may list the same failure.
+#[derive(Clone, Debug)]
+pub struct Identified {
+    /// The identity of the failure.
+    pub identity: Identity,
+    /// Its identity in version 0.2.1, unless that is equal or that version did not see the failure.
+    pub former: Option<Identity>,
+}
+
+impl Symptoms {
+    /// Forgets everything that looked like the output of a test runner.
+    pub fn forget_tests(&mut self) {
+        self.tests.clear();
+        self.report = TestReport::default();
+    }
+
+    /// If the test with this present or former name has failed, forgets the runner's other failures.
+    pub fn keep_only_test(&mut self, name: &str) {
+        let is_former = self.tests.iter().any(|it| it == name);
+        let is_meant =
+            |it: &&FailedTest| it.name == name || is_former && it.former_names.iter().any(|it| it == name);
+        let failures = Vec::from_iter(self.report.failures.iter().filter(is_meant).cloned());
+        let Some(first) = failures.first() else { return };
+        if let Some(former) = if is_former { Some(name) } else { self.former_name(first) } {
+            self.tests = vec![former.to_owned()];
+        }
+        self.report = TestReport { failures, ..TestReport::default() };
+    }
+
+    /// Returns the distinct identities for a program whose exit counts as a failure: those of its
+    /// failed tests, plus those of the exit itself unless the tests explain it.
+    pub fn identities(self, role: &str, exit: Exit) -> Vec<Identified> {
+        let ended = |origin: &Origin| match exit {
+            Exit::Code(code) => Some(Identity::Exit { role: role.to_owned(), code, origin: origin.clone() }),
+            Exit::Signal(signal) => {
+                Some(Identity::Signal { role: role.to_owned(), signal, origin: origin.clone() })
+            }
+            _ => None,
+        };
+        // In version 0.2.1, any failed test explained an exit code.
+        let former_end = ended(self.former_origin.as_ref().unwrap_or(&self.origin))
+            .filter(|_| self.tests.is_empty() || matches!(exit, Exit::Signal(_)));
+        let tests = self.report.failures.iter().map(|test| Identified {
+            identity: test.clone().into_identity(role),
+            former: self
+                .former_test(test, role)
+                .or_else(|| former_end.clone().filter(|_| self.tests.is_empty())),
+        });
+
+        let TestReport { failures, other_errors, has_unnamed, is_cut_short } = &self.report;
+        // A shell exits with 128 + N if signal N has killed its child. Mocha exits with its number of failures.
+        let is_crash =
+            matches!(exit, Exit::Signal(_)) || matches!(exit, Exit::Code(129..160)) && failures.len() < 129;
+        let has_own_reason = is_crash || failures.is_empty() && !has_unnamed;
+        let origins = match has_own_reason {
+            true => Vec::from_iter([&self.origin].into_iter().chain(&self.further_origins)),
+            false => Vec::from_iter(other_errors),
+        };
+        let is_unexplained = *has_unnamed || *is_cut_short && !has_own_reason;
+        let unexplained = is_unexplained.then(|| Identity::Unexplained { role: role.to_owned() });
+        let ends = origins.into_iter().filter_map(ended).chain(unexplained);
+
+        let mut all = Vec::from_iter(
+            tests.chain(ends.map(|identity| Identified { identity, former: former_end.clone() })),
+        );
+        let mut keys = BTreeSet::new();
+        all.retain_mut(|Identified { identity, former }| {
+            let key = identity.key();
+            former.take_if(|former| former.key() == key);
+            keys.insert(key)
+        });
+        all
+    }
+
+    fn former_name<'a>(&self, test: &'a FailedTest) -> Option<&'a str> {
+        test.former_names.iter().find(|name| self.tests.contains(name)).map(String::as_str)
+    }
+
+    fn former_test(&self, test: &FailedTest, role: &str) -> Option<Identity> {
+        let name = self.former_name(test)?.to_owned();
+        let assertion = self.assertions.get(&name).cloned();
+        Some(FailedTest { name, assertion, ..FailedTest::default() }.into_identity(role))
+    }
+}
+
+impl FailedTest {
+    fn into_identity(self, role: &str) -> Identity {
+        let FailedTest { name, has_exact_name, assertion, cause, .. } = self;
+        Identity::Test { role: role.to_owned(), name, has_exact_name, assertion, cause }
+    }
+}
