@@ -140,7 +140,7 @@ impl Exec {
                     printable(&format!("{} in {}", name.display(), command.folder.display())).bold()
                 ))?;
             }
-            has_tested |= match self.seed {
+            let seems_tested = match self.seed {
                 Some(seed) => {
                     let outcome = self.one_seed(command, seed)?;
                     report.count(&outcome);
@@ -148,6 +148,9 @@ impl Exec {
                 }
                 None => !is_mostly_untested(self.seeds, &self.many_seeds(stories, command, &mut report)?),
             };
+            if seems_tested && !has_tested {
+                has_tested = report.verdict != Verdict::Holds || !self.skips_all_go_tests(command, from)?;
+            }
         }
         // The verdict is undecided if none of the programs tested anything. Skip this rule under
         // `go test -exec`, where a test filter may match in a package that this process does not
@@ -159,6 +162,25 @@ impl Exec {
             print_json(&report)?;
         }
         Ok(report.verdict.exit_code())
+    }
+
+    /// Returns whether a Go test program skips all its tests, and prints a note if so. Go reports
+    /// skips only with `-test.v`. That flag changes a run, so it is used for one additional run.
+    fn skips_all_go_tests(&self, command: &Command, seed: u64) -> Result<bool, CommandError> {
+        let is_go = command
+            .builder
+            .map_or(command.program.extension().is_some_and(|it| it == "test"), |it| it == Builder::Go);
+        if !is_go {
+            return Ok(false);
+        }
+        let mut verbose = Command { keep: None, ..command.clone() };
+        verbose.arguments.insert(0, "-test.v".to_owned());
+        let outcome = self.workers.one().run_all(vec![verbose.unit(seed)?])?.remove(0);
+        let skips_all = outcome.tested().untested_runs() > 0;
+        if skips_all {
+            print_note("no test ran, because all were skipped: pass variables that enable tests with --env");
+        }
+        Ok(skips_all)
     }
 
     fn commands(&self, first_seed: u64) -> Result<Vec<Command>, Box<dyn Error>> {

@@ -46,6 +46,36 @@ pub(super) struct TestCount {
     /// Whether Go has just warned that there are no tests to run. Go still prints `PASS`
     /// afterwards.
     follows_go_warning: bool,
+    go: GoResults,
+}
+
+/// The results that `go test -v` has printed.
+#[derive(Default)]
+struct GoResults {
+    has_skipped: bool,
+    /// The number of passed tests without subtests. A parent passes even if all of them are skipped.
+    passed: u64,
+    /// The test of the previous result, if it has passed. Its subtests are printed after it.
+    previous: Option<String>,
+}
+
+impl GoResults {
+    fn read(&mut self, line: &str) {
+        let Some((result @ ("--- PASS" | "--- SKIP"), rest)) = line.split_once(": ") else { return };
+        let name = rest.split(' ').next().unwrap_or_default();
+        self.passed -=
+            u64::from(self.previous.take().is_some_and(|parent| name.starts_with(&(parent + "/"))));
+        if result == "--- SKIP" {
+            self.has_skipped = true;
+        } else {
+            self.passed += 1;
+            self.previous = Some(name.to_owned());
+        }
+    }
+
+    fn are_all_skipped(&self) -> bool {
+        self.has_skipped && self.passed == 0
+    }
 }
 
 impl TestCount {
@@ -58,7 +88,9 @@ impl TestCount {
             self.tests = self.tests.saturating_sub(skipped);
             self.has_empty_suite = true;
         }
+        self.go.read(line);
         let count = match line {
+            _ if self.go.are_all_skipped() && (line == "PASS" || line.starts_with("ok  \t")) => Some(0),
             "testing: warning: no tests to run" => {
                 self.follows_go_warning = true;
                 Some(0)
@@ -109,4 +141,24 @@ fn count_in(line: &str) -> Option<u64> {
     let outcomes =
         line.strip_prefix("Tests").or(is_of_pytest.then_some(line))?.trim_start_matches([':', ' ']);
     (outcomes.starts_with("no tests ran") || Summary("", " skipped").count(outcomes).is_some()).then_some(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn skipped_go_tests_do_not_count() {
+        for (results, is_zero) in [
+            ("--- SKIP: TestA (0s)", true),
+            ("--- PASS: TestA (0s)\n    --- SKIP: TestA/b (0s)", true),
+            ("--- PASS: TestA (0s)\n    --- PASS: TestA/a (0s)\n    --- SKIP: TestA/b (0s)", false),
+            ("--- PASS: TestA (0s)\n--- SKIP: TestAB (0s)", false),
+            ("", false),
+        ] {
+            let mut count = TestCount::default();
+            results.lines().chain(["PASS", "ok  \tshop\t0.1s"]).for_each(|line| count.read(line.as_bytes()));
+            assert_eq!(count.is_zero(), is_zero, "{results}");
+        }
+    }
 }
