@@ -38,7 +38,11 @@ impl Browser {
     /// Starts a browser. If none is installed, prints a note and returns `None`.
     pub(crate) fn start() -> Option<Browser> {
         let Some(program) = installed() else {
-            eprintln!("no Chromium is installed: nothing was tested");
+            // Unlike `eprintln`, this is shown for a test that passes.
+            _ = writeln!(
+                std::io::stderr(),
+                "SKIPPED: the tests in a browser, since no Chromium is installed"
+            );
             return None;
         };
         let profile = tempfile::tempdir().expect("a folder");

@@ -1,5 +1,6 @@
 //! The test program as the command line for its stories.
 
+use std::io::Write;
 use std::process::Command;
 
 use serde_json::Value;
@@ -41,7 +42,8 @@ fn has_gdb() -> bool {
     let ran = Command::new("gdb").args(["-batch", "-ex", "run", "true"]).output();
     let works = ran.is_ok_and(|ran| String::from_utf8_lossy(&ran.stdout).contains("exited normally"));
     if !works {
-        eprintln!("not tested: gdb is missing, or may not trace programs");
+        // Unlike `eprintln`, this is shown for a test that passes.
+        _ = writeln!(std::io::stderr(), "SKIPPED: gdb is missing, or may not trace programs");
     }
     works
 }

@@ -280,7 +280,7 @@ fn repeated_refused_calls_are_one_finding() {
 
 /// Runs in its own process, which the next test starts.
 #[test]
-#[ignore = "ends its process"]
+#[ignore = "it ends its process, and another test runs it"]
 #[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "the endless wait under test")]
 fn wait_by_the_real_clock() {
     let _ = Sim::new(Seed(1)).run(|world| async move {

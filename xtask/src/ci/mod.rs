@@ -5,6 +5,7 @@
 
 mod code_size;
 mod scope;
+mod skips;
 mod split;
 mod step;
 
@@ -23,9 +24,6 @@ const RUNNING: &str = "STORMGLASS_CI_RUNNING";
 /// The environment variable that restricts the tests of the command to some systems.
 pub(crate) const SYSTEMS: &str = "STORMGLASS_SYSTEMS";
 
-/// The names under which the tests of the HTML reports look for a browser.
-const BROWSERS: [&str; 4] = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"];
-
 /// Run every check of CI, cheapest first, up to the first failure
 #[derive(clap::Args)]
 pub(crate) struct Ci {
@@ -35,6 +33,9 @@ pub(crate) struct Ci {
     /// Only what the changes since this commit can affect, uncommitted ones included
     #[arg(long, value_name = "REF")]
     since: Option<String>,
+    /// Fail if a test is skipped, unless xtask/src/ci/skips.rs allows it
+    #[arg(long)]
+    deny_skips: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -74,11 +75,15 @@ impl Ci {
                 self.run_part(*part, &scope, &mut skipped)?;
             }
         }
-        println!("\nthe checks passed in {:.0} s", start.elapsed().as_secs_f64());
         skipped.sort();
         skipped.dedup();
+        if self.deny_skips {
+            skips::deny(&skipped)?;
+        }
+        println!("\nthe checks passed in {:.0} s", start.elapsed().as_secs_f64());
         for check in skipped {
-            println!("SKIPPED: {check}");
+            let reason = skips::reason_for(&check).map(|reason| format!(" (allowed: {reason})"));
+            println!("SKIPPED: {check}{}", reason.unwrap_or_default());
         }
         Ok(())
     }
@@ -132,7 +137,7 @@ impl Ci {
                 self.build(format!(
                     "test --manifest-path scenarios/external/crates/services/Cargo.toml --no-default-features --tests {quick}"
                 ))
-                .run()
+                .run_tests(skipped)
             }
             _ => Ok(()),
         }
@@ -145,13 +150,10 @@ impl Ci {
             tests = tests.with(SYSTEMS, Vec::from_iter(systems.clone()).join(","));
         }
         tests.run_tests(skipped)?;
-        if scope.has("stormglass") && !has_browser() {
-            skipped.push("the tests of the HTML reports in a browser, since no Chromium is installed".into());
-        }
         if scope.has("stormglass-checker") {
             timed("cargo xtask conformance", conformance::beside_the_repository)?;
             if env::var_os("STORMGLASS_HISTORIES").is_none() {
-                skipped.push("the recorded histories, since STORMGLASS_HISTORIES names no folder".into());
+                skipped.push(skips::NO_HISTORIES.into());
             }
         }
         Ok(())
@@ -168,7 +170,7 @@ impl Ci {
             // Test the `stormglass` command with no built-in systems, and with only the `kv`
             // feature. Keep the same package selection, so that the dependencies are not rebuilt.
             for features in ["--no-default-features", "--no-default-features --features stormglass/kv"] {
-                self.build(format!("test {packages} --test builds {features}")).run()?;
+                self.build(format!("test {packages} --test builds {features}")).run_tests(skipped)?;
             }
         }
         Ok(())
@@ -198,12 +200,6 @@ impl Ci {
     }
 }
 
-fn has_browser() -> bool {
-    let path = env::var_os("PATH").unwrap_or_default();
-    env::var_os("STORMGLASS_BROWSER").is_some()
-        || env::split_paths(&path).any(|folder| BROWSERS.iter().any(|name| folder.join(name).is_file()))
-}
-
 #[expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the steps take real time")]
 pub(crate) fn now() -> std::time::Instant {
     std::time::Instant::now()
@@ -216,12 +212,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_script_of_ci_runs_every_part() {
+    fn the_script_of_ci_runs_every_part_and_denies_skips() {
         let script = std::fs::read_to_string(crate::root().join(".ci/run")).unwrap();
         let script = script.replace("cargo test-core", "cargo xtask ci core");
         let names = script
             .lines()
-            .filter_map(|line| line.strip_prefix("cargo xtask ci "))
+            .filter_map(|line| line.strip_prefix("cargo xtask ci ")?.strip_suffix(" --deny-skips"))
             .flat_map(str::split_whitespace);
         let parts = Vec::from_iter(names.map(|name| Part::from_str(name, false).unwrap()));
         let all = Part::value_variants().iter().copied().filter(|part| *part != Part::Test);

@@ -5,7 +5,7 @@ use std::fmt;
 use std::io::{self, BufRead, BufReader, Write};
 use std::process::{Command, ExitStatus, Stdio};
 
-use super::now;
+use super::{now, skips};
 use crate::root;
 
 /// A call of cargo with its arguments and environment.
@@ -29,7 +29,7 @@ impl Step {
         timed(self, || succeeded(self.command().status()))
     }
 
-    /// Runs tests, and adds to `skipped` what they print after `SKIPPED: `.
+    /// Runs tests, and adds a note to `skipped` for each one that is skipped or ignored.
     pub(super) fn run_tests(&self, skipped: &mut Vec<String>) -> Result<(), String> {
         timed(self, || succeeded(watch(self.command(), &mut io::stdout(), skipped)))
     }
@@ -70,7 +70,7 @@ fn watch(mut command: Command, shown: &mut dyn Write, skipped: &mut Vec<String>)
                 break;
             }
             writeln!(shown, "{line}")?;
-            skipped.extend(line.split_once("SKIPPED: ").map(|(_, what)| what.to_owned()));
+            skipped.extend(skips::note_in(&line));
         }
         status.join().expect("waiting does not panic")
     })

@@ -139,6 +139,7 @@ fn a_starter_passes_only_when_filled_in() {
         [["python", "python3", "workload.py"], ["javascript", "node", "workload.mjs"]]
     {
         if !Path::new("/usr/bin").join(interpreter).exists() {
+            println!("SKIPPED: /usr/bin/{interpreter} is not installed");
             continue;
         }
         let Some(folder) = story("", SERVER) else { return };
