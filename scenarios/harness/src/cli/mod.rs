@@ -63,7 +63,7 @@ enum Command {
     Fuzz(fuzz::Fuzz),
     /// Merge the results of a campaign that ran in shards
     Merge(merge::Merge),
-    /// Repeat a run exactly, and write its trace
+    /// Repeat a run and write its trace; after a code change, verify the fix with further runs
     Replay(replay::Replay),
     /// Reduce a failed run to the smallest one that fails in the same way
     Shrink(shrink::Shrink),
