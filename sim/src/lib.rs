@@ -194,6 +194,7 @@ pub mod activity {
     pub use crate::engine::caught::CaughtPanic;
     pub use crate::engine::events::{Action, DiskOperation, Event, Occurrence, next_event};
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
+    pub use crate::engine::rules::SimulatorRules;
 }
 
 /// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.

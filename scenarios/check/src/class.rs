@@ -3,7 +3,7 @@
 
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::Kind;
-use stormglass_harness::internal::Identity;
+use stormglass_harness::internal::{Identified, Identity};
 
 use super::Level;
 
@@ -23,14 +23,15 @@ pub enum AnomalyClass {
 impl AnomalyClass {
     /// Returns a failure identity for each class, skipping classes that are a usual side effect of
     /// a more serious one. `classes` must be sorted with the most serious first.
-    pub(super) fn identities(classes: &[AnomalyClass]) -> Vec<Identity> {
+    pub(super) fn identities(classes: &[AnomalyClass]) -> Vec<Identified> {
         let is_separate = |at: &usize| !classes[..*at].iter().any(|cause| cause.explains(classes[*at]));
-        (0..classes.len()).filter(is_separate).filter_map(|at| classes[at].identity()).collect()
+        let separate = (0..classes.len()).filter(is_separate).filter_map(|at| classes[at].identity());
+        separate.map(|identity| Identified { identity, former: None }).collect()
     }
 
     /// Returns the identity of the failure. Returns `None` for a violated consistency level,
     /// because the check's claim already names the level.
-    fn identity(self) -> Option<Identity> {
+    pub(super) fn identity(self) -> Option<Identity> {
         let class = match self {
             AnomalyClass::Level(_) => return None,
             AnomalyClass::Isolation(phenomenon) => phenomenon.name(),

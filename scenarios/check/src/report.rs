@@ -5,8 +5,8 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::jsonl::Reader;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, Counterexample, Model};
-use stormglass_harness::internal::Identity;
 use stormglass_harness::internal::verdict::{Evidence, Gap};
+use stormglass_harness::internal::{Failure, Identified};
 
 use super::{
     AnomalyClass, AnyModel, BuiltIn, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict,
@@ -21,7 +21,7 @@ pub enum Conclusion {
     Violated {
         /// The most serious class of anomalies.
         class: AnomalyClass,
-        identities: Vec<Identity>,
+        identities: Vec<Identified>,
         explanation: String,
     },
 }
@@ -37,6 +37,8 @@ pub struct Anomaly {
 /// The result of checking the history of a run.
 pub struct Report {
     pub conclusion: Conclusion,
+    /// Lost writes in a history that has another violation too.
+    pub further: Option<Conclusion>,
     /// The anomalies that occurred but are allowed.
     pub allowed: Vec<Anomaly>,
     /// What might explain a violation.
@@ -115,10 +117,30 @@ impl CheckSpec {
         });
         Report {
             conclusion,
+            further: None,
             allowed: allowed.collect(),
             remarks: result.remarks,
             counterexample: result.counterexample,
         }
+    }
+
+    /// Splits the failure of a history that is not linearizable as [`Failure::by_symptom`] does.
+    pub fn by_symptom(&self, failure: Failure, lines: &str, final_from: Option<u64>) -> Vec<Failure> {
+        let split = |model: AnyModel| {
+            let mut file = self.options().read_with(&model.decoder(), "", lines.as_bytes()).ok()?;
+            if let Some(state) = self.initial.as_ref().filter(|_| !self.model.has_own_state()) {
+                super::initial::add(
+                    state,
+                    &model,
+                    self.model,
+                    &mut file.history.operations,
+                    &mut file.clients,
+                )
+                .ok()?;
+            }
+            Some(failure.clone().by_symptom(&model, &file.history.operations, final_from))
+        };
+        self.object_model().and_then(split).unwrap_or_else(|| vec![failure])
     }
 
     /// Describes the operation in a JSON line, as the built-in model formats it. Returns `None` if

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use memchr::memmem;
 use serde::Deserialize;
 use serde_json::Value;
-use stormglass_harness::internal::Identity;
 use stormglass_harness::internal::printable;
+use stormglass_harness::internal::{Failure, Identity};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::process::{Program, REPORTS};
 
@@ -160,8 +160,9 @@ impl Listener {
         }
         if !holds && assertion.assert_type != Kind::Sometimes {
             let violation = Violation::new("claim", &name, assertion.witness(&name, self.name, line));
-            self.stage.evidence(|it| it.identify(&violation, vec![Identity::Assertion { message: name }]));
-            self.stage.end(Verdict::Safety, violation);
+            self.stage.report(vec![
+                Failure::new(Verdict::Safety, violation).identified_as(Identity::Assertion { message: name }),
+            ]);
         }
         Ok(())
     }

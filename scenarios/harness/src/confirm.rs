@@ -11,7 +11,7 @@ use stormglass_sim::{Schedule, World};
 
 use crate::campaign::{Finding, Limits, Unit};
 use crate::cli::subject::manifest_of;
-use crate::outcome::{Identity, Origin, Outcome};
+use crate::outcome::{RunResult, Tolerance};
 use crate::run::mode::ExecutionMode;
 use crate::support::error::CommandError;
 use crate::support::fault_table::{FaultName, Kind};
@@ -84,7 +84,7 @@ impl RealRun {
         mut story: Story,
         tables: BTreeMap<String, String>,
         prepare: impl Fn(World) + Send + Sync + 'static,
-    ) -> Outcome {
+    ) -> RunResult {
         let script = Script::Follow { entries: self.script.clone(), tables };
         let body = story.run.clone();
         story.run = Arc::new(move |stage| {
@@ -120,12 +120,11 @@ impl Confirmation {
             Some(manifest) => recording::with_recorded(manifest, || replay(finding.unit()))??,
             None => replay(current.clone())?,
         };
-        let has_replayed = finding.has_failure_of(&outcome);
+        let has_replayed = finding.is_repeated_by(&outcome);
         // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
         let mut unit = Unit { schedule: Schedule::default(), until_ns: None, ..current };
         pin_faults(&mut unit.overrides, &decisions);
-        let entries = outcome.weather.iter().map(|line| serde_json::from_str(line));
-        let mut script: Vec<Entry> = entries.collect::<Result<_, _>>()?;
+        let mut script = outcome.script.clone();
         script.retain(|entry| can_inject(entry.kind.name()));
         let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
         let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
@@ -152,8 +151,8 @@ impl Confirmation {
 
     /// Counts the faults injected in a run on the real kernel, by kind. Power losses count as
     /// crashes, and kinds that cannot be injected are left out.
-    pub fn real_faults(outcome: &Outcome) -> BTreeMap<String, u64> {
-        let mut faults = outcome.tested().faults;
+    pub fn real_faults(outcome: &RunResult) -> BTreeMap<String, u64> {
+        let mut faults = outcome.tested.faults.clone();
         if let Some(count) = faults.remove(Kind::PowerLosses.name().noun) {
             *faults.entry(Kind::Crashes.name().noun.to_owned()).or_default() += count;
         }
@@ -162,10 +161,8 @@ impl Confirmation {
     }
 
     /// Returns whether a run on the real kernel reproduced the finding's failure.
-    pub fn recurs_in(&self, outcome: &Outcome) -> bool {
-        let mut expected = self.finding.expected.iter().flat_map(Outcome::identities);
-        self.finding.recurs_in(outcome)
-            || expected.any(|it| outcome.identities().into_iter().any(|real| is_same_crash(it.clone(), real)))
+    pub fn recurs_in(&self, outcome: &RunResult) -> bool {
+        self.finding.recurs_in(outcome, Tolerance::RealKernel)
     }
 }
 
@@ -196,37 +193,20 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
 }
 
 /// Returns the fault kinds of a simulated run that cannot be fully injected on the real kernel.
-fn missing_faults(outcome: &Outcome, taken: &[Decision]) -> BTreeSet<MissingFault> {
+fn missing_faults(outcome: &RunResult, taken: &[Decision]) -> BTreeSet<MissingFault> {
     // Collect faults from both the decisions and the outcome's counts: the counts do not say what
     // caused a crash, and the `Happens` decisions omit faults that affect single messages.
     let decided = taken.iter().filter_map(|decision| match decision.stream.as_str().into() {
         RandomStream::Happens(fault) => Some(fault.noun.to_owned()),
         _ => None,
     });
-    let counted = outcome.tested().faults.into_keys().filter(|name| name != GRACEFUL_STOP);
+    let counted = outcome.tested.faults.keys().filter(|name| *name != GRACEFUL_STOP).cloned();
     let describe = |fault: String| match Injection::of(&fault) {
         Injection::Full => None,
         Injection::Partial(instead) => Some(MissingFault { fault, instead: Some(instead) }),
         Injection::None => Some(MissingFault { fault, instead: None }),
     };
     decided.chain(counted).filter_map(describe).collect()
-}
-
-/// Returns whether a simulated crash and a real one match. Stack frames are ignored, because only
-/// the simulator captures them.
-fn is_same_crash(mut expected: Identity, mut real: Identity) -> bool {
-    fn origin(identity: &mut Identity) -> Option<&mut Origin> {
-        match identity {
-            // Treat exit codes above 128 as crashes: a shell exits with 128 + N if signal N killed
-            // its child.
-            Identity::Signal { origin, .. } | Identity::Exit { code: 129.., origin, .. } => Some(origin),
-            _ => None,
-        }
-    }
-    let Some((simulated, seen)) = origin(&mut expected).zip(origin(&mut real)) else { return false };
-    simulated.frames.clear();
-    seen.message.take_if(|_| simulated.message.is_none());
-    expected.key() == real.key()
 }
 
 /// Returns the command that starts this program again with a subcommand.

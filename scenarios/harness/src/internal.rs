@@ -13,9 +13,12 @@ pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
 pub use crate::outcome::{FailedTest, Identified, Identity, Origin, Symptoms, TestReport};
+pub use crate::outcome::{Failure, RunResult};
 pub use crate::page::{HistoryPage, Operation, Page, circle};
 pub use crate::report::{command as command_line, failure as failure_text, headline as failure_headline};
-pub use crate::report::{details as failure_details, remark_lines, title as failure_title};
+pub use crate::report::{
+    details as failure_details, remark_lines, title as failure_title, titles as failure_titles,
+};
 pub use crate::run::Unit;
 pub use crate::run::catalog::{Catalog, FrontEnd};
 pub use crate::story::history::violation;
@@ -36,9 +39,10 @@ pub use crate::testing::story_test::{Settings, StoryTest};
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {
+    pub use crate::outcome::Gap;
     pub use crate::story::processes::ProcessLog;
     pub use crate::verdict::{
-        Answers, COMMAND_CLAIM, COMPANION_STAYS, End, Evidence, Expectation, Gap, Hang, HangCause, Process,
+        Answers, COMMAND_CLAIM, COMPANION_STAYS, Child, End, Evidence, Expectation, Hang, HangCause, Process,
         Subject, Touch, is_mostly_untested,
     };
 }

@@ -7,6 +7,7 @@
 
 mod campaign;
 mod cli;
+mod compat;
 mod confirm;
 mod explain;
 #[doc(hidden)]
@@ -43,8 +44,8 @@ pub use stormglass_checker as checker;
 pub use stormglass_macros::story;
 pub use stormglass_sim as sim;
 
-pub use campaign::Finding;
-pub use outcome::{Operations, Outcome, Tested, Verdict, Violation, ViolationKind};
+pub use compat::{Finding, Outcome};
+pub use outcome::{Operations, Tested, Verdict, Violation, ViolationKind};
 pub use story::clients::{Client, Step};
 pub use story::history::{Call, History, linearizable};
 pub use story::kv_history::{ReadResult, WriteResult};

@@ -40,8 +40,9 @@ pub struct Activity {
     /// The phases of each client's calls that have not ended.
     open: BTreeMap<u64, Vec<Phase>>,
     stopped: Vec<NodeId>,
-    /// The time of the latest partition. Links that are cut at one instant are one partition.
-    partitioned_at: Option<u64>,
+    /// The time at which each link was cut, until its partition has blocked a message. Links that
+    /// are cut at one instant are one partition.
+    unnoticed_cuts: BTreeMap<[NodeId; 2], u64>,
 }
 
 impl Default for Activity {
@@ -58,7 +59,7 @@ impl Activity {
         operations: [Operations { ok: 0, failed: 0, unknown: 0 }; 3],
         open: BTreeMap::new(),
         stopped: Vec::new(),
-        partitioned_at: None,
+        unnoticed_cuts: BTreeMap::new(),
     };
 
     /// Returns the operations of a phase.
@@ -89,8 +90,25 @@ impl Activity {
         }
     }
 
-    pub(crate) fn add_cut(&mut self, now: u64) {
-        if self.partitioned_at.replace(now) != Some(now) {
+    /// Takes back the count of a fault.
+    pub fn remove_fault(&mut self, kind: &'static str) {
+        self.faults.entry(kind).and_modify(|count| *count -= 1);
+        self.faults.retain(|_, count| *count > 0);
+    }
+
+    /// Returns whether some partition has not blocked any message, and is therefore not counted.
+    pub fn has_unnoticed_partition(&self) -> bool {
+        !self.unnoticed_cuts.is_empty()
+    }
+
+    pub(crate) fn add_cut(&mut self, link: [NodeId; 2], now: u64) {
+        self.unnoticed_cuts.insert(link, now);
+    }
+
+    /// Counts the partition that has cut this link, if this is the first message that it blocks.
+    pub(crate) fn add_blocked_message(&mut self, link: [NodeId; 2]) {
+        if let Some(&cut_at) = self.unnoticed_cuts.get(&link) {
+            self.unnoticed_cuts.retain(|_, at| *at != cut_at);
             self.add_fault("partition");
         }
     }

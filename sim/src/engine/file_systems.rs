@@ -3,7 +3,6 @@
 use super::WorldState;
 use crate::NodeId;
 use crate::model::disk::FileSystem;
-use crate::model::random::Overrides;
 
 pub(crate) struct FileSystems {
     /// The model that the test has selected, or `None` to use the default.
@@ -22,7 +21,7 @@ impl WorldState {
     /// Returns whether the run replays a finding saved in file format 4 or earlier, and so must
     /// reproduce the simulator's behaviour for those formats.
     pub(crate) fn is_before_format_5(&self) -> bool {
-        self.chance.is_calm(Overrides::BEFORE_FORMAT_5)
+        self.rules.is_before_format_5
     }
 
     pub(crate) fn set_file_system(&mut self, model: FileSystem) {
@@ -34,7 +33,7 @@ impl WorldState {
     /// changes.
     pub(crate) fn add_file_system(&mut self, node: NodeId) {
         self.file_systems.nodes.push(node);
-        let chosen = if self.chance.is_calm(Overrides::FORCE_EXT4) {
+        let chosen = if self.rules.forces_ext4 {
             Some(FileSystem::Ext4)
         } else if self.is_before_format_5() {
             return;

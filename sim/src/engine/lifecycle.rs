@@ -150,6 +150,7 @@ pub(crate) fn start(node: NodeId) {
             state.observed.was_terminated = false;
             state.observed.had_disk_fault = false;
             state.observed.has_listened = false;
+            state.observed.was_stopped_without_port = false;
             state.observed.last_change = 0;
             state.observed.started_at = world.now;
             let (starts, factory, site) = (state.starts, state.factory.clone(), state.site);
@@ -263,7 +264,7 @@ pub(crate) fn stop(node: NodeId, death: StopKind) {
                 StopKind::PowerLoss => "power off",
             };
             if death != StopKind::Exit {
-                world.activity.add_stop(node, if death == StopKind::Crash { "crash" } else { "power loss" });
+                world.record_stop(node, if death == StopKind::Crash { "crash" } else { "power loss" });
             }
             world.end_lines(node);
             world.record_node(node, what, 0);

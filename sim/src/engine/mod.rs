@@ -25,6 +25,7 @@ pub(crate) mod panics;
 pub(crate) mod property;
 pub(crate) mod real_files;
 pub(crate) mod report;
+pub(crate) mod rules;
 mod state;
 pub(crate) mod stream;
 mod timeout;

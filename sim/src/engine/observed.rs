@@ -61,9 +61,11 @@ pub(crate) struct Observed {
     pub(crate) sends: std::collections::BTreeMap<u64, u64>,
     /// A hash of the node's latest disk change, which goes into the next disk event's `shape`.
     pub(crate) last_change: u64,
-    /// The virtual time at which the node last started. Starting also resets the three flags below.
+    /// The virtual time at which the node last started. Starting also resets the four flags below.
     pub(crate) started_at: u64,
     pub(crate) has_listened: bool,
+    /// Whether the node had no open TCP listener for other nodes when a fault began to stop it.
+    pub(crate) was_stopped_without_port: bool,
     pub(crate) was_terminated: bool,
     pub(crate) had_disk_fault: bool,
     /// The number of received messages without data: acknowledgements, resets and refusals.
@@ -84,6 +86,24 @@ struct ClosedPort {
 }
 
 impl WorldState {
+    /// Returns whether a node has an open TCP listener that other nodes can reach.
+    pub(crate) fn accepts_connections(&mut self, node: NodeId) -> bool {
+        let net = &mut self.net;
+        net.streams.listeners.indices(|listener| listener.node == node).into_iter().any(|index| {
+            let binding = net.streams.listeners.get(index).and_then(|it| net.bindings.get(it.binding));
+            binding.is_some_and(|binding| !binding.scope.ip.is_loopback())
+        })
+    }
+
+    /// Records a fault that stops a node, before the node has reacted to it.
+    pub(crate) fn record_stop(&mut self, node: NodeId, kind: &'static str) {
+        self.activity.add_stop(node, kind);
+        let observed = &self.nodes[node.index()].observed;
+        if observed.has_listened && !observed.was_terminated {
+            self.nodes[node.index()].observed.was_stopped_without_port = !self.accepts_connections(node);
+        }
+    }
+
     /// Records that a message of `client` has arrived at a closed port.
     #[cold]
     pub(crate) fn count_refusal(&mut self, client: NodeId, server: NodeId, port: u16) {

@@ -114,6 +114,7 @@ pub(crate) struct WorldState {
     pub(crate) misses: Misses,
     pub(crate) executables: super::executables::Accounts,
     pub(super) file_systems: super::file_systems::FileSystems,
+    pub(crate) rules: super::rules::SimulatorRules,
     pub(crate) timeout: super::timeout::Timeout,
 }
 
@@ -173,6 +174,7 @@ impl WorldState {
             misses: Misses::new(),
             executables: super::executables::Accounts::new(),
             file_systems: super::file_systems::FileSystems::new(),
+            rules: super::rules::SimulatorRules::USUAL,
             timeout: super::timeout::Timeout::new(),
         }
     }
@@ -230,6 +232,7 @@ impl WorldState {
         self.misses = Misses::new();
         self.executables = super::executables::Accounts::new();
         self.file_systems = super::file_systems::FileSystems::new();
+        self.rules = super::rules::SimulatorRules::USUAL;
         self.timeout = super::timeout::Timeout::new();
     }
 

@@ -30,7 +30,9 @@ pub(crate) mod options;
 mod wait;
 
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Timing, Usage};
-pub use exec::{Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to};
+pub use exec::{
+    ChildEnd, Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to,
+};
 #[doc(hidden)]
 pub use exec::{External, Guest, Launch, REPORTS, container};
 pub(crate) use linked::stacks;

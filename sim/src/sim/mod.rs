@@ -229,6 +229,12 @@ impl Sim {
         with_world(|world| world.activity.clone())
     }
 
+    /// Sets the rules of the run. Call it before any other setting.
+    #[doc(hidden)]
+    pub fn set_rules(&mut self, rules: crate::engine::rules::SimulatorRules) {
+        with_world(|world| world.rules = rules);
+    }
+
     /// Does the same as [`World::set_file_system`](crate::World::set_file_system), before the run.
     #[doc(hidden)]
     pub fn set_file_system(&mut self, model: crate::fs::FileSystem) {

@@ -237,7 +237,7 @@ impl World {
     /// ([`World::process`]) gets the signal, and ends if it has no handler for it.
     pub fn terminate(self, node: NodeId) {
         let wakers = with_world(|world| {
-            world.activity.add_stop(node, "graceful stop");
+            world.record_stop(node, "graceful stop");
             world.record_node(node, "terminate", 0);
             world.nodes[node.index()].terminations += 1;
             world.nodes[node.index()].observed.was_terminated = true;

@@ -22,6 +22,16 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.has_listened)
     }
 
+    /// Returns whether a node has an open TCP listener for other nodes.
+    pub fn accepts_connections(self, node: NodeId) -> bool {
+        with_world(|world| world.accepts_connections(node))
+    }
+
+    /// Returns whether a node had closed its TCP listeners again before a fault stopped it.
+    pub fn was_stopped_without_port(self, node: NodeId) -> bool {
+        with_world(|world| world.nodes[node.index()].observed.was_stopped_without_port)
+    }
+
     /// Returns whether a node has ever opened a TCP listener.
     pub fn has_ever_listened(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.has_ever_listened)

@@ -9,6 +9,7 @@ use std::sync::{Condvar, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
+use stormglass_sim::activity::SimulatorRules;
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::process::{Program, Timing};
 use stormglass_sim::time::ClockFault;
@@ -24,7 +25,12 @@ struct Timed {
 }
 
 fn timed(program: &Program, timing: Timing, config: Config) -> Timed {
+    timed_under(SimulatorRules::default(), program, timing, config)
+}
+
+fn timed_under(rules: SimulatorRules, program: &Program, timing: Timing, config: Config) -> Timed {
     let mut sim = Sim::with(Seed(1), config);
+    sim.set_rules(rules);
     let outcome = sim.run(|world| async move {
         world.set_timing(timing);
         assert!(world.wait(world.exec("job", program.clone())).await.is_success());
@@ -33,18 +39,14 @@ fn timed(program: &Program, timing: Timing, config: Config) -> Timed {
     Timed { millis: outcome.unwrap(), is_reported: sim.executables().throttled.contains("job") }
 }
 
-fn legacy() -> Config {
-    let mut config = Config::default();
-    config.overrides.calm(Overrides::BEFORE_FORMAT_5);
-    config
-}
+const LEGACY: SimulatorRules = SimulatorRules { is_before_format_5: true, forces_ext4: false };
 
 /// Checks that a program runs unthrottled, except when replaying a finding in an old format.
 #[track_caller]
 fn assert_useful(program: &Program) {
     let now = timed(program, Timing::default(), Config::default());
     assert!(now.millis < 100 && !now.is_reported, "{now:?}");
-    let before = timed(program, Timing::default(), legacy());
+    let before = timed_under(LEGACY, program, Timing::default(), Config::default());
     assert!(before.millis > 200 && before.is_reported, "{before:?}");
 }
 
@@ -186,8 +188,8 @@ fn only_searching_schedules_wake_threads_spuriously() {
     });
     let full_waits = |config| timed(&program, Timing::default(), config).millis / 100_000;
     assert_eq!(full_waits(Config::default()), 64);
-    assert_eq!(full_waits(Config { schedule: Schedule::Pos, ..legacy() }), 64);
     let mut searching = Config { schedule: Schedule::Pos, ..Config::default() };
+    assert_eq!(timed_under(LEGACY, &program, Timing::default(), searching.clone()).millis / 100_000, 64);
     assert!((50..64).contains(&full_waits(searching.clone())));
     searching.overrides.calm(Overrides::SWITCHES);
     assert_eq!(full_waits(searching), 64);

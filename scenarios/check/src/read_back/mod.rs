@@ -88,7 +88,7 @@ impl CheckSpec {
     }
 
     /// Checks the final reads of a finished run for missing writes, and adds any anomaly to
-    /// `report`. Does nothing if `report` already has a violation.
+    /// `report`. Next to another violation, only lost writes are added.
     pub fn read_back(
         &self,
         report: &mut Report,
@@ -96,12 +96,17 @@ impl CheckSpec {
         clients: &ClientNames,
         replicas: Replicas,
     ) {
-        if matches!(report.conclusion, Conclusion::Violated { .. }) {
-            return;
-        }
         let Some(anomaly) = self.ledger(history).and_then(|ledger| find(&ledger, history, clients)) else {
             return;
         };
+        // The checks of sets call an element lost if the last read lacks it, even if another replica has it.
+        if let Conclusion::Violated { identities, .. } = &mut report.conclusion
+            && let [Some(lost), Some(found)] =
+                [Kind::Lost, anomaly.kind].map(|kind| AnomalyClass::ReadBack(kind).identity())
+            && let Some(coarse) = identities.iter_mut().find(|it| it.identity == lost && found != lost)
+        {
+            coarse.former = Some(std::mem::replace(&mut coarse.identity, found));
+        }
         // Fork-linearizability allows a server to show its clients different views forever.
         let may_differ = replicas == Replicas::MayLag || self.level() == Level::ForkLinearizable;
         let is_allowed = self.rules.allow.iter().any(|kind| [Kind::Lost, anomaly.kind].contains(kind))
@@ -110,7 +115,12 @@ impl CheckSpec {
             let explanation = format!("{}: {}", anomaly.kind, anomaly.sentence);
             let class = AnomalyClass::ReadBack(anomaly.kind);
             let identities = AnomalyClass::identities(&[class]);
-            report.conclusion = Conclusion::Violated { class, identities, explanation };
+            let violated = Conclusion::Violated { class, identities, explanation };
+            if matches!(report.conclusion, Conclusion::Violated { .. }) {
+                report.further = (anomaly.kind == Kind::Lost).then_some(violated);
+                return;
+            }
+            report.conclusion = violated;
             report.allowed.retain(|other| other.kind != anomaly.kind);
             report.remarks.clear();
         } else if report.allowed.iter().all(|other| other.kind != anomaly.kind) {

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use stormglass_harness::Verdict;
+use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::confirm::{Confirmation, MissingFault};
-use stormglass_harness::internal::{failure_details, failure_title, span};
-use stormglass_harness::{Outcome, Verdict};
+use stormglass_harness::internal::{failure_details, failure_titles as titles, span};
 
 const FORMAT: u32 = 1;
 
@@ -24,7 +25,7 @@ pub(super) struct Report<'a> {
 
 #[derive(Serialize)]
 struct Run {
-    result: RunResult,
+    result: Answer,
     failure: String,
     witness: Option<String>,
     faults: BTreeMap<String, u64>,
@@ -32,15 +33,11 @@ struct Run {
 
 #[derive(Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum RunResult {
+enum Answer {
     SameFailure,
     OtherFailure,
     Passed,
     Undecided,
-}
-
-fn titles(outcome: &Outcome) -> String {
-    Vec::from_iter(outcome.identities().iter().map(|identity| failure_title(identity, outcome))).join("; ")
 }
 
 fn listed(faults: &BTreeMap<String, u64>) -> String {
@@ -49,12 +46,12 @@ fn listed(faults: &BTreeMap<String, u64>) -> String {
 }
 
 impl<'a> Report<'a> {
-    pub(super) fn new(expected: &Outcome, confirmation: &'a Confirmation) -> Report<'a> {
+    pub(super) fn new(expected: &RunResult, confirmation: &'a Confirmation) -> Report<'a> {
         Report {
             format: FORMAT,
             failure: titles(expected),
             replays: confirmation.has_replayed,
-            faults: expected.tested().faults,
+            faults: expected.tested.faults.clone(),
             not_injected: &confirmation.missing,
             reproduced: 0,
             runs: Vec::new(),
@@ -77,35 +74,39 @@ impl<'a> Report<'a> {
 
     /// Adds a run and returns its description. The description includes the witness only for the
     /// first run with a given result.
-    pub(super) fn add(&mut self, outcome: &Outcome) -> String {
+    pub(super) fn add(&mut self, outcome: &RunResult) -> String {
         let result = match outcome.verdict {
-            Verdict::Safety | Verdict::Liveness if self.confirmation.recurs_in(outcome) => {
-                RunResult::SameFailure
+            Verdict::Safety | Verdict::Liveness | Verdict::Undecided
+                if self.confirmation.recurs_in(outcome) =>
+            {
+                Answer::SameFailure
             }
-            Verdict::Safety | Verdict::Liveness => RunResult::OtherFailure,
-            Verdict::Holds => RunResult::Passed,
-            _ => RunResult::Undecided,
+            Verdict::Safety | Verdict::Liveness => Answer::OtherFailure,
+            Verdict::Holds => Answer::Passed,
+            _ => Answer::Undecided,
         };
         let run = Run {
             result,
             failure: titles(outcome),
-            witness: outcome.fall.as_ref().map(|violation| violation.witness.clone()),
+            witness: outcome.violation().map(|violation| violation.witness.clone()),
             faults: Confirmation::real_faults(outcome),
         };
         let what = match result {
-            RunResult::SameFailure => "the same failure".to_owned(),
-            RunResult::OtherFailure => format!("another failure: {}", run.failure),
-            RunResult::Passed => "passed".to_owned(),
-            RunResult::Undecided => format!("undecided: {}", outcome.excuse.as_ref().unwrap_or(&run.failure)),
+            Answer::SameFailure => "the same failure".to_owned(),
+            Answer::OtherFailure => format!("another failure: {}", run.failure),
+            Answer::Passed => "passed".to_owned(),
+            Answer::Undecided => {
+                format!("undecided: {}", outcome.inconclusive.as_ref().unwrap_or(&run.failure))
+            }
         };
         let details = if self.count(result) == 0 { failure_details(outcome) } else { String::new() };
         let faults = listed(&run.faults);
         self.runs.push(run);
-        self.reproduced = self.count(RunResult::SameFailure);
+        self.reproduced = self.count(Answer::SameFailure);
         format!("run {} ({}, {faults}): {what}{details}", self.runs.len(), span(outcome.at()))
     }
 
-    fn count(&self, result: RunResult) -> usize {
+    fn count(&self, result: Answer) -> usize {
         self.runs.iter().filter(|run| run.result == result).count()
     }
 
@@ -116,10 +117,10 @@ impl<'a> Report<'a> {
             self.reproduced,
             self.runs.len()
         );
-        if let count @ 1.. = self.count(RunResult::OtherFailure) {
+        if let count @ 1.. = self.count(Answer::OtherFailure) {
             text += &format!("; {count} had another failure");
         }
-        if let count @ 1.. = self.count(RunResult::Undecided) {
+        if let count @ 1.. = self.count(Answer::Undecided) {
             text += &format!("; {count} had no verdict");
         }
         if !self.is_reproduced() {

@@ -1,11 +1,11 @@
 //! The stub of `confirm` for platforms on which it cannot sandbox programs.
 
-use stormglass_harness::Outcome;
+use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::{CommandError, CommandResult};
 
 const WHY: &str = "`confirm` needs Linux on x86-64";
 
-pub(super) fn run(_: &super::Request) -> Result<Outcome, CommandError> {
+pub(super) fn run(_: &super::Request) -> Result<RunResult, CommandError> {
     Err(CommandError::usage(WHY))
 }
 

@@ -15,13 +15,14 @@ use std::time::Duration;
 
 use clap::Args;
 use owo_colors::OwoColorize;
+use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::verdict::is_mostly_untested;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Unit, Workers, command_line, date,
     duration, failure_details, failure_headline, input_file, output_file, parse_first_seed, parse_seed,
     print_json, print_note, printable, remark_lines, shell_word, span, write_output, write_private,
 };
-use stormglass_harness::{Outcome, Tested, Verdict};
+use stormglass_harness::{Tested, Verdict};
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
 
@@ -144,9 +145,12 @@ impl Exec {
                 Some(seed) => {
                     let outcome = self.one_seed(command, seed)?;
                     report.count(&outcome);
-                    !is_mostly_untested(1, &outcome.tested())
+                    !is_mostly_untested(1, outcome.tested.untested_runs())
                 }
-                None => !is_mostly_untested(self.seeds, &self.many_seeds(stories, command, &mut report)?),
+                None => !is_mostly_untested(
+                    self.seeds,
+                    self.many_seeds(stories, command, &mut report)?.untested_runs(),
+                ),
             };
             if seems_tested && !has_tested {
                 has_tested = report.verdict != Verdict::Holds || !self.skips_all_go_tests(command, from)?;
@@ -176,7 +180,7 @@ impl Exec {
         let mut verbose = Command { keep: None, ..command.clone() };
         verbose.arguments.insert(0, "-test.v".to_owned());
         let outcome = self.workers.one().run_all(vec![verbose.unit(seed)?])?.remove(0);
-        let skips_all = outcome.tested().untested_runs() > 0;
+        let skips_all = outcome.tested.untested_runs() > 0;
         if skips_all {
             print_note("no test ran, because all were skipped: pass variables that enable tests with --env");
         }
@@ -241,7 +245,7 @@ impl Exec {
     }
 
     /// Stdout is the program's alone.
-    fn one_seed(&self, command: &Command, seed: u64) -> Result<Outcome, CommandError> {
+    fn one_seed(&self, command: &Command, seed: u64) -> Result<RunResult, CommandError> {
         let unit = command.unit(seed)?;
         // Have the worker process write the trace to a temporary file. `--trace` may name a stream
         // of this process, such as stdout, which the worker does not share.
@@ -256,11 +260,11 @@ impl Exec {
                 .map_err(|error| CommandError::usage(format!("--trace {}: {error}", path.display())))?;
         }
         let digest = outcome.digest.map(|digest| format!(", digest {digest:#018x}")).unwrap_or_default();
-        print_note(match &outcome.fall {
+        print_note(match outcome.violation() {
             Some(_) => format!("{}{digest}{}", headline(&outcome), failure_details(&outcome)),
             None => format!("seed {}  passed after {} (simulated){digest}", outcome.seed, span(outcome.at())),
         });
-        self.kept(command).into_iter().chain(remark_lines(&outcome.tested())).for_each(print_note);
+        self.kept(command).into_iter().chain(remark_lines(&outcome.tested)).for_each(print_note);
         Ok(outcome)
     }
 
@@ -294,6 +298,6 @@ impl Exec {
     }
 }
 
-fn headline(outcome: &Outcome) -> String {
+fn headline(outcome: &RunResult) -> String {
     format!("seed {}  {}", outcome.seed.bold(), failure_headline(outcome).red().bold())
 }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use owo_colors::OwoColorize;
 use serde::Serialize;
+use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
     Catalog, CommandError, Identity, Progress, Saved, Tested, Unit, command_line, failure_details,
     failure_headline, failure_title, print_line, print_note, printable, remark_lines, repeats, save_failure,
     shell_word, span,
 };
-use stormglass_harness::{Outcome, Verdict};
+use stormglass_harness::internal::{Failure, RunResult};
 
 use super::story::{Command, long_stall};
 use super::{Exec, headline};
@@ -26,7 +27,7 @@ pub(super) struct Report {
     pub(super) from: u64,
     pub(super) seeds: u64,
     pub(super) verdict: Verdict,
-    pub(super) failures: Vec<Outcome>,
+    pub(super) failures: Vec<RunResult>,
     pub(super) kinds: Vec<Kind>,
     pub(super) tested: Tested,
 }
@@ -34,12 +35,12 @@ pub(super) struct Report {
 impl Report {
     /// Adds a run's outcome to the report. A run that tested nothing is included in the statistics
     /// but does not affect the overall verdict.
-    pub(super) fn count(&mut self, outcome: &Outcome) {
-        let tested = outcome.tested();
+    pub(super) fn count(&mut self, outcome: &RunResult) {
+        let tested = &outcome.tested;
         if tested.untested_runs() == 0 {
             self.verdict = self.verdict.max(outcome.verdict);
         }
-        self.tested.add(&tested);
+        self.tested.add(tested);
     }
 }
 
@@ -57,19 +58,19 @@ pub(super) struct Kind {
 }
 
 /// Counts a failure. Returns whether it is the first of a kind.
-fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &Outcome) -> bool {
+fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) -> bool {
     let before = kinds.len();
-    for identity in outcome.identities() {
+    for failure @ Failure { identity, .. } in &outcome.failures {
         let key = identity.key();
         let is_test = matches!(identity, Identity::Test { .. });
         let name = match identity {
-            Identity::Test { name, .. } => name,
+            Identity::Test { name, .. } => name.clone(),
             Identity::Exit { .. } | Identity::Signal { .. } | Identity::Unexplained { .. } => {
-                format!("FAILED: {}", failure_title(&identity, outcome))
+                format!("FAILED: {}", failure_title(failure, outcome))
             }
             // The name stands for many runs, so it must not include this run's failure time.
             // `failure_headline` omits the time if the outcome has no digest.
-            _ => failure_headline(&Outcome { digest: None, ..outcome.clone() }),
+            _ => failure_headline(&RunResult { digest: None, ..outcome.focused_on(failure) }),
         };
         match kinds.iter_mut().find(|kind| kind.key == key) {
             Some(kind) => kind.seeds.push(outcome.seed),
@@ -112,7 +113,7 @@ impl Exec {
             &mut |_, outcome| {
                 progress.step();
                 report.count(&outcome);
-                tested.add(&outcome.tested());
+                tested.add(&outcome.tested);
                 time = time.saturating_add(outcome.at());
                 if outcome.seed == from {
                     first = Some(outcome.clone());
@@ -154,7 +155,7 @@ impl Exec {
         stories: &Catalog,
         command: &Command,
         kinds: &mut [Kind],
-        failures: &BTreeMap<u64, Outcome>,
+        failures: &BTreeMap<u64, RunResult>,
         may_reduce: bool,
     ) -> Result<(), CommandError> {
         kinds.iter_mut().for_each(|kind| kind.seeds.sort_unstable());
@@ -182,12 +183,12 @@ impl Exec {
         &self,
         stories: &Catalog,
         command: &Command,
-        outcome: &Outcome,
+        outcome: &RunResult,
         reduces: bool,
     ) -> Result<Option<PathBuf>, CommandError> {
         let time = if reduces { self.shrink_time } else { Duration::ZERO };
         let saved = command.save(&self.out).map_err(CommandError::from).and_then(|story| {
-            let outcome = Outcome { story, ..outcome.clone() };
+            let outcome = RunResult { story, ..outcome.clone() };
             save_failure(stories, outcome, &self.out, &command.name(), self.workers, time)
         });
         let Saved { path, reduced } = match saved {
@@ -213,8 +214,8 @@ impl Exec {
 
     fn summary(
         &self,
-        failures: &BTreeMap<u64, Outcome>,
-        undecided: &BTreeMap<u64, Outcome>,
+        failures: &BTreeMap<u64, RunResult>,
+        undecided: &BTreeMap<u64, RunResult>,
         time: Duration,
     ) -> String {
         let mut signatures = BTreeSet::new();

@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
+use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::verdict::{COMMAND_CLAIM, End, Expectation, Gap, Hang, Process, Subject};
 use stormglass_harness::internal::{EXEC, Profile, Unit, seed_of, span};
-use stormglass_harness::{Outcome, Stage, Story, Verdict, Violation};
+use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::Config;
 use stormglass_sim::process::Program;
 
@@ -71,8 +72,8 @@ pub(super) struct Variable {
 }
 
 /// Returns the length of the longest stall of a failed run, if that is long.
-pub(super) fn long_stall(outcome: &Outcome) -> Option<Duration> {
-    Some(Duration::from_nanos(outcome.tested().longest_stall_ns)).filter(|stall| *stall > LONG)
+pub(super) fn long_stall(outcome: &RunResult) -> Option<Duration> {
+    Some(Duration::from_nanos(outcome.tested.longest_stall_ns)).filter(|stall| *stall > LONG)
 }
 
 /// Returns the time of day at which a seed starts. A quarter of the seeds start shortly before midnight, when a second, a
@@ -117,16 +118,16 @@ impl Command {
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
         let (world, watch) = (stage.world(), Rc::<Watch>::default());
         let ended = Rc::<RefCell<Option<End>>>::default();
+        let log = stage.add_process(Process::new(NAME, NAME, Subject::Command, Expectation::Job));
         let slot = ended.clone();
         let program =
-            output::on_end(watch.listen(self.program(), world), move |end| _ = slot.replace(Some(end)));
+            output::on_end(watch.listen(self.program(), world), &log, move |end| _ = slot.replace(Some(end)));
         let tests = Rc::<RefCell<TestCount>>::default();
         let counter = tests.clone();
         let program = program.on_line(move |_, line| counter.borrow_mut().read(line));
         let program = Listener::new(&stage, "host").listen(program);
         let program = if shows_output { output::with_output(program) } else { program };
         let node = world.exec("host", program);
-        let log = stage.add_process(Process::new(NAME, NAME, Subject::Command, Expectation::Job));
         log.runs_on(node);
         if let Some(input) = self.input_bytes() {
             world.write_stdin(node, input);

@@ -182,8 +182,11 @@ impl Test {
             let page = Page { outcome: Some(&outcome), ..Default::default() };
             write_page(path, std::slice::from_ref(story), &outcome.reference(), trace.as_deref(), page)?;
         }
-        let has_crashed = outcome.identities().iter().any(|identity| {
-            matches!(identity, Identity::Exit { .. } | Identity::Signal { .. } | Identity::NotInitialized)
+        let has_crashed = outcome.failures.iter().any(|failure| {
+            matches!(
+                failure.identity,
+                Identity::Exit { .. } | Identity::Signal { .. } | Identity::NotInitialized
+            )
         });
         Ok(match outcome.verdict {
             Verdict::Holds => 0,

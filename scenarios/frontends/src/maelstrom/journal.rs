@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
-use stormglass_harness::internal::Identity;
-use stormglass_harness::{Verdict, Violation};
+use stormglass_harness::internal::Failure;
 
 use super::history::History;
 use super::message::Message;
@@ -15,20 +14,6 @@ pub(super) const ANSWERS: &str = "a reply has the form that its request asks for
 
 /// The oracle of a result that is undecided. Reports print it instead of the claim.
 pub(super) const UNDECIDED: &str = "workload";
-
-/// The result of a check that failed or was undecided, with the violation that explains why.
-#[derive(Clone)]
-pub(super) struct Objection {
-    pub(super) verdict: Verdict,
-    pub(super) violation: Violation,
-    pub(super) identities: Vec<Identity>,
-}
-
-impl Objection {
-    pub(super) fn new(verdict: Verdict, violation: Violation) -> Objection {
-        Objection { verdict, violation, identities: Vec::new() }
-    }
-}
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct Counts {
@@ -47,7 +32,7 @@ pub(super) struct Journal {
     pub(super) messages: Option<String>,
     pub(super) stderr: BTreeMap<String, Vec<u8>>,
     /// The first breach of the protocol, or of `--message-limit`. It ends the run.
-    pub(super) breach: Option<Objection>,
+    pub(super) breach: Option<Failure>,
     /// Whether the run has reached its end. `shrink` cuts runs off.
     pub(super) is_complete: bool,
 }

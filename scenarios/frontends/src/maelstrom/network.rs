@@ -6,12 +6,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use stormglass_harness::internal::Failure;
 use stormglass_harness::{Verdict, Violation};
 use stormglass_sim::net::{Latency, LinkConfig, rpc};
 use stormglass_sim::sync::Notify;
 use stormglass_sim::{NodeId, World};
 
-use super::journal::{Journal, Objection};
+use super::journal::Journal;
 use super::message::{Message, Packet};
 use super::settings::{Distribution, Settings};
 
@@ -71,11 +72,11 @@ impl Network {
 
     /// Reports that a node has broken the protocol, which ends the run.
     pub(super) fn breach(&self, claim: &str, witness: String) {
-        self.end(Objection::new(Verdict::Safety, Violation::new("claim", claim, witness)));
+        self.end(Failure::new(Verdict::Safety, Violation::new("claim", claim, witness)));
     }
 
     /// Ends the run. The first reason counts.
-    pub(super) fn end(&self, reason: Objection) {
+    pub(super) fn end(&self, reason: Failure) {
         self.journal.borrow_mut().breach.get_or_insert(reason);
         self.breached.notify_one();
     }

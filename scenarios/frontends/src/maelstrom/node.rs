@@ -6,13 +6,14 @@ use std::io::Read;
 use std::path::Path;
 use std::rc::Rc;
 
+use stormglass_harness::internal::Failure;
 use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{self, Program, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::journal::{Objection, UNDECIDED, WELL_FORMED};
+use super::journal::{UNDECIDED, WELL_FORMED};
 use super::message::{Message, quoted};
 use super::network::Network;
 use super::settings::Settings;
@@ -90,7 +91,9 @@ impl Node {
                 log.ended(End { output: format!("\n{}", network.journal.borrow().last_words(&name)), ..end })
             }
         };
-        let id = network.world.exec(name, crate::output::on_end(program(settings).on_line(on_line), on_exit));
+        let id = network
+            .world
+            .exec(name, crate::output::on_end(program(settings).on_line(on_line), &log, on_exit));
         network.join(name, id);
         let node = Node {
             name: name.to_owned(),
@@ -117,7 +120,7 @@ impl Node {
                 let now = world.now().as_secs();
                 (second, count) = (now, if now == second { count + 1 } else { 1 });
                 if count > limit {
-                    return network.end(Objection::new(Verdict::Undecided, flood(&name, limit, &message)));
+                    return network.end(Failure::new(Verdict::Undecided, flood(&name, limit, &message)));
                 }
                 network.send(message);
             }

@@ -8,6 +8,7 @@ use clap::ValueEnum;
 use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
+use stormglass_harness::internal::Failure;
 use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
 use stormglass_harness::internal::{print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
@@ -16,7 +17,7 @@ use stormglass_sim::activity::Phase;
 use super::client::Client;
 use super::figures::{Figures, Outcomes};
 use super::history::is_answered;
-use super::journal::{ANSWERS, Journal, Objection, UNDECIDED};
+use super::journal::{ANSWERS, Journal, UNDECIDED};
 use super::message::quoted;
 use super::nemesis::Nemesis;
 use super::settings::Settings;
@@ -29,7 +30,9 @@ use stormglass_check::{
 
 const STRICT: &str = " (--strict fails on this)";
 
-type Found = Option<Objection>;
+const LOST: &str = "final reads lack acknowledged writes";
+
+type Found = Option<Failure>;
 
 /// Runs the final checks. The result files are written on drop, so that they exist even if the run
 /// ends before the checks.
@@ -52,46 +55,38 @@ impl Ending {
         Ending { stage, store, journal, clients, tolerated: RefCell::default() }
     }
 
-    /// Returns the most severe violation.
-    pub(super) fn check(&self) -> Option<(Verdict, Violation)> {
-        let Objection { verdict, violation, identities } = self.worst_objection()?;
-        if !identities.is_empty() {
-            self.stage.evidence(|evidence| evidence.identify(&violation, identities));
-        }
-        Some((verdict, violation))
-    }
-
-    fn worst_objection(&self) -> Found {
+    /// Returns the failures of the run.
+    pub(super) fn check(&self) -> Vec<Failure> {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
         let tolerated = &mut *self.tolerated.borrow_mut();
-        if journal.breach.is_some() {
-            return journal.breach.clone();
-        }
         if settings.rate == 0.0 && !settings.has_final_reads() {
             // No operations were requested, so the test only checks that the nodes run and print valid
             // messages.
-            return None;
+            return Vec::from_iter(journal.breach.clone());
         }
-        if !journal.is_complete {
+        if !journal.is_complete || journal.breach.is_some() {
             // The run was cut short, so report only safety violations. An incomplete history cannot
             // show that a write is lost or that a request is never answered.
-            return workload(&self.stage, journal, settings, tolerated)
-                .filter(|found| found.verdict == Verdict::Safety);
+            let found = workload(&self.stage, journal, settings, tolerated).into_iter();
+            return journal
+                .breach
+                .clone()
+                .into_iter()
+                .chain(found.filter(|it| it.verdict == Verdict::Safety))
+                .collect();
         }
         self.stage.evidence(|evidence| record_operations(journal, settings, evidence));
         let figures = Figures::of(journal, settings.workload);
-        let found = [
-            successes(journal, &figures),
-            availability(&figures, settings),
-            workload(&self.stage, journal, settings, tolerated),
-            final_reads(journal, settings, tolerated),
-        ];
-        let mut worst = found.into_iter().flatten().rev().max_by_key(|found| found.verdict)?;
-        if figures.availability < 1.0 {
-            let stray = self.clients.iter().find_map(Client::stray);
-            worst.violation.witness.extend(stray.map(|stray| format!("\n{stray}")));
+        let mut found = Vec::from_iter(successes(journal, &figures));
+        found.extend(availability(&figures, settings));
+        found.extend(workload(&self.stage, journal, settings, tolerated));
+        found.extend(final_reads(journal, settings, tolerated));
+        if let Some(stray) =
+            self.clients.iter().find_map(Client::stray).filter(|_| figures.availability < 1.0)
+        {
+            found.iter_mut().for_each(|it| it.violation.witness.push_str(&format!("\n{stray}")));
         }
-        Some(worst)
+        found
     }
 
     fn write(&self) -> io::Result<()> {
@@ -155,7 +150,7 @@ fn successes(journal: &Journal, figures: &Figures) -> Found {
     let witness = format!(
         "no {f} succeeded: {failed} failed, and {unknown} have an unknown outcome; the last one: {last}"
     );
-    Some(Objection::new(
+    Some(Failure::new(
         Verdict::Undecided,
         Violation::new(UNDECIDED, "each kind of operation succeeds at least once", witness),
     ))
@@ -167,7 +162,7 @@ fn availability(figures: &Figures, settings: &Settings) -> Found {
         "a share of {:.4} of the operations succeeded, and --availability asks for {expected}",
         figures.availability
     );
-    Some(Objection::new(Verdict::Liveness, Violation::new("claim", "enough operations succeed", witness)))
+    Some(Failure::new(Verdict::Liveness, Violation::new("claim", "enough operations succeed", witness)))
 }
 
 /// Checks that the final reads were answered. Maelstrom itself checks only successful reads, which
@@ -178,7 +173,7 @@ fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<Strin
         journal.history.operations.iter().filter(|read| read.is_final && is_answered(read)).count();
     let witness = format!("{unanswered} of {} final reads did not succeed", answered + unanswered);
     if unanswered > 0 && settings.strict {
-        return Some(Objection::new(
+        return Some(Failure::new(
             Verdict::Liveness,
             Violation::new("claim", "every final read succeeds", witness),
         ));
@@ -187,7 +182,12 @@ fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<Strin
     None
 }
 
-fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
+fn workload(
+    stage: &Stage,
+    journal: &Journal,
+    settings: &Settings,
+    tolerated: &mut Vec<String>,
+) -> Vec<Failure> {
     // Leave unanswered echo requests out of the check if the run was cut short or nodes may have
     // been down or paused, because a correct node could not have answered them.
     let has_outages = settings.nemesis.iter().any(|kind| matches!(kind, Nemesis::Crash | Nemesis::Pause));
@@ -211,15 +211,15 @@ fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &m
         let check = CheckSpec::of_workload(workload, level, forbidden.clone().collect());
         stage.evidence(|evidence| evidence.request_check(&check.title()));
         if check.needs_complete_history() && !journal.is_complete {
-            return None;
+            return Vec::new();
         }
         let mut report = match check.check_operations(&history, &journal.history.names) {
             Ok(report) => report,
             Err(error) => {
-                return Some(Objection::new(
+                return vec![Failure::new(
                     Verdict::Safety,
                     Violation::new("claim", ANSWERS, error.to_string()),
-                ));
+                )];
             }
         };
         if journal.is_complete {
@@ -235,9 +235,10 @@ fn workload(stage: &Stage, journal: &Journal, settings: &Settings, tolerated: &m
                 answers.unread_writes = unseen.cases as u64;
             }
         });
-        objection(report, settings.workload, level, tolerated)
+        failures(report, settings.workload, level, tolerated)
     };
-    levels.into_iter().filter_map(at_level).max_by_key(|found| found.verdict)
+    // The last level comes first in reports.
+    Vec::from_iter(levels.into_iter().map(at_level)).into_iter().rev().flatten().collect()
 }
 
 /// Returns whether `--strict` forbids an anomaly. Stale reads stay allowed, because every
@@ -246,9 +247,14 @@ fn is_wrong(kind: Kind) -> bool {
     kind != Kind::Stale
 }
 
-/// Converts the checker's report into an `Objection`, or `None` if the history passed. Adds
+/// Converts the checker's report into failures. Adds
 /// descriptions of the anomalies that do not fail the test to `tolerated`.
-fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated: &mut Vec<String>) -> Found {
+fn failures(
+    report: Report,
+    workload: Workload,
+    level: Option<Level>,
+    tolerated: &mut Vec<String>,
+) -> Vec<Failure> {
     for anomaly in report.allowed.iter().filter(|anomaly| is_wrong(anomaly.kind)) {
         tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));
     }
@@ -261,15 +267,13 @@ fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated
     let (verdict, mut violation) = match report.conclusion {
         Conclusion::NoViolation => {
             tolerated.extend(report.remarks);
-            return None;
+            return Vec::new();
         }
         Conclusion::Undecided { why } => (Verdict::Undecided, Violation::new(UNDECIDED, claim, why)),
         Conclusion::Violated { class, identities: found, explanation } => {
             identities = found;
             let (claim, headline) = match class {
-                AnomalyClass::ReadBack(_) => {
-                    (READ_BACK_CLAIM.to_owned(), "final reads lack acknowledged writes".to_owned())
-                }
+                AnomalyClass::ReadBack(_) => (READ_BACK_CLAIM.to_owned(), LOST.to_owned()),
                 _ => (claim, format!("the history violates {name}")),
             };
             let hint = match (workload, class) {
@@ -282,5 +286,10 @@ fn objection(report: Report, workload: Workload, level: Option<Level>, tolerated
         }
     };
     violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
-    Some(Objection { verdict, violation, identities })
+    let mut found = Failure::new(verdict, violation).split(identities);
+    if let Some(Conclusion::Violated { identities, explanation, .. }) = report.further {
+        let violation = Violation::new("claim", READ_BACK_CLAIM, format!("{LOST}\n{explanation}"));
+        found.extend(Failure::new(Verdict::Safety, violation).split(identities));
+    }
+    found
 }

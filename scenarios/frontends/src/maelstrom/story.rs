@@ -9,13 +9,13 @@ use std::time::Duration;
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
 use stormglass_harness::internal::verdict::Gap;
-use stormglass_harness::internal::{Identity, Profile};
+use stormglass_harness::internal::{Failure as RunFailure, Identity, Profile};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::sync::Notify;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::client::{Client, Failure};
-use super::journal::{Journal, Objection};
+use super::journal::Journal;
 use super::message::quoted;
 use super::network::{Network, client_link, server_link};
 use super::node::Node;
@@ -80,7 +80,7 @@ async fn run(stage: Stage, store: Store) {
     }
     let clients = workers.iter().map(|worker| worker.client.clone()).collect();
     let ending = results::Ending::new(stage.clone(), store, journal, clients);
-    stage.check_at_end(move || ending.check());
+    stage.add_final_check(move || ending.check());
     stage.evidence(|evidence| evidence.expects_faults = !settings.nemesis.is_empty());
     let test = Test { stage, settings, network, nodes, operator, workers };
     select(pin!(test.phases()), pin!(test.network.breached.notified())).await;
@@ -169,11 +169,9 @@ impl Test {
         let last_words = self.network.journal.borrow().last_words(&node.name);
         let witness = format!("{} {what}\n{last_words}", node.name);
         let violation = Violation::new("claim", format!("a node answers {kind}"), witness);
-        self.network.end(Objection {
-            verdict: Verdict::Safety,
-            violation,
-            identities: Vec::from_iter(identity),
-        });
+        self.network.end(
+            identity.into_iter().fold(RunFailure::new(Verdict::Safety, violation), RunFailure::identified_as),
+        );
         pending::<()>().await;
     }
 

@@ -16,7 +16,7 @@ use std::io::{self, Write};
 use std::rc::Rc;
 
 use stormglass_harness::internal::printable;
-use stormglass_harness::internal::verdict::End;
+use stormglass_harness::internal::verdict::{Child, End, ProcessLog};
 use stormglass_sim::process::{Program, Stream};
 use stormglass_sim::{World, guard};
 
@@ -62,10 +62,22 @@ impl Tail {
 }
 
 /// Calls `observer` whenever the program ends, passing the last output lines and failure symptoms.
-pub(crate) fn on_end(program: Program, observer: impl Fn(End) + 'static) -> Program {
+/// Also gives `log` the ends of the program's children, and its last error.
+pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) + 'static) -> Program {
     let tail = Rc::new(RefCell::new(Tail::default()));
     let filled = tail.clone();
-    let reader = Rc::default();
+    let reader = Rc::<RefCell<SymptomReader>>::default();
+    let of_stall = reader.clone();
+    log.read_last_error_with(move || of_stall.borrow().last_error());
+    let of_children = reader.clone();
+    let log = log.clone();
+    let program = program.on_child_end(move |child| {
+        let mut origin = of_children.borrow().origin(child.exit);
+        // The children share their output, so an error in it may be that of another one.
+        origin.message.take_if(|_| !child.has_printed_last);
+        let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
+        log.child_ended(Child { name, exit: child.exit, origin });
+    });
     SymptomReader::attach(&reader, program).on_line(move |_, line| filled.borrow_mut().push(line)).on_exit(
         move |exit| {
             observer(End { symptoms: reader.take().finish(exit), ..End::new(exit, tail.take().into_text()) })

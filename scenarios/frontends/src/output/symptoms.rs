@@ -85,7 +85,6 @@ impl SymptomReader {
     }
 
     /// Returns the latest exception, fatal message or error line, even if the program has survived it.
-    #[cfg_attr(not(test), expect(dead_code, reason = "stalls are not yet identified by their last error"))]
     pub(super) fn last_error(&self) -> Option<String> {
         self.errors.latest()
     }

@@ -103,7 +103,7 @@ fn a_bundle_replays_alone() {
 fn stored_formats_open() {
     let Some(folder) = story("[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n", "exit 3") else { return };
     let folder = folder.path();
-    for name in ["format-1.bundle", "format-2.json", "format-3.json"] {
+    for name in ["format-1.bundle", "format-2.json", "format-3.json", "format-6.json"] {
         fs::copy(sample(name), folder.join(name)).unwrap();
         // The time of the failure, and with it the exit code, depends on the build.
         call(folder, &format!("replay {name}")).stdout("c ended with exit code 3");

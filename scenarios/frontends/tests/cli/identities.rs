@@ -200,6 +200,8 @@ fn a_damaged_file_accepts_nothing() {
     for (line, why) in [
         ("<<<<<<< HEAD", "`<<<<<<<` is not the id"),
         ("0123456789 rough/panics:", "an entry needs a story and a reason"),
+        ("0123456789 9/3 rough/panics: x", "`9/3` is not a rate"),
+        ("0123456789 5% rough/panics: x", "`5%` is not a rate"),
         ("format 2", "format 2, this version reads format 1"),
     ] {
         fs::write(folder.path().join("known"), format!("# Open bugs\n{line}\n")).unwrap();

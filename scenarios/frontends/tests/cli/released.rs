@@ -1,4 +1,4 @@
-//! The story files and the finding that version 0.2.0 had.
+//! The story files and the stored files of versions 0.2.0 and 0.2.1.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -9,10 +9,13 @@ use stormglass_sim::process::{Program, check_tracing};
 use tempfile::TempDir;
 
 use crate::Test;
-use crate::shell::{command, finish};
+use crate::shell::{call, command, finish};
 
-pub(crate) const TESTS: &[Test] =
-    &[("released::files_open", files_open), ("released::stories_run", stories_run)];
+pub(crate) const TESTS: &[Test] = &[
+    ("released::files_open", files_open),
+    ("released::stories_run", stories_run),
+    ("released::known_failures_and_results_work", known_failures_and_results_work),
+];
 
 const FINDING: &str = "bad.toml-3-pos.json";
 
@@ -55,4 +58,19 @@ fn stories_run() {
         let mut run = command(folder.path(), &format!("run {story} --seed 1 --timeout 5m"));
         finish(run.env("PATH", "/usr/bin")).code(0).stdout("holds");
     }
+}
+
+fn known_failures_and_results_work() {
+    let Some(folder) = crate::executables::story("", "") else { return };
+    let folder = folder.path();
+    for file in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/0.2.1")).unwrap() {
+        let file = file.unwrap();
+        fs::copy(file.path(), folder.join(file.file_name())).unwrap();
+    }
+    call(folder, "merge campaign.json").code(1);
+    call(folder, "merge campaign.json --known known.txt").code(0);
+    let mut cc = std::process::Command::new("cc");
+    finish(cc.args("-Os -static -nostdlib -o lock-server lock-server.c".split(' ')).current_dir(folder))
+        .code(0);
+    call(folder, "fuzz lock.toml --from 1 --seeds 4 --known known.txt").code(0).stdout("only known failures");
 }

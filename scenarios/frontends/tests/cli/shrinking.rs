@@ -166,7 +166,7 @@ fn ends_earlier() {
     call(folder.path(), "replay corpus/less.json")
         .code(0)
         .stdout("holds after")
-        .stderr("it no longer fails (the history is not linearizable)");
+        .stderr("it no longer fails (the history is not linearizable: a read is stale)");
     // The corpus cuts it off at the same time.
     fs::rename(folder.path().join("min.json"), folder.path().join("corpus/min.json")).unwrap();
     call(folder.path(), "fuzz rough/goes_on --from 0 --seeds 0 --corpus corpus --findings kept")

@@ -5,23 +5,23 @@ use std::path::{Path, PathBuf};
 use stormglass_sim::chance::Decision;
 
 use super::{Pool, Unit};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::support::error::CommandError;
 
 impl Pool {
     /// Runs all units. Returns the outcomes in the same order.
-    pub fn run_all(&mut self, units: Vec<Unit>) -> Result<Vec<Outcome>, CommandError> {
-        let mut outcomes: Vec<Option<Outcome>> = vec![None; units.len()];
+    pub fn run_all(&mut self, units: Vec<Unit>) -> Result<Vec<RunResult>, CommandError> {
+        let mut outcomes: Vec<Option<RunResult>> = vec![None; units.len()];
         let mut units = units.into_iter().enumerate().map(|(tag, unit)| Unit { tag, ..unit });
         self.drive(&mut || units.next(), &mut |unit, outcome| outcomes[unit.tag] = Some(outcome))?;
         outcomes
             .into_iter()
-            .collect::<Option<Vec<Outcome>>>()
+            .collect::<Option<Vec<RunResult>>>()
             .ok_or_else(|| CommandError::Internal("a worker did not answer".into()))
     }
 
     /// Runs a unit and returns every decision that it made, even if it ended its process.
-    pub(crate) fn record(&mut self, unit: Unit) -> Result<(Outcome, Vec<Decision>), CommandError> {
+    pub(crate) fn record(&mut self, unit: Unit) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let file = decisions_file(&unit);
         let outcome = self.run_all(vec![Unit { decisions: Some(file.clone()), ..unit }])?.remove(0);
         let decisions = read_decisions(&file);

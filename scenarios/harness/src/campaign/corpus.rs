@@ -1,13 +1,13 @@
 //! The corpus: findings of earlier campaigns, which a campaign runs before its own seeds.
 
-use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{Answer, Attachments, Finding, Pool, Shard, Unit, build, verify};
-use crate::outcome::{Outcome, Profile, names_story_file};
+use super::{Answer, Attachments, Finding, Known, Pool, Shard, build, verify};
+use crate::outcome::{Failure, Profile, names_story_file};
 use crate::story::Story;
+use crate::support::claims::resolve;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
@@ -22,6 +22,8 @@ pub(super) struct Corpus {
     without_story: usize,
     /// The number of findings of planted bugs, which are expected to fail.
     planted: usize,
+    /// The findings that did not run or are undecided: the reason for each file.
+    pub(super) skipped: BTreeMap<String, String>,
 }
 
 impl Corpus {
@@ -45,71 +47,90 @@ impl Corpus {
             }
         }
         paths.sort();
-        let mut corpus =
-            Corpus { folder: folder.to_owned(), findings: Vec::new(), without_story: 0, planted: 0 };
+        let mut corpus = Corpus {
+            folder: folder.to_owned(),
+            findings: Vec::new(),
+            without_story: 0,
+            planted: 0,
+            skipped: BTreeMap::new(),
+        };
         for (n, path) in (0..).zip(paths) {
             let finding = Finding::load(&path).map_err(CommandError::Usage)?;
             if !shard.has(n) {
                 continue;
             }
             let name = story_near(&path, &finding.story);
-            if finding.bug.is_some() {
+            let why = if finding.bug.is_some() {
                 corpus.planted += 1;
+                "it is of a planted bug".to_owned()
             } else if let Some(story) = chosen.iter().find(|story| is_same_story(story.name(), &name)) {
                 corpus.findings.push((path, Finding { story: story.name().into(), ..finding }));
+                continue;
             } else if !is_existing_file(&name) && all.iter().all(|story| story.name() != finding.story) {
                 corpus.without_story += 1;
-                print_note(format!(
-                    "{}: not run: there is no story `{}`; if it was renamed, change `story` in this file",
-                    path.display(),
+                let why = format!(
+                    "there is no story `{}`; if it was renamed, change `story` in this file",
                     finding.story
-                ));
-            }
+                );
+                print_note(format!("{}: not run: {why}", path.display()));
+                why
+            } else {
+                format!("its story `{}` is not in this campaign", finding.story)
+            };
+            corpus.skipped.insert(path.display().to_string(), format!("not run: {why}"));
         }
         Ok(corpus)
     }
 
+    /// Returns whether the findings are those of fixed bugs. They are not if the corpus is the
+    /// folder into which the campaign saves all its failures.
+    pub(super) fn has_fixed_bugs(&self, findings: &Path) -> bool {
+        resolve(&self.folder) != resolve(findings)
+    }
+
     /// Replays the findings. If one passes and the program has changed, it also tries similar runs. Calls
-    /// `done` with each run that fails, and returns a summary.
+    /// `done` with the finding of the corpus and that of each run that fails, and returns a summary.
     pub(super) fn run(
-        &self,
+        &mut self,
         pool: &mut Pool,
-        done: &mut dyn FnMut(&Finding, Outcome) -> Result<(), CommandError>,
+        known: &Known,
+        done: &mut dyn FnMut(&Finding, Finding) -> Result<(), CommandError>,
     ) -> Result<String, CommandError> {
-        let (mut failures, failed) = (BTreeSet::new(), RefCell::new(None));
+        self.findings.iter_mut().for_each(|(_, finding)| tolerate(finding, known));
         let findings = &self.findings;
-        let mut passed = Vec::new();
-        let mut units = findings.iter().enumerate().map(|(tag, (_, finding))| Unit { tag, ..finding.unit() });
-        let mut next = || if failed.borrow().is_none() { units.next() } else { None };
-        pool.drive(&mut next, &mut |unit, outcome| {
-            let finding = &findings[unit.tag].1;
+        let outcomes = pool.run_all(findings.iter().map(|(_, finding)| finding.unit()).collect())?;
+        let mut failures = BTreeSet::new();
+        let mut undecided = 0;
+        for ((path, finding), outcome) in findings.iter().zip(outcomes) {
+            let recurs = !outcome.failures.is_empty() && finding.is_repeated_by(&outcome);
             // After a bug is fixed, its shrunk run may test too little to count as a pass. In that
             // case, similar runs decide whether the bug is gone.
-            let fails =
-                if may_be_stale(finding) { outcome.verdict.is_failure() } else { outcome.fall.is_some() };
-            if !fails || may_be_stale(finding) && !finding.has_failure_of(&outcome) {
-                passed.push(unit.tag);
-            }
-            if fails {
-                failures.insert(unit.tag);
-                if let Err(error) = done(finding, outcome) {
-                    failed.borrow_mut().get_or_insert(error);
+            let counts = |it: &Failure| {
+                (it.verdict.is_failure() || !may_be_stale(finding))
+                    && known.entry(it, &finding.story).is_none()
+            };
+            if recurs || outcome.failures.iter().any(counts) {
+                failures.insert(path);
+                let again = Finding::new(outcome, finding.overrides.clone());
+                done(
+                    finding,
+                    Finding { summary: finding.summary.clone(), until_ns: finding.until_ns, ..again },
+                )?;
+                if recurs || !may_be_stale(finding) {
+                    continue;
                 }
             }
-        })?;
-        failed.into_inner().map_or(Ok(()), Err)?;
-        passed.sort_unstable();
-        let mut undecided = 0;
-        for tag in passed {
-            let (path, finding) = &findings[tag];
             if may_be_stale(finding) {
                 let answer =
                     verify(finding, &Attachments::read(path).reproduction, None, pool, SEARCH_TIME, &drop)?;
                 print_note(format!("{}: {answer}", path.display()));
-                undecided += usize::from(matches!(answer, Answer::Undecided { .. }));
+                if let Answer::Undecided { .. } = answer {
+                    undecided += 1;
+                    self.skipped.insert(path.display().to_string(), answer.to_string());
+                }
                 if let Some(fresh) = answer.finding() {
-                    failures.insert(tag);
-                    fresh.expected.iter().try_for_each(|outcome| done(fresh, outcome.clone()))?;
+                    failures.insert(path);
+                    done(finding, fresh.clone())?;
                 }
                 continue;
             }
@@ -140,6 +161,15 @@ impl Corpus {
         }
         Ok(summary)
     }
+}
+
+/// Makes the runs of a finding continue after the failures that are known now, except its own.
+fn tolerate(finding: &mut Finding, known: &Known) {
+    let own = Vec::from_iter(finding.failures().into_iter().cloned());
+    let Some(expected) = &mut finding.expected else { return };
+    expected.rules.known = known.rules(&finding.story).known;
+    expected.rules.known.retain(|id| own.iter().flat_map(Failure::ids).all(|own| own != *id));
+    expected.failures = own;
 }
 
 /// Returns whether replaying a finding could pass although its bug is still there, because this

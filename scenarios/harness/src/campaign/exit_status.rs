@@ -5,7 +5,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use super::Unit;
-use crate::outcome::{Outcome, Profile, Verdict, Violation, ViolationKind};
+use crate::outcome::{Profile, RunResult, Verdict, Violation, ViolationKind};
 
 /// What Rust's runtime prints before it aborts for lack of memory.
 const ALLOCATION_FAILED: &str = "memory allocation of ";
@@ -13,7 +13,7 @@ const ALLOCATION_FAILED: &str = "memory allocation of ";
 /// The cause of the end of a worker process.
 pub(super) enum Cause {
     /// The run in progress, which has this outcome.
-    Run(Box<Outcome>),
+    Run(Box<RunResult>),
     /// A signal from outside, for example from the kernel when memory ran out. It says nothing about the run.
     Outside(ExitStatus),
 }
@@ -28,7 +28,7 @@ pub(super) fn is_from_outside(status: ExitStatus) -> bool {
 ///
 /// Executables run in separate processes. If the story tests only executables, the worker's death
 /// is attributed to a limit or a bug of the simulator.
-pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, output: &str) -> Outcome {
+pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, output: &str) -> RunResult {
     if Profile::of_stored_name(&unit.story).has_code_in_worker() {
         return unit.lost(verdict, violation);
     }

@@ -2,28 +2,19 @@
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 use stormglass_sim::chance::Overrides;
 
-use super::reworded::is_same_failure;
-use super::{Baseline, Unit, build, write_atomically};
-use crate::outcome::{Identity, Outcome, Profile, Verdict, is_default};
+use super::{Baseline, Unit, build};
+use crate::outcome::{FINDING_FORMAT, Failure, Identity, Profile, RunResult, Tolerance, is_default};
 use crate::recording::{self, Store};
 use crate::run::catalog::Catalog;
 use crate::support::inputs::Hashes;
-use crate::support::streams::{EARLY_FAULTS, STYLE};
 use crate::support::terminal::print_note;
-
-/// The version of the finding file format. Older files replay with the behaviour of their version:
-/// - 1: faults are not grouped into episodes.
-/// - Up to 2: seeds do not share a startup phase.
-/// - 3: the seeds that share a startup phase are consecutive.
-/// - Up to 3: the first fault of a long storm may come late.
-/// - Up to 4: all disks use the POSIX model; see [`Overrides::BEFORE_FORMAT_5`].
-const FORMAT: u32 = 5;
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,7 +48,7 @@ pub struct Finding {
     pub summary: Option<String>,
     /// The outcome. A replay is compared with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expected: Option<Outcome>,
+    pub expected: Option<RunResult>,
 }
 
 /// The content of a finding's file.
@@ -95,9 +86,9 @@ impl Attachments {
 
 impl Finding {
     /// Creates the finding of a run.
-    pub fn new(outcome: Outcome, overrides: Overrides) -> Finding {
+    pub fn new(outcome: RunResult, overrides: Overrides) -> Finding {
         Finding {
-            format: FORMAT,
+            format: outcome.rules.format,
             stormglass: build().into(),
             story: outcome.story.clone(),
             seed: outcome.seed,
@@ -111,83 +102,51 @@ impl Finding {
         }
     }
 
-    /// Returns `<story>-<seed>[-<bug>][-<schedule>][-<hash>].json`, with dots for the slashes of the story's
-    /// name. The hash is of the overrides and of the cut-off time, if the run has any, since they make it
-    /// another run of the seed.
+    /// Returns the usual name of the finding's file.
     pub fn file_name(&self) -> String {
-        let mut name = self.unit().name();
-        if !self.overrides.is_empty() || self.until_ns.is_some() {
-            let mut text = serde_json::to_string(&self.overrides).unwrap_or_default();
-            if let Some(until) = self.until_ns {
-                text.push_str(&until.to_string());
-            }
-            name.push_str(&format!("-{:08x}", fnv1a(&text)));
-        }
-        name + ".json"
+        file_name(&self.unit(), &self.overrides, self.until_ns)
     }
 
     pub(crate) fn profile(&self) -> Profile {
-        self.expected.as_ref().map_or_else(|| Profile::of_stored_name(&self.story), Outcome::profile)
+        self.expected.as_ref().map_or_else(|| Profile::of_stored_name(&self.story), |it| it.profile)
     }
 
     /// Returns the run for a worker.
     pub(crate) fn unit(&self) -> Unit {
-        let unit = Unit::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule);
-        let mut overrides = self.overrides.clone();
-        if self.format == 1 {
-            overrides.calm(STYLE.to_string());
-        }
-        if self.format < 3 && self.profile().is_loaded_from_file() {
-            overrides.calm(crate::run::start::SHARED_START);
-        }
-        if self.format < 4 && self.profile() == Profile::Cluster {
-            overrides.calm(crate::run::start::INTERLEAVED_STARTS);
-            overrides.calm(EARLY_FAULTS.to_string());
-        }
-        if self.format < 5 {
-            overrides.calm(Overrides::BEFORE_FORMAT_5);
-        }
-        Unit { overrides, until_ns: self.until_ns, ..unit }
-    }
-
-    /// Returns whether this finding records a safety or liveness violation.
-    pub(crate) fn is_of_bug(&self) -> bool {
-        self.expected.as_ref().is_some_and(|it| matches!(it.verdict, Verdict::Safety | Verdict::Liveness))
-    }
-
-    /// Returns whether `outcome`, which may come from another build, has one of this finding's
-    /// failures.
-    pub(crate) fn recurs_in(&self, outcome: &Outcome) -> bool {
-        let identities = self.expected.iter().flat_map(Outcome::identities);
-        identities.into_iter().any(|identity| match identity {
-            // Findings from older versions, which stored no identities, also take this branch.
-            Identity::Check { verdict, violation } => {
-                verdict == outcome.verdict
-                    && outcome.fall.as_ref().is_some_and(|now| is_same_failure(&violation, now))
-            }
-            identity => outcome.has_identity(&identity.key()),
-        })
-    }
-
-    /// Like `recurs_in`, but allows for an edit to the program under test: an exit that was
-    /// recorded without an error message also matches the same exit with a message.
-    pub(crate) fn recurs_after_edit(&self, outcome: &Outcome) -> bool {
-        let was_silent = |identity: Identity| {
-            let key = identity.without_message().key();
-            self.expected.as_ref().is_some_and(|it| it.verdict == outcome.verdict && it.has_identity(&key))
+        let mut unit = Unit {
+            overrides: self.overrides.clone(),
+            until_ns: self.until_ns,
+            rules: self.expected.as_ref().map(|it| it.rules.clone()).unwrap_or_default(),
+            ..Unit::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule)
         };
-        self.recurs_in(outcome) || outcome.identities().into_iter().any(was_silent)
+        self.apply_format(&mut unit);
+        unit
     }
 
-    /// Returns whether a replay reproduced this finding's failure. A failure of the same check at
-    /// the same event counts even if its text differs, because the claim may have been reworded.
-    pub(crate) fn has_failure_of(&self, outcome: &Outcome) -> bool {
+    /// Returns the failures that this finding stands for.
+    pub(crate) fn failures(&self) -> Vec<&Failure> {
+        self.expected.as_ref().map(RunResult::main_failures).unwrap_or_default()
+    }
+
+    /// Returns whether this finding records a misbehaviour of the system under test.
+    pub(crate) fn is_of_bug(&self) -> bool {
+        self.failures().into_iter().any(Failure::is_of_system)
+    }
+
+    /// Returns whether a run has one of this finding's failures.
+    pub(crate) fn recurs_in(&self, outcome: &RunResult, tolerance: Tolerance) -> bool {
+        self.failures().into_iter().any(|failure| outcome.has(failure, tolerance))
+    }
+
+    /// Returns whether a replay ended as this finding says. A failure of the same check at the same
+    /// event counts even if its text differs, because the claim may have been reworded.
+    pub(crate) fn is_repeated_by(&self, outcome: &RunResult) -> bool {
         let Some(expected) = &self.expected else { return false };
-        match (&expected.fall, &outcome.fall) {
+        match (expected.violation(), outcome.violation()) {
             (Some(stored), Some(now)) => {
                 let is_same_event = (expected.at_ns, expected.events) == (outcome.at_ns, outcome.events);
                 let is_worded = matches!(expected.identities()[..], [Identity::Check { .. }]);
-                self.recurs_in(outcome)
+                self.recurs_in(outcome, Tolerance::OtherBuild)
                     || is_worded && stored.oracle == now.oracle && is_same_event && expected.digest.is_some()
             }
             (stored, now) => stored.is_none() && now.is_none(),
@@ -196,18 +155,11 @@ impl Finding {
 
     /// Returns whether the run ended like the recorded one. For another build only the times are compared,
     /// since digests cover texts that may have changed.
-    pub(crate) fn ends_like(&self, outcome: &Outcome) -> bool {
+    pub(crate) fn ends_like(&self, outcome: &RunResult) -> bool {
         let is_same_build = self.stormglass == build();
         self.expected.as_ref().is_some_and(|expected| {
             expected.at_ns == outcome.at_ns && (!is_same_build || expected.digest == outcome.digest)
         })
-    }
-
-    /// Writes the finding into `folder`, which is created if it does not exist.
-    pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
-        let path = folder.join(self.file_name());
-        write_atomically(&path, &self.text(None)?)?;
-        Ok(path)
     }
 
     /// Returns the content of the file.
@@ -245,35 +197,51 @@ impl Finding {
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.
     pub fn load(path: &Path) -> Result<Finding, String> {
-        let shown = path.display();
-        let text = read_text(path).map_err(|error| format!("{shown}: {error}"))?;
-        let value: serde_json::Value = serde_json::from_str(&text).map_err(|error| {
-            format!("{shown}: not JSON ({error}); a replay file is what `fuzz` writes into findings/")
-        })?;
-        match value.get("format").and_then(serde_json::Value::as_u64) {
-            Some(format) if (1..=FORMAT.into()).contains(&format) => {}
-            Some(format) => {
-                let advice = "replay it with the version of Stormglass that wrote it";
-                return Err(format!(
-                    "{shown}: format {format}, this version reads format 1 to {FORMAT}; {advice}"
-                ));
-            }
-            None => {
-                return Err(format!(
-                    "{shown}: not a replay file: its `format` is missing; `fuzz` writes them into findings/"
-                ));
-            }
-        }
-        let invalid = |error| format!("{shown}: not a replay file: {error}");
-        let Baseline { failed, tries, .. } =
-            serde_json::from_str::<Attachments>(&text).map_err(invalid)?.reproduction;
-        if failed > tries {
+        read_finding(path)
+    }
+}
+
+/// Returns the name of a finding's file, as the public `Finding::file_name` describes it.
+pub(crate) fn file_name(unit: &Unit, overrides: &Overrides, until_ns: Option<u64>) -> String {
+    let mut name = unit.name();
+    if !overrides.is_empty() || until_ns.is_some() {
+        let mut text = serde_json::to_string(overrides).unwrap_or_default();
+        text.extend(until_ns.map(|until| until.to_string()));
+        name.push_str(&format!("-{:08x}", fnv1a(&text)));
+    }
+    name + ".json"
+}
+
+/// Reads the file of a finding, and checks its format.
+pub(crate) fn read_finding<T: DeserializeOwned>(path: &Path) -> Result<T, String> {
+    let shown = path.display();
+    let text = read_text(path).map_err(|error| format!("{shown}: {error}"))?;
+    let value: serde_json::Value = serde_json::from_str(&text).map_err(|error| {
+        format!("{shown}: not JSON ({error}); a replay file is what `fuzz` writes into findings/")
+    })?;
+    match value.get("format").and_then(serde_json::Value::as_u64) {
+        Some(format) if (1..=FINDING_FORMAT.into()).contains(&format) => {}
+        Some(format) => {
+            let advice = "replay it with the version of Stormglass that wrote it";
             return Err(format!(
-                "{shown}: its `reproduction` is damaged: {failed} of {tries} tries cannot have failed"
+                "{shown}: format {format}, this version reads format 1 to {FINDING_FORMAT}; {advice}"
             ));
         }
-        serde_json::from_str(&text).map_err(invalid)
+        None => {
+            return Err(format!(
+                "{shown}: not a replay file: its `format` is missing; `fuzz` writes them into findings/"
+            ));
+        }
     }
+    let invalid = |error| format!("{shown}: not a replay file: {error}");
+    let Baseline { failed, tries, .. } =
+        serde_json::from_str::<Attachments>(&text).map_err(invalid)?.reproduction;
+    if failed > tries {
+        return Err(format!(
+            "{shown}: its `reproduction` is damaged: {failed} of {tries} tries cannot have failed"
+        ));
+    }
+    serde_json::from_str(&text).map_err(invalid)
 }
 
 /// Reads a text file and strips the byte order mark, if there is one.
@@ -294,24 +262,9 @@ mod tests {
     fn finding() -> Finding {
         let violation = Violation::new("always", "x stays", "x went");
         Finding::new(
-            Outcome::lost("kv/lost_reply", 417, Some("late-ack"), Verdict::Safety, violation),
+            RunResult::lost("kv/lost_reply", 417, Some("late-ack"), Verdict::Safety, violation),
             Overrides::default(),
         )
-    }
-
-    #[test]
-    fn a_finding_is_read_back() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = finding().save(&folder.path().join("deep/findings")).unwrap();
-        assert!(path.ends_with("kv.lost_reply-417-late-ack.json"), "{}", path.display());
-        let loaded = Finding::load(&path).unwrap();
-        assert_eq!((loaded.seed, loaded.signature.as_deref()), (417, Some("always: x stays")));
-        assert_eq!(loaded.expected, finding().expected);
-        assert_eq!(
-            fs::read_dir(path.parent().unwrap()).unwrap().count(),
-            1,
-            "no half-written file stays behind"
-        );
     }
 
     #[test]

@@ -1,10 +1,11 @@
 //! Reads the `--known` file, which lists failures that are counted but do not fail a campaign.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::StoryTally;
 use super::corpus::is_same_story;
-use crate::outcome::{ID_LENGTH, Identity, Outcome, Verdict};
+use super::{Rate, StoryTally};
+use crate::outcome::{Failure, ID_LENGTH, Rules};
 use crate::support::error::CommandError;
 use crate::support::terminal::printable;
 
@@ -14,13 +15,14 @@ pub(crate) struct Known {
     entries: Vec<Entry>,
 }
 
-/// One known failure, parsed from a line of the form `ID STORY: REASON`.
-struct Entry {
+/// One known failure, parsed from a line of the form `ID [FAILED/RUNS] STORY: REASON`.
+pub(super) struct Entry {
     /// The entry's location as `FILE:LINE`, for messages.
     place: String,
     id: String,
     story: String,
-    reason: String,
+    pub(super) reason: String,
+    pub(super) rate: Option<Rate>,
 }
 
 impl Known {
@@ -40,29 +42,43 @@ impl Known {
         Ok(Known { entries })
     }
 
-    /// Returns the reason that the file gives for this failure, or `None` if it is not listed. Only
-    /// safety and liveness violations can match, never an undecided run or an internal error.
-    pub(crate) fn reason(&self, identity: &Identity, outcome: &Outcome) -> Option<&str> {
-        if self.entries.is_empty() || !matches!(outcome.verdict, Verdict::Safety | Verdict::Liveness) {
-            return None;
-        }
-        let id = identity.id();
-        let entry = self.entries.iter().find(|it| it.id == id && is_same_story(&it.story, &outcome.story))?;
-        Some(&entry.reason)
+    fn of<'a>(&'a self, story: &'a str) -> impl Iterator<Item = &'a Entry> {
+        self.entries.iter().filter(move |entry| is_same_story(&entry.story, story))
     }
 
-    /// Returns whether a run has a failure that is not in the file of known failures.
-    pub(crate) fn is_unexpected(&self, outcome: &Outcome) -> bool {
-        outcome.identities().iter().any(|identity| self.reason(identity, outcome).is_none())
+    /// Returns the rules under which a story runs with these failures known.
+    pub(super) fn rules(&self, story: &str) -> Rules {
+        Rules { known: self.of(story).map(|entry| entry.id.clone()).collect(), ..Rules::default() }
+    }
+
+    /// Returns the entry that lists a failure, preferably by its own id.
+    pub(super) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a Entry> {
+        failure.listable_ids().find_map(|id| self.of(story).find(|entry| entry.id == id))
     }
 
     /// Returns a message for each known failure of the tally's story that did not occur in any run.
     pub(super) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
-        let own = self.entries.iter().filter(|entry| is_same_story(&entry.story, &tally.story));
-        let unseen = own.filter(|entry| !tally.failure_reports().any(|it| it.identity.id() == entry.id));
+        let seen = BTreeSet::from_iter(tally.failure_reports().flat_map(|it| it.failure.ids()));
         let runs = tally.runs;
-        Vec::from_iter(unseen.map(|Entry { place, id, reason, .. }| {
+        Vec::from_iter(self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|Entry { place, id, reason, .. }| {
             format!("{place}: the known failure {id} ({reason}) did not occur in {runs} runs; remove it if it is fixed")
+        }))
+    }
+
+    /// Returns a message for each entry that accepts failures by their former id.
+    pub(super) fn coarse(&self, tally: &StoryTally) -> Vec<String> {
+        let mut finer = BTreeMap::<_, Vec<String>>::new();
+        for report in tally.failure_reports() {
+            let id = report.failure.identity.id();
+            if let Some(entry) = self.entry(report.failure, &tally.story).filter(|entry| entry.id != id) {
+                finer.entry([&entry.place, &entry.id]).or_default().push(id);
+            }
+        }
+        Vec::from_iter(finer.into_iter().map(|([place, id], finer)| {
+            format!(
+                "{place}: {id} may also cover other bugs; replace it by the finer ids that you mean: {}",
+                finer.join(", ")
+            )
         }))
     }
 }
@@ -79,10 +95,21 @@ impl Entry {
             ));
         }
         let (story, reason) = rest.split_once(':').unwrap_or((rest, ""));
+        let is_rate =
+            |word: &str| word.contains(['/', '%']) && word.chars().all(|c| "0123456789/%.,-".contains(c));
+        let (rate, story) = match story.trim().split_once(char::is_whitespace).unwrap_or((story.trim(), "")) {
+            (word, story) if is_rate(word) => {
+                let invalid =
+                    || format!("`{word:.40}` is not a rate; write the failed runs and all runs, as in 3/200");
+                (Some(Rate::parse(word).ok_or_else(invalid)?), story)
+            }
+            _ => (None, story),
+        };
         if story.trim().is_empty() || reason.trim().is_empty() {
             return Err(format!("an entry needs a story and a reason: `{id} STORY: REASON`"));
         }
         Ok(Entry {
+            rate,
             place: place.to_owned(),
             id: id.to_ascii_lowercase(),
             story: story.trim().to_owned(),

@@ -31,6 +31,19 @@ impl Part {
         Ok(Part { file, result, unfinished })
     }
 
+    /// Fails if the file is the result of a shard, of which there may be no other copy.
+    pub(crate) fn refuse_as_output(path: &Path) -> Result<(), CommandError> {
+        let content =
+            path.is_file().then(|| serde_json::from_slice::<Value>(&fs::read(path).ok()?).ok()).flatten();
+        if content.is_some_and(|content| !content["shard"].is_null()) {
+            return Err(CommandError::usage(format!(
+                "--json {}: this is the result of a shard, so it is not replaced; to print the merged result, put --json after the files",
+                path.display()
+            )));
+        }
+        Ok(())
+    }
+
     fn shard(&self) -> Shard {
         self.result.plan.shard.unwrap_or(Shard::WHOLE)
     }
@@ -88,8 +101,7 @@ fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
         return Ok((CampaignResult::read(content)?, None));
     }
     let state = State::read(content)?;
-    let done = state.done();
-    Ok((CampaignResult::new(state.plan, state.tallies, state.cpu_ms), Some(done)))
+    Ok((state.result(), Some(state.done())))
 }
 
 /// Merges the shards of a campaign. The result names those that are missing or not finished.
@@ -124,15 +136,17 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
             continue;
         };
         sum.plan.stormglass = both_builds(&sum.plan.stormglass, &part.result.plan.stormglass);
+        sum.corpus_skipped.extend(part.result.corpus_skipped.clone());
         sum.cpu_ms += part.result.cpu_ms;
         for (tally, other) in sum.stories.iter_mut().zip(&part.result.stories) {
             tally.merge(other);
         }
     }
-    let CampaignResult { plan, stories, cpu_ms, .. } = merged.unwrap_or_else(|| first.result.clone());
+    let CampaignResult { plan, stories, cpu_ms, corpus_skipped, .. } =
+        merged.unwrap_or_else(|| first.result.clone());
     let of = first.shard().of;
     let missing = (1..=of).map(|index| Shard { index, of }).filter(|shard| !present.contains_key(shard));
     let unfinished = present.iter().filter_map(|(shard, part)| Some((*shard, part.unfinished?)));
-    Ok(CampaignResult::new(Plan { shard: None, ..plan }, stories, cpu_ms)
-        .without(missing.collect(), unfinished.collect()))
+    let sum = CampaignResult::new(Plan { shard: None, ..plan }, stories, cpu_ms);
+    Ok(CampaignResult { corpus_skipped, ..sum }.without(missing.collect(), unfinished.collect()))
 }

@@ -41,9 +41,9 @@ mod pool;
 mod process;
 mod program;
 mod protocol;
+mod rate;
 mod relay;
 mod result;
-mod reworded;
 mod schedules;
 mod shard;
 mod state;
@@ -58,7 +58,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::outcome::{Outcome, names_story_file};
+use crate::outcome::{RunResult, Tolerance, names_story_file};
 use crate::recording::changes::hash_of_variables;
 pub(crate) use crate::run::Unit;
 use crate::run::catalog::Catalog;
@@ -67,8 +67,7 @@ use crate::support::error::CommandError;
 
 use corpus::Corpus;
 pub(crate) use corpus::{SEARCH_TIME, story_near, unused_streams};
-pub(crate) use finding::Attachments;
-pub use finding::Finding;
+pub(crate) use finding::{Attachments, Finding, file_name, read_finding};
 pub(crate) use job_array::shard_of_environment;
 pub(crate) use known::Known;
 pub use limits::{Limits, Workers, cores};
@@ -79,11 +78,12 @@ use pool::CpuClock;
 pub(crate) use pool::Pool;
 pub(crate) use program::build;
 pub use program::seed_of;
+pub(crate) use rate::Rate;
 pub(crate) use result::CampaignResult;
 pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
 use state::State;
-pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, StoryTally};
+pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, Rejection, StoryTally};
 pub(crate) use verify::{Answer, Baseline, OnExt4, measure, verify};
 pub(crate) use worker::serve;
 #[doc(hidden)]
@@ -106,8 +106,8 @@ pub(crate) struct Campaign {
 
 /// What a campaign reports while it runs.
 pub(crate) enum Event<'a> {
-    /// A failure that is new, or one of the corpus; with the arguments of `replay`.
-    Failure(&'a Outcome, &'a str),
+    /// A failure that is new and not known, or one of the corpus; with the arguments of `replay`.
+    Failure(&'a RunResult, &'a str),
     /// Another run was counted.
     Counted(&'a [StoryTally], Duration),
 }
@@ -235,12 +235,16 @@ impl Campaign {
     pub(crate) fn run_corpus(
         &mut self,
         pool: &mut Pool,
+        known: &Known,
         report: Report<'_>,
     ) -> Result<Option<String>, CommandError> {
-        let Some(corpus) = self.corpus.take() else { return Ok(None) };
+        let Some(mut corpus) = self.corpus.take() else { return Ok(None) };
         let clock = CpuClock::start(pool, self.state.cpu_ms);
-        let summary =
-            corpus.run(pool, &mut |finding, outcome| self.count_corpus_run(finding, outcome, report))?;
+        let has_fixed_bugs = corpus.has_fixed_bugs(&self.folder);
+        let summary = corpus.run(pool, known, &mut |old, new| {
+            self.count_corpus_run(has_fixed_bugs.then_some(old), &new, known, report)
+        })?;
+        self.state.corpus_skipped = corpus.skipped;
         self.state.cpu_ms = clock.read();
         self.state.corpus = None;
         Ok(Some(summary))
@@ -250,16 +254,23 @@ impl Campaign {
     pub(crate) fn run(
         &mut self,
         pool: &mut Pool,
+        known: &Known,
         stop: &Cell<bool>,
         report: Report<'_>,
     ) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
         let starts = Vec::from_iter(find_stories(&plan, &self.stories)?.iter().map(|it| it.starts));
+        let rules = Vec::from_iter(plan.stories.iter().map(|story| known.rules(story)));
         let open = self.state.open_runs().map_while(|n| {
             let (story, seed) = plan.run(n)?;
             let unit =
                 Unit::new(&plan.stories[story], seed, plan.bug.as_deref()).under(plan.schedule.of(seed));
-            Some(Unit { tag: usize::try_from(n).ok()?, may_branch: starts[story].is_some(), ..unit })
+            Some(Unit {
+                tag: usize::try_from(n).ok()?,
+                may_branch: starts[story].is_some(),
+                rules: rules[story].clone(),
+                ..unit
+            })
         });
         let widest = starts.iter().flatten().copied().max_by_key(|starts| starts.block());
         let mut blocks = blocks::Blocks::new(open, widest, plan.time_ms.is_some());
@@ -272,7 +283,7 @@ impl Campaign {
             }
             blocks.next(worker)
         };
-        let mut done = |unit: &Unit, outcome: Outcome| {
+        let mut done = |unit: &Unit, outcome: RunResult| {
             // After an error nothing is counted: when the campaign is resumed, it repeats these runs.
             if failed.borrow().is_some() {
                 return;
@@ -289,7 +300,19 @@ impl Campaign {
 
     /// Counts a run and saves the state. A failure is reported if it is new, and is saved as a finding unless
     /// enough findings with its identity exist.
-    fn count_run(&mut self, unit: &Unit, outcome: Outcome, report: Report<'_>) -> Result<(), CommandError> {
+    fn count_run(
+        &mut self,
+        unit: &Unit,
+        mut outcome: RunResult,
+        report: Report<'_>,
+    ) -> Result<(), CommandError> {
+        let known = outcome.failures.iter().filter(|it| outcome.rules.knows(it)).count();
+        let is_unexpected = known < outcome.failures.len();
+        // The seed alone may give a run that ends at the known failure.
+        if known > 0 && outcome.failures.len() > 1 {
+            let name = unit.clone().under(outcome.schedule).name() + ".json";
+            outcome.file = Some(self.folder.join(name).display().to_string());
+        }
         let tallies = &mut self.state.tallies;
         let Some(tally) = tallies.iter_mut().find(|tally| tally.story == outcome.story) else {
             return Err(CommandError::Internal(format!(
@@ -301,7 +324,7 @@ impl Campaign {
         if counted.needs_file {
             self.save(&Finding::new(outcome.clone(), unit.overrides.clone()))?;
         }
-        if counted.is_new {
+        if counted.is_new && is_unexpected {
             report(Event::Failure(&outcome, &outcome.reference()))?;
         }
         self.state.finish(unit.tag as u64);
@@ -309,36 +332,35 @@ impl Campaign {
         Ok(report(Event::Counted(&self.state.tallies, self.state.elapsed()))?)
     }
 
-    /// Saves and reports a finding of the corpus that still fails.
+    /// Saves and reports a run of the corpus that fails. The failures of `fixed` count even if they are known.
     fn count_corpus_run(
         &mut self,
-        old: &Finding,
-        outcome: Outcome,
+        fixed: Option<&Finding>,
+        new: &Finding,
+        known: &Known,
         report: Report<'_>,
     ) -> Result<(), CommandError> {
-        let new = Finding::new(outcome.clone(), old.overrides.clone());
-        let path = self.save(&Finding {
-            format: old.format,
-            summary: old.summary.clone(),
-            until_ns: old.until_ns,
-            ..new
-        })?;
-        let replay = if old.unit().overrides.is_empty() && old.until_ns.is_none() {
-            outcome.reference()
-        } else {
-            path.display().to_string()
-        };
-        report(Event::Failure(&outcome, &replay))?;
-        if let Some(tally) = self.state.tallies.iter_mut().find(|tally| tally.story == outcome.story) {
-            tally.corpus_failures.insert(replay, outcome);
+        let path = self.save(new)?;
+        let tally = self.state.tallies.iter_mut().find(|tally| tally.story == new.story);
+        let Some((tally, mut outcome)) = tally.zip(new.expected.clone()) else { return Ok(()) };
+        outcome.file = (!new.unit().is_plain()).then(|| path.display().to_string());
+        let fixed = fixed.map(Finding::failures).unwrap_or_default();
+        let mut is_unexpected = false;
+        for failure in &outcome.failures {
+            let is_back = fixed.iter().any(|old| old.recurs_as(failure, Tolerance::OtherBuild));
+            tally.regressions.extend(is_back.then(|| failure.identity.key()));
+            is_unexpected |= is_back || known.entry(failure, &new.story).is_none();
         }
+        if is_unexpected {
+            report(Event::Failure(&outcome, &outcome.reference()))?;
+        }
+        tally.corpus_failures.insert(outcome.reference(), outcome);
         Ok(())
     }
 
     /// Returns the result of all runs so far. `stories` are those of the program.
     pub(crate) fn result(&self, stories: &Catalog) -> CampaignResult {
-        let Campaign { state: State { plan, tallies, cpu_ms, .. }, .. } = self;
-        CampaignResult::new(plan.clone(), tallies.clone(), *cpu_ms).with_unreached(stories)
+        self.state.result().with_unreached(stories)
     }
 
     /// Returns the real time that the campaign has taken, over all interruptions.

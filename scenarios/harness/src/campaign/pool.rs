@@ -12,7 +12,7 @@ use super::exit_status::{self, Cause};
 use super::limits::Limits;
 use super::process::{EXIT_TIMEOUT, Event, Worker};
 use super::program;
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::run::Unit;
 use crate::run::costs::Costs;
 use crate::support::terminal::print_note;
@@ -110,7 +110,7 @@ impl Pool {
     pub fn drive(
         &mut self,
         next: &mut dyn FnMut() -> Option<Unit>,
-        done: &mut dyn FnMut(&Unit, Outcome),
+        done: &mut dyn FnMut(&Unit, RunResult),
     ) -> io::Result<()> {
         self.drive_by_worker(&mut |_| next(), done)
     }
@@ -119,7 +119,7 @@ impl Pool {
     pub(super) fn drive_by_worker(
         &mut self,
         next: &mut dyn FnMut(u64) -> Option<Unit>,
-        done: &mut dyn FnMut(&Unit, Outcome),
+        done: &mut dyn FnMut(&Unit, RunResult),
     ) -> io::Result<()> {
         loop {
             self.assign(next)?;
@@ -188,7 +188,7 @@ impl Pool {
         Ok(id)
     }
 
-    fn handle(&mut self, event: Event, done: &mut dyn FnMut(&Unit, Outcome)) -> io::Result<()> {
+    fn handle(&mut self, event: Event, done: &mut dyn FnMut(&Unit, RunResult)) -> io::Result<()> {
         self.show(&event);
         let id = event.worker();
         let Some(worker) = self.workers.get_mut(&id) else { return Ok(()) };
@@ -224,7 +224,7 @@ impl Pool {
 
     /// Kills the workers that hang. Turns the end of a process into the outcome of the unit that was in
     /// progress.
-    fn check_workers(&mut self, done: &mut dyn FnMut(&Unit, Outcome)) -> io::Result<()> {
+    fn check_workers(&mut self, done: &mut dyn FnMut(&Unit, RunResult)) -> io::Result<()> {
         let passed = std::mem::replace(&mut self.last_check, Stopwatch::start()).elapsed().min(MAX_CHECK_GAP);
         for worker in self.workers.values_mut() {
             worker.check_time(passed);

@@ -9,7 +9,7 @@ use std::process::{Child, ChildStdout, Stdio};
 use super::limits::Limits;
 use super::program;
 use super::protocol::{self, MARK};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::run::Unit;
 
 pub(super) struct Relay {
@@ -29,7 +29,7 @@ impl Relay {
 
     /// Runs `unit` in the relay worker and forwards its output to stdout. Returns the CPU time in
     /// seconds and the outcome.
-    pub(super) fn run(&mut self, unit: &Unit) -> io::Result<(f64, Outcome)> {
+    pub(super) fn run(&mut self, unit: &Unit) -> io::Result<(f64, RunResult)> {
         let units = self.child.stdin.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
         units.write_all(format!("{}\n", serde_json::to_string(unit)?).as_bytes())?;
         loop {

@@ -38,6 +38,12 @@ pub(crate) struct CampaignResult {
     /// A message for each entry of the `--known` file whose failure did not occur in the campaign.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unseen_known: Vec<String>,
+    /// A message for each entry of that file whose failures have finer ids.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) coarse_known: Vec<String>,
+    /// The findings of the corpus that are undecided or did not run: the reason for each file.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) corpus_skipped: BTreeMap<String, String>,
 }
 
 impl CampaignResult {
@@ -64,6 +70,8 @@ impl CampaignResult {
             stories,
             unreached,
             unseen_known: Vec::new(),
+            coarse_known: Vec::new(),
+            corpus_skipped: BTreeMap::new(),
         }
     }
 
@@ -74,6 +82,8 @@ impl CampaignResult {
         let mut result =
             CampaignResult::new(self.plan, self.stories, self.cpu_ms).without(self.missing, self.unfinished);
         result.unreached = self.unreached;
+        result.corpus_skipped = self.corpus_skipped;
+        result.coarse_known = result.stories.iter().flat_map(|tally| known.coarse(tally)).collect();
         if result.plan.is_whole() && result.is_complete() {
             result.unseen_known = result.stories.iter().flat_map(|tally| known.unseen(tally)).collect();
         }
@@ -87,6 +97,12 @@ impl CampaignResult {
             self.verdict = self.verdict.max(Verdict::Undecided);
         }
         self
+    }
+
+    /// Returns the remarks on the file of known failures and on the corpus.
+    pub(crate) fn notices(&self) -> impl Iterator<Item = String> {
+        let skipped = self.corpus_skipped.iter().map(|(file, why)| format!("{file}: {why}"));
+        self.unseen_known.iter().chain(&self.coarse_known).cloned().chain(skipped)
     }
 
     /// Returns whether every shard has finished.
@@ -120,7 +136,9 @@ impl CampaignResult {
     pub(super) fn read(content: Value) -> Result<CampaignResult, String> {
         ensure_known(&content)?;
         let result: CampaignResult = serde_json::from_value(content).map_err(|error| error.to_string())?;
-        if result.plan.matches(&result.stories) {
+        if !result.stories.iter().all(StoryTally::is_consistent) {
+            Err("its failures do not agree with its counts of runs".to_owned())
+        } else if result.plan.matches(&result.stories) {
             Ok(result)
         } else {
             Err("its tallies are not those of its stories".to_owned())
@@ -132,15 +150,15 @@ impl CampaignResult {
 mod tests {
     use super::*;
     use crate::campaign::Schedules;
-    use crate::outcome::{Outcome, Violation};
+    use crate::outcome::{RunResult, Violation};
 
     fn result(shard: Option<Shard>, runs: [u64; 2]) -> CampaignResult {
         let names = ["kv/x", "kv/y"];
         let tallies = names.iter().zip(runs).map(|(name, runs)| {
             let mut tally = StoryTally::new(&Story::new(name, "c", |_| async {}));
             for seed in 0..runs {
-                let held = Outcome::lost(name, seed, None, Verdict::Holds, Violation::new("", "", ""));
-                tally.count(&Outcome { fall: None, ..held });
+                let held = RunResult::lost(name, seed, None, Verdict::Holds, Violation::new("", "", ""));
+                tally.count(&RunResult { failures: Vec::new(), ..held });
             }
             tally
         });

@@ -2,7 +2,7 @@
 //!
 //! Each shard of each campaign has its own file, so that any number of them can share a folder.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use serde_json::Value;
 use stormglass_sim::inputs::hash;
 
 use super::format::{FORMAT, ensure_known, first_format};
-use super::{Plan, StoryTally, write_atomically};
+use super::{CampaignResult, Plan, StoryTally, write_atomically};
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
 
@@ -39,6 +39,8 @@ pub(super) struct State {
     /// The folder of findings that must run before the campaign's own seeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) corpus: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) corpus_skipped: BTreeMap<String, String>,
     #[serde(skip)]
     since: Option<Stopwatch>,
     #[serde(skip)]
@@ -56,9 +58,16 @@ impl State {
             spent: Duration::ZERO,
             cpu_ms: 0,
             corpus,
+            corpus_skipped: BTreeMap::new(),
             since: Some(Stopwatch::start()),
             saved: None,
         }
+    }
+
+    /// Returns the result of the runs so far.
+    pub(super) fn result(&self) -> CampaignResult {
+        let result = CampaignResult::new(self.plan.clone(), self.tallies.clone(), self.cpu_ms);
+        CampaignResult { corpus_skipped: self.corpus_skipped.clone(), ..result }
     }
 
     /// Reads the state of an interrupted campaign, to continue it.
@@ -77,7 +86,7 @@ impl State {
     pub(super) fn read(content: Value) -> Result<State, String> {
         ensure_known(&content)?;
         let state: State = serde_json::from_value(content).map_err(|error| error.to_string())?;
-        if state.plan.matches(&state.tallies) {
+        if state.plan.matches(&state.tallies) && state.tallies.iter().all(StoryTally::is_consistent) {
             Ok(state)
         } else {
             Err("its tallies are not those of its stories".to_owned())

@@ -1,5 +1,5 @@
 //! A worker process: reads units from stdin, runs them, and answers on stdout. Each message is one line of
-//! JSON: a [`Unit`] to the worker, and back the seconds of CPU time with the [`Outcome`].
+//! JSON: a [`Unit`] to the worker, and back the seconds of CPU time with the [`RunResult`].
 #![expect(clippy::disallowed_types, reason = "its threads run outside every world")]
 
 use std::fs::File;
@@ -16,7 +16,7 @@ use stormglass_sim::{guard, mutant};
 use super::limits::Limits;
 use super::protocol::{COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use super::relay::Relay;
-use crate::outcome::{Outcome, Verdict, Violation};
+use crate::outcome::{RunResult, Verdict, Violation};
 use crate::run::branch::Trunks;
 use crate::run::catalog::Catalog;
 use crate::run::fork::{self, Forks};
@@ -152,7 +152,7 @@ struct State {
 
 impl State {
     /// Makes a run in a fork of a process in which no world has run.
-    fn fork(&mut self, unit: &Unit, fork: Fork, forks: Forks<'_>) -> Outcome {
+    fn fork(&mut self, unit: &Unit, fork: Fork, forks: Forks<'_>) -> RunResult {
         if !self.has_run_worlds {
             return match fork {
                 Fork::Tasks if unit.is_first_attempt => forks.on_tasks(),
@@ -176,7 +176,7 @@ impl State {
 }
 
 /// Runs one unit; a world with processes in a fork. Without a state this process may not fork.
-fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> Outcome {
+fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> RunResult {
     let broken =
         |claim: &str, witness: String| unit.lost(Verdict::Broken, Violation::new("harness", claim, witness));
     // Fork, so that one mutant's static variables do not leak into the next.

@@ -12,7 +12,7 @@ use super::progress::Progress;
 use super::{CommandResult, select};
 use crate::campaign::Workers;
 use crate::campaign::{Pool, Schedules, Unit};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
@@ -119,7 +119,7 @@ impl BugSearch {
         let Bugs { from, seeds, schedule, .. } = *bugs;
         let most = bugs.harmless_seeds.filter(|_| self.harmless).unwrap_or(seeds);
         // The lowest failure: its place among the seeds, its outcome, and the CPU time until then.
-        let first: std::cell::RefCell<Option<(usize, Outcome, f64)>> = std::cell::RefCell::default();
+        let first: std::cell::RefCell<Option<(usize, RunResult, f64)>> = std::cell::RefCell::default();
         let (story, bug) = (self.story, self.bug);
         let given = &mut self.given;
         let (spent, budget) = (pool.cpu_seconds(), bugs.cpu.map_or(f64::INFINITY, |cpu| cpu.as_secs_f64()));
@@ -133,7 +133,7 @@ impl BugSearch {
                 Unit { tag: (*given - 1) as usize, ..unit }
             })
         };
-        let mut done = |unit: &Unit, outcome: Outcome| {
+        let mut done = |unit: &Unit, outcome: RunResult| {
             progress.step();
             let mut first = first.borrow_mut();
             let is_first = first.as_ref().is_none_or(|(place, ..)| unit.tag < *place);
@@ -147,12 +147,12 @@ impl BugSearch {
         self.cpu = bugs.cpu.map(|_| first.as_ref().map_or(spent.get() - before, |(.., cpu)| *cpu));
         if let Some((place, outcome, _)) = first {
             if outcome.verdict == crate::outcome::Verdict::Broken {
-                let why = outcome.fall.map(|violation| violation.witness).unwrap_or_default();
+                let why = outcome.violation().map(|violation| violation.witness.clone()).unwrap_or_default();
                 return Err(CommandError::Internal(format!("{story}:{}:{bug}: {why}", outcome.seed)));
             }
             self.caught = true;
             self.seeds = Some(place as u64 + 1);
-            self.oracle = outcome.portable_signature();
+            self.oracle = outcome.violation().map(|it| it.portable_signature());
             self.schedule = Some(outcome.schedule);
             self.weather = outcome.weather;
         } else if self.harmless {

@@ -5,8 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::html::{Comparison, WITHOUT_FAULTS, page_html, repeat_with_trace, save};
-use crate::campaign::{CampaignResult, Finding, Limits, StoryTally, Unit, Workers, write_atomically};
-use crate::outcome::Outcome;
+use crate::campaign::{
+    CampaignResult, FailureReport, Finding, Limits, StoryTally, Unit, Workers, write_atomically,
+};
+use crate::outcome::Tolerance;
 use crate::page::{CampaignPage, Page};
 use crate::shrink::{Effort, Shrunk, shrink};
 use crate::story::Story;
@@ -27,10 +29,11 @@ pub(super) fn write_pages(
     workers: Workers,
     took: Option<Duration>,
 ) -> Result<(), CommandError> {
+    let key = |it: &FailureReport<'_>| [it.replay.clone(), it.failure.identity.key()];
     let mut pages = BTreeMap::new();
     for failure in result.stories.iter().flat_map(StoryTally::failure_reports).take(MAX_PAGES) {
-        match write_failure(folder, failure.outcome, &failure.replay, stories, workers) {
-            Ok(name) => _ = pages.insert(failure.replay, name),
+        match write_failure(folder, &failure, stories, workers) {
+            Ok(name) => _ = pages.insert(key(&failure), name),
             Err(
                 CommandError::Usage(why)
                 | CommandError::NoStory { text: why, .. }
@@ -41,7 +44,7 @@ pub(super) fn write_pages(
             Err(error) => return Err(error),
         }
     }
-    let page_of = |replay: &str| pages.get(replay).cloned();
+    let page_of = |failure: &FailureReport<'_>| pages.get(&key(failure)).cloned();
     let page = CampaignPage { result, stories, took, page_of: &page_of };
     save(&folder.join("index.html"), &page.html())
 }
@@ -50,22 +53,27 @@ pub(super) fn write_pages(
 /// report's file name.
 fn write_failure(
     folder: &Path,
-    outcome: &Outcome,
-    replay: &str,
+    FailureReport { failure, outcome, replay, runs, .. }: &FailureReport<'_>,
     stories: &[Story],
     workers: Workers,
 ) -> Result<String, CommandError> {
-    let unit = match &outcome.file {
+    let unit = match outcome.file.as_ref().filter(|_| runs.is_none()) {
         Some(file) => Finding::load(Path::new(file)).map_err(CommandError::Usage)?.unit(),
-        None => Unit::new(&outcome.story, outcome.seed, outcome.bug.as_deref()).under(outcome.schedule),
+        None => Unit {
+            rules: outcome.rules.clone(),
+            ..Unit::new(&outcome.story, outcome.seed, outcome.bug.as_deref()).under(outcome.schedule)
+        },
     };
-    let name = format!("{}.html", unit.name());
-    let effort = Effort { budget: RUNS_PER_PAGE, ..super::shrink::effort(outcome.profile(), workers) };
-    let shrunk = shrink(unit.clone(), &[], &effort, &mut |_| {}).ok();
+    let id = failure.identity.id();
+    let suffix = if outcome.failures.first() == Some(failure) { String::new() } else { format!("-{id}") };
+    let name = format!("{}{suffix}.html", unit.name());
+    let effort = Effort { budget: RUNS_PER_PAGE, ..super::shrink::effort(outcome.profile, workers) };
+    let shrunk = shrink(unit.clone(), &[id], &effort, &mut |_| {}).ok();
     let summary = shrunk.as_ref().and_then(Shrunk::summary);
     let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());
     let comparison = Comparison::new(true)?;
-    let (outcome, trace) = repeat_with_trace(comparison.recording(&unit), Limits::default(), None)?;
+    let (mut outcome, trace) = repeat_with_trace(comparison.recording(&unit), Limits::default(), None)?;
+    outcome.failures.sort_by_key(|it| !failure.recurs_as(it, Tolerance::SameBuild));
     let other = comparison.run_if_needed(&unit, Limits::default(), &outcome, trace.as_deref())?;
     let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
     let trace = trace.ok_or_else(|| CommandError::usage("the run ends its process, so it has no trace"))?;

@@ -13,7 +13,7 @@ use super::subject::Named;
 use super::trace_diff::{DifferenceReport, Recording, trace_diff};
 use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
-use crate::outcome::{Outcome, Verdict, names_story_file};
+use crate::outcome::{RunResult, Verdict, names_story_file};
 use crate::run::catalog::Catalog;
 use crate::run::mode;
 use crate::story::Story;
@@ -106,7 +106,7 @@ impl Determinism {
         tried.map_err(|error| CommandError::usage(format!("--against {}: {error}", program.display())))
     }
 
-    fn print_incomparable(&self, outcome: &Outcome) -> Result<(), CommandError> {
+    fn print_incomparable(&self, outcome: &RunResult) -> Result<(), CommandError> {
         if self.json {
             return Ok(print_json(&serde_json::json!({ "not_compared": outcome }))?);
         }
@@ -164,11 +164,11 @@ impl Determinism {
         program: Option<&Path>,
         units: &[Unit],
         progress: &Progress,
-    ) -> Result<BTreeMap<Key, Outcome>, CommandError> {
+    ) -> Result<BTreeMap<Key, RunResult>, CommandError> {
         let mut outcomes = BTreeMap::new();
         let mut with_processes = Vec::new();
         let mut order = units.iter().cloned();
-        let mut done = |unit: &Unit, outcome: Outcome| {
+        let mut done = |unit: &Unit, outcome: RunResult| {
             if mode::needs_fork(&outcome) {
                 with_processes.push(unit.clone());
             } else {
@@ -253,7 +253,7 @@ impl Determinism {
 }
 
 /// Returns one digest for all runs: builds for other platforms can be compared by it.
-fn digest_of(runs: &BTreeMap<Key, Outcome>) -> String {
+fn digest_of(runs: &BTreeMap<Key, RunResult>) -> String {
     let digest = runs.values().fold(0_u64, |all, run| {
         (all.rotate_left(5) ^ run.digest.unwrap_or_default()).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     });
@@ -262,11 +262,11 @@ fn digest_of(runs: &BTreeMap<Key, Outcome>) -> String {
 
 /// Returns whether a run can be used to check determinism. It cannot if it was refused, its process
 /// died, or it hit a resource limit on the host.
-fn is_comparable(outcome: &Outcome) -> bool {
+fn is_comparable(outcome: &RunResult) -> bool {
     outcome.digest.is_some() && outcome.verdict != Verdict::Broken && !outcome.is_cut_short()
 }
 
-fn same(one: &Outcome, two: &Outcome) -> bool {
+fn same(one: &RunResult, two: &RunResult) -> bool {
     if one.is_cut_short() && two.is_cut_short() {
         // A resource limit on the host ended these runs, so they are reported as not compared.
         return true;
@@ -275,8 +275,9 @@ fn same(one: &Outcome, two: &Outcome) -> bool {
         == (two.digest, two.at_ns, two.verdict, two.signature())
 }
 
-fn contrast(one: &Outcome, two: &Outcome) -> String {
-    let shown = |Outcome { verdict, digest, events, fall, .. }: &Outcome| match (digest, fall) {
+fn contrast(one: &RunResult, two: &RunResult) -> String {
+    let shown = |run @ RunResult { verdict, digest, events, .. }: &RunResult| match (digest, run.violation())
+    {
         (Some(digest), _) => format!("{verdict} with digest {digest:#018x} after {events} events"),
         (None, Some(cause)) => format!("{verdict} with no digest: {}", cause.witness),
         (None, None) => format!("{verdict} with no digest"),

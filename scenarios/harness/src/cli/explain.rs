@@ -176,7 +176,7 @@ mod tests {
     use stormglass_sim::chance::Decision;
 
     use super::*;
-    use crate::outcome::{Outcome, Verdict, Violation};
+    use crate::outcome::{RunResult, Verdict, Violation};
 
     fn moments(failed: [u64; 3]) -> Vec<Moment> {
         let moment = |(kept, failed)| Moment { at_ns: 1_000_000 * kept, kept, futures: 50, failed };
@@ -190,7 +190,7 @@ mod tests {
         let decision = Decision { stream, index: 4, kind, value: 1, calm: 0, cause: 0 };
         let sentence = "a message is lost".to_owned();
         let step = step.then_some(DecisiveStep { before: curve[1], after: curve[2], decision, sentence });
-        let outcome = Outcome::lost("kv/x", 1, None, Verdict::Safety, Violation::new("always", "c", "w"));
+        let outcome = RunResult::lost("kv/x", 1, None, Verdict::Safety, Violation::new("always", "c", "w"));
         Explanation { curve, steepest, step, runs: 150, outcome, holding: None }
     }
 

@@ -12,8 +12,8 @@ use stormglass_sim::schedule::search::{Explored, Search};
 use super::args;
 use super::progress::Progress;
 use super::{CommandResult, select};
-use crate::campaign::{Finding, Unit};
-use crate::outcome::{Outcome, Verdict};
+use crate::campaign::{Finding, Unit, write_atomically};
+use crate::outcome::{RunResult, Verdict};
 use crate::report;
 use crate::run;
 use crate::run::catalog::Catalog;
@@ -54,7 +54,7 @@ struct Report<'a> {
     longest: usize,
     complete: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    failure: Option<&'a Outcome>,
+    failure: Option<&'a RunResult>,
     #[serde(skip_serializing_if = "Option::is_none")]
     file: Option<PathBuf>,
 }
@@ -85,7 +85,7 @@ impl Explore {
             if search.explored().schedules.is_multiple_of(64) {
                 progress.message(format!("{} schedules", search.explored().schedules));
             }
-            if outcome.fall.is_some() {
+            if outcome.violation().is_some() {
                 found = Some(Finding::new(outcome, overrides));
                 break;
             }
@@ -102,12 +102,13 @@ impl Explore {
         found: Option<Finding>,
         took: Duration,
     ) -> CommandResult {
-        let file = match &found {
-            None => None,
-            Some(finding) => Some(finding.save(&self.findings).map_err(|error| {
-                CommandError::Internal(format!("--findings {}: {error}", self.findings.display()))
-            })?),
+        let save = |finding: &Finding| {
+            let path = self.findings.join(finding.file_name());
+            write_atomically(&path, &finding.text(None)?).map(|()| path)
         };
+        let file = found.as_ref().map(save).transpose().map_err(|error| {
+            CommandError::Internal(format!("--findings {}: {error}", self.findings.display()))
+        })?;
         let failure = found.as_ref().and_then(|finding| finding.expected.as_ref());
         if self.json {
             let Explored { schedules, redundant, longest, complete } = *explored;

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::progress::Progress;
 use super::subject::{Source, manifest_of};
 use crate::campaign::{Answer, Attachments, Baseline, Finding, Workers, measure, verify, write_atomically};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::shell::shell_word;
@@ -100,9 +100,9 @@ fn measure_recorded(path: &Path, workers: Workers, time: Duration) -> Result<Opt
 }
 
 impl Verification {
-    /// Returns the overall verdict of `replay`. If the replayed run itself failed, even with a
-    /// different failure, the verdict is at least as severe as that run's.
-    pub(super) fn verdict(&self, replayed: &Outcome) -> Verdict {
+    /// Returns the overall verdict of `replay`. If the replayed run itself has another failure, which
+    /// was not known, the verdict is at least as severe as that failure's.
+    pub(super) fn verdict(&self, replayed: &RunResult) -> Verdict {
         let verdict = match &self.answer {
             Answer::StillFails { finding, .. } => {
                 finding.expected.as_ref().map_or(Verdict::Safety, |it| it.verdict)
@@ -110,7 +110,9 @@ impl Verification {
             Answer::NotSeen { .. } => Verdict::Holds,
             Answer::FailsDifferently { .. } | Answer::Undecided { .. } => Verdict::Undecided,
         };
-        if replayed.verdict.is_failure() { verdict.max(replayed.verdict) } else { verdict }
+        let others =
+            replayed.failures.iter().filter(|it| it.verdict.is_failure() && !replayed.rules.knows(it));
+        others.map(|it| it.verdict).fold(verdict, Verdict::max)
     }
 
     pub(super) fn text(&self) -> String {

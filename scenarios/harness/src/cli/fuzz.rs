@@ -16,7 +16,7 @@ use crate::campaign::{
     Campaign, CampaignResult, Event, FILES_PER_FAILURE, Known, Plan, Pool, Schedules, Shard, Workers, build,
     shard_of_environment,
 };
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::recording::changes::hash_of_variables;
 use crate::report;
 use crate::run::catalog::Catalog;
@@ -48,7 +48,7 @@ pub(crate) struct Fuzz {
     #[arg(long)]
     fail_fast: bool,
     /// File of known failures, which are counted but do not fail the campaign. Each line is
-    /// `ID STORY: REASON`
+    /// `ID STORY: REASON`, or with a rate `ID FAILED/RUNS STORY: REASON`
     #[arg(long, value_name = "FILE")]
     known: Option<PathBuf>,
     /// First seed, as a number, or a text from which it is derived, such as `night-417`: different texts have no
@@ -93,10 +93,7 @@ impl Fuzz {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let known = self.known.as_deref().map(Known::load).transpose()?.unwrap_or_default();
         let mut campaign = self.open(stories)?;
-        let stops_at = |outcome: &Outcome| {
-            self.fail_fast && outcome.verdict.is_failure() && known.is_unexpected(outcome)
-        };
-        if let Err(error) = run(&mut campaign, &mut self.workers.pool(), &known, &stops_at) {
+        if let Err(error) = run(&mut campaign, &mut self.workers.pool(), &known, self.fail_fast) {
             if campaign.done() == 0 {
                 campaign.remove_state()?;
             }
@@ -207,14 +204,16 @@ fn run(
     campaign: &mut Campaign,
     pool: &mut Pool,
     known: &Known,
-    stops_at: &dyn Fn(&Outcome) -> bool,
+    fails_fast: bool,
 ) -> Result<(), CommandError> {
     let stop = Cell::new(false);
-    let print = |outcome: &Outcome, replay: &str| {
-        stop.set(stop.get() || stops_at(outcome));
-        if known.is_unexpected(outcome) { print_line(&report::failure(outcome, replay)) } else { Ok(()) }
+    let print = |outcome: &RunResult, replay: &str| {
+        stop.set(
+            stop.get() || fails_fast && outcome.failures.first().is_some_and(|it| it.verdict.is_failure()),
+        );
+        print_line(&report::failure(outcome, replay))
     };
-    let corpus = campaign.run_corpus(pool, &mut |event| match event {
+    let corpus = campaign.run_corpus(pool, known, &mut |event| match event {
         Event::Failure(outcome, replay) => print(outcome, replay),
         Event::Counted(..) => Ok(()),
     })?;
@@ -226,7 +225,7 @@ fn run(
     progress.hint("  (Ctrl-C loses nothing: --resume continues)");
     let plan = campaign.plan();
     let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
-    campaign.run(pool, &stop, &mut |event| match event {
+    campaign.run(pool, known, &stop, &mut |event| match event {
         Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
         Event::Counted(tallies, elapsed) => {
             progress.step_and(|| report::standing(tallies, Some(elapsed)));

@@ -10,7 +10,7 @@ use super::run::run_one;
 use crate::campaign::batch::read_decisions;
 use crate::campaign::{Limits, Unit};
 use crate::cli::output::{is_stdout, write_output};
-use crate::outcome::{Outcome, Profile, Verdict};
+use crate::outcome::{Profile, RunResult, Verdict};
 use crate::page::Page;
 use crate::report;
 use crate::shrink::without_faults;
@@ -25,7 +25,7 @@ pub fn run_with_trace(
     unit: Unit,
     limits: Limits,
     path: Option<&Path>,
-) -> Result<(Outcome, Option<String>), CommandError> {
+) -> Result<(RunResult, Option<String>), CommandError> {
     with_trace(unit, path, &|unit| run_one(unit, limits))
 }
 
@@ -34,7 +34,7 @@ pub(super) fn repeat_with_trace(
     unit: Unit,
     limits: Limits,
     path: Option<&Path>,
-) -> Result<(Outcome, Option<String>), CommandError> {
+) -> Result<(RunResult, Option<String>), CommandError> {
     with_trace(unit, path, &|unit| {
         let outcome = limits.pool(1).run_all(vec![unit])?.pop();
         outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
@@ -47,7 +47,7 @@ pub(super) fn run_with_logs(
     profile: Profile,
     limits: Limits,
     path: Option<&Path>,
-) -> Result<(Outcome, Option<String>), CommandError> {
+) -> Result<(RunResult, Option<String>), CommandError> {
     if profile.is_loaded_from_file() {
         return run_with_trace(Unit { shows_logs: true, ..unit }, limits, path);
     }
@@ -64,7 +64,7 @@ pub(super) fn run_with_logs(
 
 /// Prints the steps that matter most to a failure, if it has a trace.
 pub(super) fn print_cause(
-    outcome: &Outcome,
+    outcome: &RunResult,
     summary: Option<&str>,
     trace: Option<&str>,
 ) -> Result<(), CommandError> {
@@ -79,8 +79,8 @@ pub(super) fn print_cause(
 fn with_trace(
     unit: Unit,
     path: Option<&Path>,
-    run: &dyn Fn(Unit) -> Result<Outcome, CommandError>,
-) -> Result<(Outcome, Option<String>), CommandError> {
+    run: &dyn Fn(Unit) -> Result<RunResult, CommandError>,
+) -> Result<(RunResult, Option<String>), CommandError> {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("trace.jsonl");
     let outcome = run(Unit { trace: Some(file.clone()), ..unit })?;
@@ -141,7 +141,7 @@ impl Comparison {
         &self,
         unit: &Unit,
         limits: Limits,
-        outcome: &Outcome,
+        outcome: &RunResult,
         trace: Option<&str>,
     ) -> Result<Option<String>, CommandError> {
         let is_needed = |trace| Page { trace, outcome: Some(outcome), ..Page::default() }.needs_comparison();

@@ -30,6 +30,7 @@ pub(crate) struct Merge {
 
 impl Merge {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
+        self.publish.json.as_deref().map_or(Ok(()), Part::refuse_as_output)?;
         let parts = self.files.iter().map(|path| Part::load(path)).collect::<Result<Vec<Part>, _>>()?;
         let mut result = merge(&parts, self.mixed_builds)?.with_unreached(stories);
         if let Some(path) = &self.known {

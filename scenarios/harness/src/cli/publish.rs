@@ -26,7 +26,7 @@ pub(crate) struct Publish {
     /// Print the result as JSON, or write it to FILE
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-",
         value_parser = output_file(FileKind::Campaign))]
-    json: Option<PathBuf>,
+    pub(super) json: Option<PathBuf>,
     /// Write the result to FILE as JUnit XML, with one test case per story; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Junit))]
     junit: Option<PathBuf>,

@@ -13,7 +13,7 @@ use super::second_run::repeats;
 use super::subject::{Named, Source, Subject};
 use crate::campaign::{Finding, Limits, Unit, Workers, build, unused_streams};
 use crate::cli::output::{is_stdout, output_file, output_or};
-use crate::outcome::{Outcome, Profile, Verdict};
+use crate::outcome::{Profile, RunResult, Verdict};
 use crate::page::Page;
 use crate::recording::changes::read_here;
 use crate::report::titles;
@@ -53,7 +53,7 @@ pub(crate) struct Replay {
 #[derive(Serialize)]
 struct Report<'a> {
     #[serde(flatten)]
-    outcome: &'a Outcome,
+    outcome: &'a RunResult,
     #[serde(skip_serializing_if = "Option::is_none")]
     verification: Option<&'a Verification>,
 }
@@ -133,13 +133,13 @@ impl Replay {
 
 /// Returns whether to try runs similar to the finding: the replay did not reproduce its failure,
 /// and the program may have changed since.
-fn needs_search(path: &Path, finding: &Finding, source: &Source, outcome: &Outcome) -> bool {
+fn needs_search(path: &Path, finding: &Finding, source: &Source, outcome: &RunResult) -> bool {
     // Unless the replay uses recorded inputs, assume that executables or the files they read have
     // changed, since not all changes can be detected.
     let may_have_changed = source.manifest.is_none() && finding.profile() != Profile::Linked;
     (may_have_changed || finding.stormglass != build())
         && finding.is_of_bug()
-        && !finding.has_failure_of(outcome)
+        && !finding.is_repeated_by(outcome)
         && outcome.verdict != Verdict::Broken
         && removed_schedule(path, finding).is_none()
 }
@@ -150,7 +150,7 @@ fn compare(
     finding: &Finding,
     source: &Source,
     unit: &Unit,
-    outcome: &Outcome,
+    outcome: &RunResult,
     limits: Limits,
 ) -> CommandResult {
     let Some(mut difference) = difference(finding, outcome, !source.differs) else {
@@ -173,7 +173,7 @@ fn compare(
         ));
     }
     print_note(difference);
-    if outcome.profile().is_loaded_from_file() && !source.differs && finding.stormglass == build() {
+    if outcome.profile.is_loaded_from_file() && !source.differs && finding.stormglass == build() {
         print_likely_source(unit, outcome, source, limits)?;
     }
     let has_changed = source.differs || finding.stormglass != build();
@@ -184,7 +184,7 @@ fn compare(
 /// Prints the likely cause when a replay differs from its finding although no input is known to have changed.
 fn print_likely_source(
     unit: &Unit,
-    outcome: &Outcome,
+    outcome: &RunResult,
     source: &Source,
     limits: Limits,
 ) -> Result<(), CommandError> {
@@ -207,7 +207,7 @@ fn print_likely_source(
 }
 
 /// Returns the last lines of the output: the size of the run, and where its trace is and how to read it.
-fn trace_lines(outcome: &Outcome, trace: &Path) -> Result<String, CommandError> {
+fn trace_lines(outcome: &RunResult, trace: &Path) -> Result<String, CommandError> {
     let Some(digest) = outcome.digest else {
         return Ok("  the run ended its process, so there is no digest and no trace".into());
     };
@@ -228,23 +228,23 @@ fn removed_schedule(path: &Path, finding: &Finding) -> Option<String> {
 }
 
 /// Returns whether the run failed when the file was written, and holds now.
-fn is_fixed(finding: &Finding, outcome: &Outcome) -> bool {
+fn is_fixed(finding: &Finding, outcome: &RunResult) -> bool {
     let failed = finding.expected.as_ref().is_some_and(|expected| expected.verdict.is_failure());
     failed && outcome.verdict == Verdict::Holds
 }
 
 /// Returns what differs between the outcome in the file and that of the run, if anything does.
-fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> Option<String> {
+fn difference(finding: &Finding, outcome: &RunResult, has_same_programs: bool) -> Option<String> {
     let expected =
         finding.expected.as_ref().filter(|expected| !expected.is_cut_short() && !outcome.is_cut_short())?;
     let (what, then, now) = if expected.verdict != outcome.verdict {
         ("verdict", expected.verdict.to_string(), outcome.verdict.to_string())
-    } else if !finding.has_failure_of(outcome) {
+    } else if !finding.is_repeated_by(outcome) {
         ("failure", titles(expected), titles(outcome))
     } else if finding.overrides.is_empty() && !finding.ends_like(outcome) {
         // A run with overrides only has to fail in the same way, so that its file survives changes of the
         // code.
-        let shown = |outcome: &Outcome| {
+        let shown = |outcome: &RunResult| {
             let digest = outcome.digest.map_or_else(|| "none".into(), |digest| format!("{digest:#018x}"));
             format!("{digest} after {} ns", outcome.at_ns)
         };
@@ -263,7 +263,7 @@ fn difference(finding: &Finding, outcome: &Outcome, has_same_programs: bool) -> 
         };
         return Some(format!("it no longer fails ({failure}), {why}"));
     }
-    let why = if is_same_build && outcome.profile().is_loaded_from_file() {
+    let why = if is_same_build && outcome.profile.is_loaded_from_file() {
         "neither the story nor its programs have changed".to_owned()
     } else if is_same_build {
         "this program wrote the file, so the run is not deterministic: `determinism` finds out why".to_owned()

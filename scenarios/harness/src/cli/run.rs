@@ -13,7 +13,7 @@ use super::{CommandResult, select};
 use crate::campaign::Limits;
 use crate::campaign::{Schedules, Unit};
 use crate::cli::output::{descriptor, output_file, write_output};
-use crate::outcome::{Outcome, names_story_file};
+use crate::outcome::{RunResult, names_story_file};
 use crate::page::Page;
 use crate::report;
 use crate::run::catalog::Catalog;
@@ -92,7 +92,7 @@ impl Run {
 }
 
 /// Runs one unit in a process of its own, so that the end of that process is an outcome, too.
-pub fn run_one(unit: Unit, limits: Limits) -> Result<Outcome, CommandError> {
+pub fn run_one(unit: Unit, limits: Limits) -> Result<RunResult, CommandError> {
     let (mut unit, mut outcome) = (Some(unit), None);
     let mut pool = limits.pool(1).with_output();
     let driven = pool.drive(&mut || unit.take(), &mut |_, result| outcome = Some(result));
@@ -102,7 +102,7 @@ pub fn run_one(unit: Unit, limits: Limits) -> Result<Outcome, CommandError> {
 }
 
 /// Runs one unit and writes its trace to `path`, for which `-` is stdout.
-pub(super) fn run_traced(unit: Unit, limits: Limits, path: &Path) -> Result<Outcome, CommandError> {
+pub(super) fn run_traced(unit: Unit, limits: Limits, path: &Path) -> Result<RunResult, CommandError> {
     if descriptor(path).is_none() {
         return run_one(Unit { trace: Some(std::path::absolute(path)?), ..unit }, limits);
     }
@@ -120,11 +120,11 @@ pub(super) fn run_traced(unit: Unit, limits: Limits, path: &Path) -> Result<Outc
 }
 
 /// Returns the text of an outcome, with what the run has tested.
-pub fn describe(outcome: &Outcome, replay: &str) -> String {
-    let tested = outcome.tested();
+pub fn describe(outcome: &RunResult, replay: &str) -> String {
+    let tested = &outcome.tested;
     // If the run killed its worker process, there are no statistics to show.
-    let lines = if outcome.digest.is_some() { report::tested_lines(&tested) } else { String::new() };
-    if outcome.fall.is_some() {
+    let lines = if outcome.digest.is_some() { report::tested_lines(tested) } else { String::new() };
+    if outcome.violation().is_some() {
         return format!("{}\n{}{lines}", report::failure(outcome, replay), report::weather(outcome));
     }
     let gaps: String = tested

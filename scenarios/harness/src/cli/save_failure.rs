@@ -9,7 +9,7 @@ use stormglass_sim::chance::Overrides;
 use super::html::{page_html, repeat_with_trace};
 use super::shrink::effort;
 use crate::campaign::{Baseline, Finding, Unit, Workers, write_atomically};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::page::Page;
 use crate::run::catalog::Catalog;
 use crate::shrink::{Effort, shrink};
@@ -27,7 +27,7 @@ pub struct Saved {
 
 #[doc(hidden)]
 pub struct Reduced {
-    pub outcome: Outcome,
+    pub outcome: RunResult,
     /// Whether it needs each of its faults and preemptions.
     pub is_minimal: bool,
     /// The lines that summarize the shrunk failure and give the location of its HTML report.
@@ -37,7 +37,7 @@ pub struct Reduced {
 /// Repeats a failed run with its story file, and saves it as `NAME-SEED.json`. Then reduces it for `time`, unless that is zero.
 pub fn save_failure(
     stories: &Catalog,
-    mut outcome: Outcome,
+    mut outcome: RunResult,
     folder: &Path,
     name: &str,
     workers: Workers,

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use super::progress::Progress;
 use crate::campaign::{Limits, Unit, cores};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::support::error::CommandError;
 
 /// The result of [`search`].
@@ -15,20 +15,20 @@ pub struct Search {
     /// The number of events in all runs.
     pub events: u64,
     /// The failure with the lowest seed.
-    pub failure: Option<Outcome>,
+    pub failure: Option<RunResult>,
 }
 
 /// Runs at most `seeds` seeds on all cores, from 0 upwards, until one fails.
 pub fn search(story: &str, bug: Option<&str>, seeds: u64) -> Result<Search, CommandError> {
     let progress = Progress::new(Some(seeds));
-    let failure = RefCell::<Option<Outcome>>::default();
+    let failure = RefCell::<Option<RunResult>>::default();
     let (mut given, mut runs, mut events) = (0, 0, 0);
     let mut next = || {
         let more = given < seeds && failure.borrow().is_none();
         given += u64::from(more);
         more.then(|| Unit::new(story, given - 1, bug))
     };
-    let mut done = |_: &Unit, outcome: Outcome| {
+    let mut done = |_: &Unit, outcome: RunResult| {
         progress.step();
         runs += 1;
         events += outcome.events;

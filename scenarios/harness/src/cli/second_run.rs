@@ -2,7 +2,7 @@
 
 use super::trace_diff::{Recording, TraceDiff, trace_diff};
 use crate::campaign::{Plan, Unit, Workers};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::recording;
 use crate::recording::changes::read_here;
 use crate::run::catalog::Catalog;
@@ -10,7 +10,7 @@ use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
 /// Runs a seed again, in another process. If it differs, prints the first event that does.
-pub fn repeats(workers: Workers, unit: &Unit, first: &Outcome) -> Result<bool, CommandError> {
+pub fn repeats(workers: Workers, unit: &Unit, first: &RunResult) -> Result<bool, CommandError> {
     let second = workers.one().run_all(vec![unit.clone()])?.remove(0);
     // A run whose process was ended has nothing to compare.
     if first.is_cut_short()

@@ -10,9 +10,9 @@ use super::CommandResult;
 use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
 use super::subject::{Named, Subject};
-use crate::campaign::{Finding, OnExt4, Unit, Workers, build};
+use crate::campaign::{Finding, OnExt4, Workers, build};
 use crate::cli::output::{is_stdout, output_file, output_or, write_output};
-use crate::outcome::{Identity, Outcome, Profile};
+use crate::outcome::{Failure, Profile, RunResult, Tolerance};
 use crate::run::catalog::Catalog;
 use crate::shrink::{Effort, Limit, shrink};
 use crate::support::error::CommandError;
@@ -34,7 +34,7 @@ pub(crate) struct Shrink {
     /// Real time after which the smallest run so far is taken [default: 1m for a TOML file without --budget]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     time: Option<Duration>,
-    /// The id of the failure to keep, if the run has several [default: all]
+    /// The id of the failure to keep, if the run has several [default: those of its first violation]
     #[arg(long, value_name = "ID")]
     failure: Option<String>,
     /// Also print the remaining faults as a `sequence` for the story file
@@ -86,43 +86,42 @@ fn ids_to_keep(
     wanted: Option<String>,
     workers: Workers,
 ) -> Result<Vec<String>, CommandError> {
-    let ids = |outcome: &Outcome| Vec::from_iter(outcome.identities().iter().map(Identity::id));
+    let id = |failure: &Failure| failure.identity.id();
     let finding = subject.file.as_ref().map(|(_, finding)| finding).filter(|it| it.is_of_bug());
+    let stored = finding.map(Finding::failures).unwrap_or_default();
     let has_changed = finding.is_some_and(|it| subject.source.differs || it.stormglass != build());
-    if wanted.is_some() || has_changed {
-        let outcome = workers.one().run_all(vec![subject.unit.clone()])?.remove(0);
-        match wanted {
-            Some(id) if ids(&outcome).contains(&id) => return Ok(vec![id]),
-            Some(id) => {
-                return Err(CommandError::usage(format!(
-                    "--failure {id}: the ids of this run's failures are [{}]",
-                    ids(&outcome).join(", ")
-                )));
-            }
-            None if finding.is_some_and(|it| !it.has_failure_of(&outcome)) => {
-                return Err(CommandError::usage(
-                    "the programs have changed, and the run no longer has the finding's failure; `replay` searches for one that does",
-                ));
-            }
-            None => {}
-        }
+    if wanted.is_none() && !has_changed {
+        return Ok(stored.into_iter().map(id).collect());
     }
-    Ok(finding.and_then(|it| it.expected.as_ref()).map(ids).unwrap_or_default())
+    let outcome = workers.one().run_all(vec![subject.unit.clone()])?.remove(0);
+    let is_meant = |now: &&Failure| match &wanted {
+        Some(wanted) => now.ids().any(|id| id == *wanted),
+        None => stored.iter().any(|it| it.recurs_as(now, Tolerance::OtherBuild)),
+    };
+    let ids = Vec::from_iter(outcome.failures.iter().filter(is_meant).map(id));
+    match wanted {
+        Some(wanted) if ids.is_empty() => Err(CommandError::usage(format!(
+            "--failure {wanted}: the ids of this run's failures are [{}]",
+            Vec::from_iter(outcome.failures.iter().map(id)).join(", ")
+        ))),
+        None if finding.is_some_and(|it| !it.is_repeated_by(&outcome)) => Err(CommandError::usage(
+            "the programs have changed, and the run no longer has the finding's failure; `replay` searches for one that does",
+        )),
+        _ => Ok(ids),
+    }
 }
 
 /// Returns the faults of a finding as a `sequence` for a story file.
-fn sequence(finding: &Finding, workers: Workers) -> Result<String, CommandError> {
-    let unit = Unit { lists_sequence: true, ..finding.unit() };
-    let entries = workers.one().run_all(vec![unit])?.remove(0).weather;
-    if entries.is_empty() {
-        return Ok("the run has no faults that a `sequence` can express".to_owned());
+fn sequence(outcome: &RunResult) -> String {
+    if outcome.faults.is_empty() {
+        return "the run has no faults that a `sequence` can express".to_owned();
     }
-    let entries = String::from_iter(entries.iter().flat_map(|entry| ["  ", entry, ",\n"]));
-    Ok(format!(
+    let entries = String::from_iter(outcome.faults.iter().map(|fault| format!("  {},\n", fault.to_toml())));
+    format!(
         "\n# For [faults], in place of `kinds`, `storm` and `max-down`. It lacks crash points and faults of\n\
          # single messages and blocks, so confirm with `fuzz` that it fails before you fix the bug.\n\
          sequence = [\n{entries}]"
-    ))
+    )
 }
 
 fn print_limit(ended_by: Option<Limit>) -> Result<(), CommandError> {
@@ -204,7 +203,7 @@ impl Shrink {
             print_limit(shrunk.ended_by)?;
         }
         if self.sequence {
-            print_line(&sequence(&finding, self.workers)?)?;
+            print_line(&sequence(&outcome))?;
         }
         Ok(outcome.verdict.exit_code())
     }

@@ -10,7 +10,7 @@ use stormglass_sim::World;
 
 use super::{args, select};
 use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit, story_near};
-use crate::outcome::{Outcome, Profile, names_story_file};
+use crate::outcome::{Profile, RunResult, names_story_file};
 use crate::recording::changes::{Changes, listed};
 use crate::recording::{self, FOLDER, Manifest, Store, Trust};
 use crate::run::catalog::Catalog;
@@ -192,7 +192,7 @@ impl Subject {
         let new = Finding::new(outcome.clone(), self.unit.overrides.clone());
         match &self.file {
             None => Ok(new),
-            Some((_, old)) if old.has_failure_of(&outcome) => {
+            Some((_, old)) if old.is_repeated_by(&outcome) => {
                 Ok(Finding { until_ns: old.until_ns, summary: old.summary.clone(), ..new })
             }
             Some((path, _)) => Err(CommandError::usage(format!(
@@ -209,7 +209,7 @@ impl Subject {
         limits: Limits,
         time: Duration,
         visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
-    ) -> Result<Outcome, CommandError> {
+    ) -> Result<RunResult, CommandError> {
         let unit = Unit { memory: Some(limits.memory), ..self.unit };
         let story = stories.story_of(&unit).map_err(CommandError::Usage)?;
         if story.threads() == Threads::Always {

@@ -20,8 +20,8 @@ pub(crate) use plot::plot;
 use sentence::Trace;
 
 use crate::campaign::{Pool, Unit, Workers};
-use crate::outcome::{Outcome, Verdict};
-use crate::shrink::{Failure, event_limit};
+use crate::outcome::{RunResult, Verdict};
+use crate::shrink::{Goal, event_limit};
 use crate::support::error::CommandError;
 
 /// The resolution of the search.
@@ -76,7 +76,7 @@ pub struct Explanation {
     /// The number of runs that the search took.
     pub(crate) runs: u64,
     #[serde(skip)]
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: RunResult,
     /// The overrides of a run that holds, and is the same until the decisive step.
     #[serde(skip)]
     pub(crate) holding: Option<Overrides>,
@@ -98,7 +98,7 @@ pub(crate) fn explain(
     let (outcome, decisions) = pool.record(traced)?;
     let lines = std::fs::read_to_string(&trace).unwrap_or_default();
     _ = std::fs::remove_file(&trace);
-    let failure = Failure::of(&outcome)?;
+    let failure = Goal::of(&outcome)?;
     if decisions.is_empty() || outcome.digest.is_none() {
         return Err(CommandError::usage(format!(
             "{}: cannot be explained: the run made no random decisions, or it ended its process",
@@ -142,7 +142,7 @@ fn without_cut_off(pool: &mut Pool, unit: Unit) -> Result<Unit, CommandError> {
     }
     let whole = Unit { until_ns: None, ..unit.clone() };
     let outcomes = pool.run_all(vec![unit.clone(), whole.clone()])?;
-    Ok(if Failure::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { unit })
+    Ok(if Goal::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { unit })
 }
 
 fn rise(pair: &[Moment]) -> f64 {
@@ -176,7 +176,7 @@ fn grid(times: &[u64], end: u64, moments: u64) -> Vec<u64> {
 struct Estimator<'a> {
     pool: Pool,
     unit: Unit,
-    failure: Failure,
+    failure: Goal,
     times: Vec<u64>,
     runs: u64,
     progress: &'a mut dyn FnMut(u64),

@@ -37,7 +37,7 @@ pub(crate) fn survey(pool: &mut Pool, units: Vec<Unit>, step: &dyn Fn()) -> Resu
     pool.drive(&mut next, &mut |unit, outcome| {
         step();
         if outcome.verdict.is_failure() {
-            let claim = outcome.fall.as_ref().map_or("", |violation| violation.claim.as_str());
+            let claim = outcome.violation().map_or("", |violation| violation.claim.as_str());
             failed.borrow_mut().get_or_insert(CommandError::usage(format!(
                 "{} fails without any mutant ({claim}); fix this first: `replay {}`",
                 unit.story,

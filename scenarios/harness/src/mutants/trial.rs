@@ -8,7 +8,7 @@ use stormglass_sim::Schedule;
 
 use super::{Mutant, Run, Saved};
 use crate::campaign::{Pool, Unit};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::support::error::CommandError;
 
 /// A mutant with its result.
@@ -125,12 +125,12 @@ pub(crate) fn trials(
 
 impl Trial {
     /// Records the outcome of the latest run. Returns the result once it is known.
-    fn answer(&mut self, runs: &[Run], outcome: Outcome) -> Option<Answer> {
+    fn answer(&mut self, runs: &[Run], outcome: RunResult) -> Option<Answer> {
         let run = &runs[self.plan[self.done]];
         self.done += 1;
         if matches!(outcome.verdict, Verdict::Safety | Verdict::Liveness) {
             return Some(Answer::Noticed {
-                check: outcome.portable_signature().unwrap_or_default(),
+                check: outcome.violation().map(|it| it.portable_signature()).unwrap_or_default(),
                 story: outcome.story,
                 seed: outcome.seed,
                 schedule: run.schedule,

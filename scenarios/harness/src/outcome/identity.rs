@@ -3,18 +3,12 @@
 //! A front end that knows the details, such as the names of the failed tests, attaches identities
 //! to the violation. Otherwise the identity is the name of the failed check plus its claim.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::mask::{without_operands, without_values};
 use super::symptoms::Origin;
-use super::{EventCounts, Outcome, Verdict, Violation, ViolationKind};
+use super::{HistorySymptom, Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
-
-/// Identities are stored in [`Outcome::seen`], because a new field would break code that constructs
-/// an `Outcome`. Each key is this prefix plus the identity as JSON; its value gives the order.
-const PREFIX: &str = "stormglass/identity/";
 
 /// The number of hexadecimal digits of [`Identity::id`].
 pub(crate) const ID_LENGTH: usize = 10;
@@ -22,7 +16,7 @@ pub(crate) const ID_LENGTH: usize = 10;
 /// One way in which a run failed. A role is the name of a group of nodes, such as `db` for `db2`.
 ///
 /// Messages are stored as the program printed them, so compare identities by [`key`](Self::key).
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[doc(hidden)]
 pub enum Identity {
@@ -63,6 +57,16 @@ pub enum Identity {
     Assertion { message: String },
     /// The history has an anomaly of this class.
     Anomaly { class: String },
+    /// The history is not linearizable, and shows this symptom.
+    History { symptom: HistorySymptom },
+    /// A role did not do what `claim` expects of it in time, or did not recover from the faults.
+    Stall {
+        claim: String,
+        role: String,
+        /// The last error that the stuck program printed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        error: Option<String>,
+    },
     /// Any other violation.
     Check { verdict: Verdict, violation: Violation },
 }
@@ -94,6 +98,12 @@ impl Identity {
             Identity::Assertion { message } => format!("claim: {message}"),
             Identity::NotInitialized => "not initialized".to_owned(),
             Identity::Anomaly { class } => format!("anomaly: {class}"),
+            Identity::History { symptom } => {
+                format!("linearizable: the history is linearizable: {}", symptom.name())
+            }
+            Identity::Stall { claim, role, error } => {
+                format!("stall: {claim}: {role}: {}", without_values(error.as_deref().unwrap_or_default()))
+            }
             Identity::Check { verdict, violation } => match (verdict, violation.kind()) {
                 // Add a suffix so that a history check that ran out of budget never has the same
                 // key as one that failed.
@@ -109,6 +119,8 @@ impl Identity {
     pub(crate) fn without_message(mut self) -> Identity {
         if let Identity::Exit { origin, .. } | Identity::Signal { origin, .. } = &mut self {
             *origin = Origin { frames: std::mem::take(&mut origin.frames), ..Origin::default() };
+        } else if let Identity::Stall { error, .. } = &mut self {
+            *error = None;
         }
         self
     }
@@ -130,50 +142,6 @@ impl Identity {
     }
 }
 
-impl Outcome {
-    /// Returns the ways in which the run failed, the main one first. The list is empty only if
-    /// there is no violation.
-    #[doc(hidden)]
-    pub fn identities(&self) -> Vec<Identity> {
-        let Some(violation) = &self.fall else { return Vec::new() };
-        let attached = take(&mut self.seen.clone());
-        if attached.is_empty() {
-            return vec![Identity::Check { verdict: self.verdict, violation: violation.clone() }];
-        }
-        attached
-    }
-
-    /// Returns whether one of the run's identities has this key.
-    pub(crate) fn has_identity(&self, key: &str) -> bool {
-        self.identities().iter().any(|identity| identity.key() == key)
-    }
-
-    /// Keeps only the stored identities whose key is in `keys`.
-    pub(crate) fn retain_identities(&mut self, keys: &[String]) {
-        let mut identities = take(&mut self.seen);
-        identities.retain(|identity| keys.contains(&identity.key()));
-        store(&identities, &mut self.seen);
-    }
-}
-
-/// Stores each distinct identity as a special key in an outcome's event counts.
-pub(crate) fn store(identities: &[Identity], seen: &mut EventCounts) {
-    let mut keys = BTreeSet::new();
-    let distinct = identities.iter().filter(|identity| keys.insert(identity.key()));
-    let texts = distinct.filter_map(|identity| serde_json::to_string(identity).ok());
-    seen.extend(texts.map(|json| format!("{PREFIX}{json}")).zip(1..));
-}
-
-/// Removes the stored identities from an outcome's event counts and returns them.
-pub(crate) fn take(seen: &mut EventCounts) -> Vec<Identity> {
-    let mut by_position = BTreeMap::new();
-    seen.retain(|key, position| {
-        let identity = key.strip_prefix(PREFIX).and_then(|json| serde_json::from_str(json).ok());
-        identity.map(|identity| by_position.insert(*position, identity)).is_none()
-    });
-    by_position.into_values().collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -189,15 +157,5 @@ mod tests {
         assert_eq!(panic_at("src/a.rs:3:5").id(), panic_at("src/a.rs:9:1").id());
         assert_ne!(panic_at("src/a.rs:3:5").id(), panic_at("src/b.rs:3:5").id());
         assert_eq!(panic_at("/me/dep/src/a.rs:3:5").id(), panic_at("/ci/dep/src/a.rs:3:5").id());
-    }
-
-    #[test]
-    fn identities_keep_their_order_in_json_and_are_no_events() {
-        let mut outcome = Outcome::lost("s", 1, None, Verdict::Safety, Violation::new("history", "c", "w"));
-        store(&["G2", "G2", "G0"].map(|class| Identity::Anomaly { class: class.into() }), &mut outcome.seen);
-        let json = serde_json::to_value(&outcome).unwrap();
-        assert_eq!(json["identities"][1], serde_json::json!({"kind": "anomaly", "class": "G0"}));
-        assert!(json.get("seen").is_none());
-        assert_eq!(serde_json::from_value::<Outcome>(json).unwrap(), outcome);
     }
 }

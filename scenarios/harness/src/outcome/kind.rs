@@ -1,6 +1,6 @@
 //! Defines `ViolationKind`, an enum of the built-in checks that can fail.
 
-use super::{Outcome, Violation};
+use super::Violation;
 
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $name:literal,)*) => {
@@ -81,11 +81,4 @@ kinds! {
     NeedsThreads = "needs threads",
     /// Stormglass itself failed.
     Harness = "harness",
-}
-
-impl Outcome {
-    /// Returns the kind of the violation, if there is one.
-    pub fn violation_kind(&self) -> Option<ViolationKind> {
-        self.fall.as_ref().map(Violation::kind)
-    }
 }

@@ -1,23 +1,36 @@
-//! The outcome of a run, and the exit code of each verdict.
+//! The result of a run, and the exit code of each verdict.
 
+mod failure;
+mod gap;
+mod history_symptoms;
 mod identity;
 mod kind;
 mod mask;
 mod profile;
+mod result;
+mod reworded;
+mod rules;
 mod symptoms;
 mod tested;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
+pub use failure::Failure;
+pub(crate) use failure::Tolerance;
+pub use gap::Gap;
+pub(crate) use gap::Weight;
+pub(crate) use history_symptoms::HistorySymptom;
+pub(crate) use identity::ID_LENGTH;
 pub use identity::Identity;
-pub(crate) use identity::{ID_LENGTH, store as store_identities, take as take_identities};
 pub use kind::ViolationKind;
+pub(crate) use mask::without_values;
 pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
+pub use result::RunResult;
+pub(crate) use rules::{FINDING_FORMAT, Rules};
 pub use symptoms::{FailedTest, Identified, Origin, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 
@@ -171,130 +184,6 @@ fn without_ids(text: &str) -> String {
     shorter
 }
 
-/// The outcome of one run, as in the messages of workers, the output of `--json`, and findings.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Outcome {
-    /// The story's name.
-    pub story: String,
-    /// The seed of the run.
-    pub seed: u64,
-    /// The name of the planted bug, if there was one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub bug: Option<String>,
-    /// The schedule; left out of JSON if it is the default.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub schedule: Schedule,
-    /// The verdict on the run.
-    pub verdict: Verdict,
-    /// The violation, if the verdict is a failure or undecided.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fall: Option<Violation>,
-    /// Why the run is inconclusive, if it is.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub excuse: Option<String>,
-    /// Virtual time at the end of the run, in nanoseconds; 0 when the process died.
-    pub at_ns: u64,
-    /// The digest of all events of the run; `None` when the process died.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "hex")]
-    pub digest: Option<u64>,
-    /// The number of events of the run.
-    #[serde(default)]
-    pub events: u64,
-    /// The number of times that each `sometimes!` and `reachable!` event occurred. Keys that begin with `stormglass/` hold
-    /// [`tested`](Outcome::tested).
-    #[serde(flatten, with = "tested")]
-    pub seen: BTreeMap<String, u64>,
-    /// The random faults of this seed, one line per kind.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub weather: Vec<String>,
-    /// Virtual time from the end of the faults until the system had recovered, in nanoseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub converged_ns: Option<u64>,
-    /// The finding to replay, if story, seed, bug and schedule do not determine the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub file: Option<String>,
-}
-
-impl Outcome {
-    /// Creates the outcome of a run whose process ended before it answered.
-    pub fn lost(
-        story: &str,
-        seed: u64,
-        bug: Option<&str>,
-        verdict: Verdict,
-        violation: Violation,
-    ) -> Outcome {
-        Outcome {
-            story: story.into(),
-            seed,
-            bug: bug.map(str::to_owned),
-            schedule: Schedule::default(),
-            verdict,
-            fall: Some(violation),
-            excuse: None,
-            at_ns: 0,
-            digest: None,
-            events: 0,
-            seen: BTreeMap::new(),
-            weather: Vec::new(),
-            converged_ns: None,
-            file: None,
-        }
-    }
-
-    /// Returns the outcome with another schedule.
-    pub(crate) fn under(self, schedule: Schedule) -> Outcome {
-        Outcome { schedule, ..self }
-    }
-
-    /// Returns the [signature](Violation::signature) of the violation, if there is one.
-    pub fn signature(&self) -> Option<String> {
-        self.fall.as_ref().map(Violation::signature)
-    }
-
-    /// Returns the [portable signature](Violation::portable_signature) of the violation, if there is one.
-    pub fn portable_signature(&self) -> Option<String> {
-        self.fall.as_ref().map(Violation::portable_signature)
-    }
-
-    /// See [`portable_signature`](Self::portable_signature).
-    #[deprecated(since = "0.2.0", note = "renamed to `portable_signature`")]
-    pub fn words(&self) -> Option<String> {
-        self.portable_signature()
-    }
-
-    /// Returns what the run has tested.
-    pub fn tested(&self) -> Tested {
-        Tested::take(&mut self.seen.clone())
-    }
-
-    /// Returns whether the run ended early because it ran out of CPU time or memory.
-    pub(crate) fn is_cut_short(&self) -> bool {
-        matches!(self.violation_kind(), Some(ViolationKind::OutOfTime | ViolationKind::OutOfMemory))
-    }
-
-    /// Returns the virtual time at the end of the run.
-    pub fn at(&self) -> Duration {
-        Duration::from_nanos(self.at_ns)
-    }
-
-    /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG] [--schedule NAME]`, or a
-    /// file.
-    pub fn reference(&self) -> String {
-        if let Some(file) = &self.file {
-            return file.clone();
-        }
-        let mut reference = format!("{}:{}", crate::support::shell::shell_word(&self.story), self.seed);
-        if let Some(bug) = &self.bug {
-            reference.push_str(&format!(":{bug}"));
-        }
-        if !is_default(&self.schedule) {
-            reference.push_str(&format!(" --schedule {}", self.schedule));
-        }
-        reference
-    }
-}
-
 /// Returns whether this is the default schedule.
 pub(crate) fn is_default(schedule: &Schedule) -> bool {
     *schedule == Schedule::default()
@@ -366,15 +255,5 @@ mod tests {
         let worst = [Holds, Liveness, Safety, Excused].into_iter().max().unwrap();
         assert_eq!(worst, Safety);
         assert_eq!([Safety, Broken].into_iter().max().unwrap().exit_code(), 70);
-    }
-
-    #[test]
-    fn an_outcome_is_read_back_from_json() {
-        let mut outcome =
-            Outcome::lost("kv/x", u64::MAX, Some("b"), Verdict::Safety, Violation::new("abort", "c", "w"));
-        outcome.digest = Some(u64::MAX - 1);
-        let text = serde_json::to_string(&outcome).unwrap();
-        assert!(text.contains("\"0xfffffffffffffffe\""), "{text}");
-        assert_eq!(serde_json::from_str::<Outcome>(&text).unwrap(), outcome);
     }
 }

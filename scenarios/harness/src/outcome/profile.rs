@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::{EXEC, EventCounts, Outcome};
+use super::EXEC;
 
 /// The kind of story, by what it runs. The front end sets it when it loads the story, and it is
 /// stored in every outcome.
@@ -23,15 +23,6 @@ pub enum Profile {
     /// A test that is run by `stormglass maelstrom`.
     Maelstrom,
 }
-
-/// The key that represents each profile in [`Outcome::seen`]. The profile is stored there because a
-/// new field would break code that constructs an `Outcome`.
-const KEYS: [(Profile, &str); 4] = [
-    (Profile::Executables, "stormglass/profile/executables"),
-    (Profile::Cluster, "stormglass/profile/cluster"),
-    (Profile::Command, "stormglass/profile/command"),
-    (Profile::Maelstrom, "stormglass/profile/maelstrom"),
-];
 
 /// The suffix of a file in which `stormglass exec` has saved a command.
 pub const COMMAND_SUFFIX: &str = ".exec.toml";
@@ -90,40 +81,5 @@ impl Profile {
     /// undecided. A test must terminate, but a cluster may just be expensive to simulate.
     pub(crate) fn fails_at_resource_limit(self) -> bool {
         matches!(self, Profile::Linked | Profile::Command)
-    }
-
-    /// Stores the profile as a special key in an outcome's event counts.
-    pub(crate) fn store(self, seen: &mut EventCounts) {
-        seen.extend(
-            KEYS.iter().filter(|(profile, _)| *profile == self).map(|(_, key)| ((*key).to_owned(), 1)),
-        );
-    }
-
-    /// Removes the stored profile from an outcome's event counts and returns it.
-    pub(crate) fn take(seen: &mut EventCounts) -> Option<Profile> {
-        KEYS.iter().find_map(|(profile, key)| seen.remove(*key).map(|_| *profile))
-    }
-}
-
-impl Outcome {
-    pub(crate) fn profile(&self) -> Profile {
-        let marked = KEYS.iter().find(|(_, key)| self.seen.contains_key(*key));
-        marked.map_or_else(|| Profile::of_stored_name(&self.story), |(profile, _)| *profile)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::outcome::{Verdict, Violation};
-
-    #[test]
-    fn the_profile_survives_json_and_is_not_an_event() {
-        let mut outcome = Outcome::lost("a.toml", 1, None, Verdict::Safety, Violation::new("claim", "", ""));
-        assert_eq!(outcome.profile(), Profile::Cluster);
-        Profile::Linked.of_run(true).store(&mut outcome.seen);
-        let json = serde_json::to_value(&outcome).unwrap();
-        assert!(json["profile"] == "executables" && json["seen"].is_null(), "{json}");
-        assert_eq!(serde_json::from_value::<Outcome>(json).unwrap().profile(), Profile::Executables);
     }
 }

@@ -2,15 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use stormglass_sim::activity::{Activity, Phase};
 use stormglass_sim::fs::FileSystem;
-
-use super::{EventCounts, Identity, Profile, identity};
-
-/// Begins the keys under which [`Outcome::seen`](super::Outcome::seen) holds these counts. Programs may build an outcome from
-/// its fields, so it cannot get another one.
-const PREFIX: &str = "stormglass/tested/";
 
 /// What a run or a campaign has tested: the key `tested` of its JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +35,7 @@ pub struct Tested {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub file_systems: BTreeMap<String, u64>,
     /// The number of tolerated process exits, keyed by a description of the process, its exit
-    /// status and why the exit was tolerated.
+    /// status, why the exit was tolerated, and its error message.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub exits: BTreeMap<String, u64>,
     /// The number of runs that produced each note, such as a warning about an allowed anomaly.
@@ -82,6 +76,9 @@ impl Tested {
     /// The maximum number of seeds in `shared_starts`.
     pub(crate) const MAX_STARTS: usize = 64;
 
+    /// The maximum number of descriptions in `exits`, which quote what programs have printed.
+    const MAX_EXITS: usize = 1000;
+
     /// Returns the number of runs that tested nothing.
     pub fn untested_runs(&self) -> u64 {
         self.nothing.values().sum()
@@ -111,30 +108,17 @@ impl Tested {
     /// Adds the counts of another run.
     pub fn add(&mut self, other: &Tested) {
         other.for_each(|group, name, count| self.count(group, name, count));
+        while self.exits.len() > Tested::MAX_EXITS {
+            self.exits.pop_last();
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         *self == Tested::default()
     }
 
-    /// Stores the counts among the events of an outcome.
-    pub(crate) fn store(&self, seen: &mut EventCounts) {
-        self.for_each(|group, name, count| {
-            seen.extend((count > 0).then(|| (format!("{PREFIX}{group}/{name}"), count)))
-        });
-    }
-
-    /// Takes the counts out of the events of an outcome.
-    pub(crate) fn take(seen: &mut EventCounts) -> Tested {
-        let mut tested = Tested::default();
-        seen.retain(|key, count| {
-            let own = key.strip_prefix(PREFIX).and_then(|rest| rest.split_once('/'));
-            own.map(|(group, name)| tested.count(group, name, *count)).is_none()
-        });
-        tested
-    }
-
-    fn for_each(&self, mut visit: impl FnMut(&str, &str, u64)) {
+    /// Calls `visit` with the group, the name and the value of each count.
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(&str, &str, u64)) {
         for (group, counts) in [
             ("faults", &self.faults),
             ("absent", &self.absent),
@@ -167,7 +151,8 @@ impl Tested {
         }
     }
 
-    fn count(&mut self, group: &str, name: &str, count: u64) {
+    /// Adds to the count with this group and name.
+    pub(crate) fn count(&mut self, group: &str, name: &str, count: u64) {
         *match group {
             "faults" => self.faults.entry(name.to_owned()).or_default(),
             "absent" => self.absent.entry(name.to_owned()).or_default(),
@@ -199,37 +184,4 @@ impl Operations {
             _ => &mut self.unknown,
         }
     }
-}
-
-/// The JSON form of `Outcome::seen`. The data that the map holds under special keys is split out
-/// into separate fields.
-#[derive(Serialize, Deserialize)]
-struct Keys {
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    seen: EventCounts,
-    #[serde(default, skip_serializing_if = "Tested::is_empty")]
-    tested: Tested,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    profile: Option<Profile>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    identities: Vec<Identity>,
-}
-
-pub(super) fn serialize<S: Serializer>(events: &EventCounts, to: S) -> Result<S::Ok, S::Error> {
-    let mut seen = events.clone();
-    Keys {
-        tested: Tested::take(&mut seen),
-        profile: Profile::take(&mut seen),
-        identities: identity::take(&mut seen),
-        seen,
-    }
-    .serialize(to)
-}
-
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventCounts, D::Error> {
-    let Keys { mut seen, tested, profile, identities } = Keys::deserialize(from)?;
-    identity::store(&identities, &mut seen);
-    tested.store(&mut seen);
-    profile.unwrap_or_default().store(&mut seen);
-    Ok(seen)
 }

@@ -19,7 +19,7 @@ pub(crate) struct CampaignPage<'a> {
     /// Real time of the whole campaign, if it is known.
     pub(crate) took: Option<Duration>,
     /// Maps a failure's `replay` arguments to the file name of its HTML report.
-    pub(crate) page_of: &'a dyn Fn(&str) -> Option<String>,
+    pub(crate) page_of: &'a dyn Fn(&FailureReport<'_>) -> Option<String>,
 }
 
 #[derive(Serialize)]
@@ -89,7 +89,7 @@ impl CampaignPage<'_> {
             failed: result.verdict.is_failure(),
             title: format!("{failures} in {runs} runs of {stories}"),
             about: about.join(" · "),
-            open_parts: report::open_parts(result),
+            open_parts: report::open_parts(result).into_iter().chain(result.notices()).collect(),
             stories: result.stories.iter().map(|tally| self.story(tally)).collect(),
             unreached: &result.unreached,
         };
@@ -98,14 +98,17 @@ impl CampaignPage<'_> {
 
     fn story<'a>(&'a self, tally: &'a StoryTally) -> StoryData<'a> {
         let failure = |failure: FailureReport<'a>| FailureData {
-            headline: match failure.identity {
-                Identity::Check { .. } => report::headline(failure.outcome),
-                _ => report::title(&failure.identity, failure.outcome),
+            headline: match failure.failure.identity {
+                Identity::Check { .. } => report::headline(&failure.outcome.focused_on(failure.failure)),
+                _ => report::title(failure.failure, failure.outcome),
             },
-            witness: failure.outcome.fall.as_ref().map(report::witness).unwrap_or_default().join("\n"),
-            page: (self.page_of)(&failure.replay),
+            witness: report::witness(&failure.failure.violation).join("\n"),
+            page: (self.page_of)(&failure),
             replay: report::command(&format!("replay {}", failure.replay)),
-            frequency: failure.frequency,
+            frequency: match report::acceptance(&failure) {
+                Some(known) => format!("{}; {known}", failure.frequency),
+                None => failure.frequency,
+            },
         };
         let slowest = Duration::from_nanos(tally.slowest_convergence_ns);
         StoryData {

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::outcome::{Identity, Outcome};
+use crate::outcome::{Identity, RunResult};
 use crate::report::title;
 
 #[derive(Serialize)]
@@ -12,18 +12,19 @@ pub(super) struct Failure {
     message: Option<String>,
 }
 
-/// Returns the failed tests of a run, or the error with which a program ended.
-pub(super) fn failures(outcome: &Outcome) -> Vec<Failure> {
-    let exit = outcome.fall.as_ref().and_then(|violation| violation.witness.lines().next());
-    let failure = |mut identity: Identity| match &mut identity {
+/// Returns the failed tests of a run's first violation, or the error with which a program ended.
+pub(super) fn failures(outcome: &RunResult) -> Vec<Failure> {
+    let describe = |mut failure: crate::outcome::Failure| match &mut failure.identity {
         Identity::Test { assertion, .. } => {
             let message = assertion.take();
-            Some(Failure { title: title(&identity, outcome), message })
+            Some(Failure { title: title(&failure, outcome), message })
         }
-        Identity::Exit { origin, .. } | Identity::Signal { origin, .. } => {
-            Some(Failure { title: exit?.to_owned(), message: Some(origin.message.take()?) })
-        }
+        Identity::Exit { origin, .. } | Identity::Signal { origin, .. } => Some(Failure {
+            title: failure.violation.witness.lines().next()?.to_owned(),
+            message: Some(origin.message.take()?),
+        }),
         _ => None,
     };
-    outcome.identities().into_iter().filter_map(failure).collect()
+    let own = outcome.failures.iter().filter(|it| outcome.violation() == Some(&it.violation));
+    own.cloned().filter_map(describe).collect()
 }

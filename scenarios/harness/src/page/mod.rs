@@ -49,7 +49,7 @@ use self::steps::{Look, Run, Step, steps};
 use self::trace::Trace;
 use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
-use crate::outcome::{Outcome, Violation, ViolationKind};
+use crate::outcome::{RunResult, Violation, ViolationKind};
 use crate::{report, shrink};
 
 /// The number of log lines from which a trace is taken for one of real servers.
@@ -63,7 +63,7 @@ pub struct Page<'a> {
     pub trace: &'a str,
     /// The name of the trace's file, if the run is not known.
     pub title: &'a str,
-    pub outcome: Option<&'a Outcome>,
+    pub outcome: Option<&'a RunResult>,
     /// What the story claims.
     pub claim: Option<&'a str>,
     /// What `shrink` has left of the run.
@@ -87,6 +87,8 @@ struct Data<'a> {
     /// The failed tests or program exits. If there are any, they form the headline in place of the
     /// first line of `witness`.
     failures: Vec<Failure>,
+    /// The titles of the failures that this report does not explain.
+    other_failures: Vec<String>,
     /// The evidence, the most important line first.
     witness: &'a [String],
     /// The evidence as it was reported, if `witness` is shorter.
@@ -123,7 +125,7 @@ impl Page<'_> {
     pub(crate) fn html(&self) -> Result<String, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
-        let violation = self.outcome.and_then(|outcome| outcome.fall.as_ref()).or(found.as_ref());
+        let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
         let other =
             self.other.map(|(name, text)| Trace::read(text).map(|trace| (name, trace))).transpose()?;
         let difference = other.as_ref().map(|(_, other)| first_difference(&trace, other));
@@ -161,6 +163,7 @@ impl Page<'_> {
             verdict: self.outcome.map_or_else(|| verdict(violation), verdict_of),
             failed: violation.is_some(),
             failures: self.outcome.filter(|_| cluster.is_some()).map(failures).unwrap_or_default(),
+            other_failures: self.outcome.into_iter().flat_map(report::other_failures).collect(),
             witness: &witness,
             whole_witness: violation
                 .filter(|it| it.witness != witness.join("\n"))
@@ -205,7 +208,7 @@ impl Page<'_> {
     fn with_run<T>(&self, look: impl FnOnce(&Run<'_, '_>) -> T) -> Result<T, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
-        let violation = self.outcome.and_then(|outcome| outcome.fall.as_ref()).or(found.as_ref());
+        let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
         let (messages, spans) = (Messages::of(&trace), spans(&trace));
         let past = past(&trace, &spans, violation, messages.usual_delay);
         let witness = violation.map(report::witness).unwrap_or_default();
@@ -227,7 +230,7 @@ impl Page<'_> {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
         let is_explained =
             |run: &Run<'_, '_>| Cluster::of(run, None, &outcome.identities()).is_explained_by_trail;
-        !outcome.profile().is_explained_by_logs() || self.with_run(is_explained) != Ok(true)
+        !outcome.profile.is_explained_by_logs() || self.with_run(is_explained) != Ok(true)
     }
 
     /// Returns the overview of a run of real servers, and weighs its steps accordingly.
@@ -240,8 +243,8 @@ impl Page<'_> {
         // Of a trace alone, the story is unknown.
         let has_many_logs = || run.trace.of_kind(trace::Kind::Log).count() >= MANY_LOG_LINES;
         let is_cluster =
-            self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile().is_explained_by_logs());
-        let identities = self.outcome.map(Outcome::identities).unwrap_or_default();
+            self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile.is_explained_by_logs());
+        let identities = self.outcome.map(RunResult::identities).unwrap_or_default();
         is_cluster
             .then(|| Cluster::of(run, passing, &identities))
             .inspect(|cluster| cluster.weigh(run.trace, steps))
@@ -260,7 +263,7 @@ impl Page<'_> {
         let mut parts = vec![title.to_owned()];
         if let Some(outcome) = self.outcome {
             parts.extend(outcome.bug.as_ref().map(|bug| format!("planted bug {bug}")));
-            parts.extend(outcome.tested().file_system().map(|model| format!("file system {model}")));
+            parts.extend(outcome.tested.file_system().map(|model| format!("file system {model}")));
             if outcome.schedule != stormglass_sim::Schedule::default() {
                 parts.push(format!("schedule {}", outcome.schedule));
             }
@@ -272,9 +275,9 @@ impl Page<'_> {
 }
 
 /// Returns the moment of a run's violation. For a history that is the wrong answer, long before the check at the end.
-pub(crate) fn locate(trace: &str, outcome: &Outcome) -> Option<shrink::Moment> {
+pub(crate) fn locate(trace: &str, outcome: &RunResult) -> Option<shrink::Moment> {
     let trace = Trace::read(trace).ok()?;
-    let end = past(&trace, &spans(&trace), outcome.fall.as_ref(), 0).end;
+    let end = past(&trace, &spans(&trace), outcome.violation(), 0).end;
     Some(shrink::Moment {
         at_ns: trace.events[end].at,
         event: trace.events[..=end].iter().map(|event| event.id).max()?,
@@ -295,8 +298,8 @@ fn verdict(violation: Option<&Violation>) -> String {
 }
 
 /// Returns the first words of the headline: `VIOLATED`, `NOT LINEARIZABLE`, `PANIC`.
-fn verdict_of(outcome: &Outcome) -> String {
-    let headline = report::headline(&Outcome { digest: None, ..outcome.clone() });
+fn verdict_of(outcome: &RunResult) -> String {
+    let headline = report::headline(&RunResult { digest: None, ..outcome.clone() });
     let headline = headline.split(" on ").next().unwrap_or_default();
     headline.split(": ").next().unwrap_or_default().to_uppercase()
 }

@@ -49,6 +49,7 @@ function head() {
   if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'with whole values'), element('code', {}, data.whole_witness)));
   if (data.failures.length) showFailures();
   else if (data.violated) fact('Violated', element('b', {}, data.violated.replaceAll('_', ' ')));
+  if (data.other_failures.length) fact('Also failed', ...data.other_failures.map(title => element('div', {}, title)));
   if (data.claim && !data.failures.length) fact('Story', element('span', { class: 'quiet' }, data.claim));
   faults(view);
   const losses = run.steps.filter(step => step.look === 'loss' && step.first <= run.end).slice(-3);

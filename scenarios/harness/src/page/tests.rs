@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::Page;
 use super::data::MAX_EVENTS;
-use crate::outcome::{Outcome, Verdict, Violation};
+use crate::outcome::{RunResult, Verdict, Violation};
 
 /// Renders the report and extracts its embedded JSON data.
 fn data(page: &Page<'_>) -> Value {
@@ -104,7 +104,8 @@ fn a_cluster_is_told_by_its_faults_results_and_unusual_lines() {
         "main.f()",
         "\tf.go:1",
     ]);
-    let outcome = Outcome::lost("s.toml", 1, None, Verdict::Safety, Violation::new("linearizable", "c", "w"));
+    let outcome =
+        RunResult::lost("s.toml", 1, None, Verdict::Safety, Violation::new("linearizable", "c", "w"));
     let passing = cluster(&[usual]);
     let page =
         Page { trace: &trace, outcome: Some(&outcome), other: Some(("", &passing)), ..Page::default() };

@@ -2,12 +2,12 @@
 
 use stormglass_sim::fs::FileSystem;
 
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 
 /// Returns the `file system: …` line of a failure report. Returns `None` unless the run failed
 /// after losing unsynced changes or after a failed sync.
-pub(crate) fn file_system_line(outcome: &Outcome) -> Option<String> {
-    let model = outcome.tested().file_system().filter(|_| outcome.verdict.is_failure())?;
+pub(crate) fn file_system_line(outcome: &RunResult) -> Option<String> {
+    let model = outcome.tested.file_system().filter(|_| outcome.verdict.is_failure())?;
     Some(match model {
         FileSystem::Ext4 => format!("file system: {model}, with its default mount options"),
         _ => format!("file system: {model}, which allows more than ext4 does (`shrink` also tries ext4)"),

@@ -4,15 +4,21 @@ use stormglass_sim::process::Exit;
 
 use super::text::event;
 use super::values::{cut, without_runs};
-use crate::outcome::{Identity, Origin, Outcome, Verdict, Violation, ViolationKind};
+use crate::outcome::{
+    Failure, HistorySymptom, Identity, Origin, RunResult, Verdict, Violation, ViolationKind,
+};
 use crate::support::terminal::printable;
 
 /// The maximum number of characters of a headline.
 const MAX_LENGTH: usize = 240;
 
-/// Says in one line what went wrong in a run that has this identity.
-pub fn title(identity: &Identity, outcome: &Outcome) -> String {
-    let text = match identity {
+/// Says in one line what went wrong in one failure of a run.
+pub fn title(failure: &Failure, outcome: &RunResult) -> String {
+    let of_claim = || {
+        event(&failure.violation, outcome.profile)
+            .map_or_else(|| of_check(failure.verdict, &failure.violation), str::to_owned)
+    };
+    let text = match &failure.identity {
         Identity::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
         Identity::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
         Identity::Test { role, name, assertion: None, .. } => format!("{role}: {name} failed"),
@@ -25,16 +31,32 @@ pub fn title(identity: &Identity, outcome: &Outcome) -> String {
         Identity::Assertion { message } => format!("assertion failed: {message}"),
         Identity::NotInitialized => "a node did not answer `init`".to_owned(),
         Identity::Anomaly { class } => format!("the history has the anomaly {class}"),
-        Identity::Check { verdict, violation } => {
-            event(outcome).map_or_else(|| of_check(*verdict, violation), str::to_owned)
+        Identity::History { symptom } => format!("{}: {}", of_claim(), of_symptom(*symptom)),
+        Identity::Stall { role, error, .. } => {
+            let mut text = of_claim();
+            text.extend(
+                (failure.violation.kind() == ViolationKind::Converges).then(|| format!(": {role} is stuck")),
+            );
+            text.extend(error.iter().map(|error| format!(", after: {error}")));
+            text
         }
+        Identity::Check { .. } => of_claim(),
     };
     printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
 }
 
 /// Returns the titles of all failures of a run.
-pub(crate) fn titles(outcome: &Outcome) -> String {
-    Vec::from_iter(outcome.identities().iter().map(|identity| title(identity, outcome))).join("; ")
+pub fn titles(outcome: &RunResult) -> String {
+    Vec::from_iter(outcome.failures.iter().map(|failure| title(failure, outcome))).join("; ")
+}
+
+fn of_symptom(symptom: HistorySymptom) -> &'static str {
+    match symptom {
+        HistorySymptom::NeverWritten => "a read returned what was never written",
+        HistorySymptom::Lost => "an acknowledged write is lost at the final read",
+        HistorySymptom::Stale => "a read is stale",
+        HistorySymptom::Misordered => "no order explains all answers",
+    }
 }
 
 fn ended(role: &str, exit: Exit, origin: &Origin) -> String {

@@ -20,8 +20,12 @@ struct Counts {
 
 /// Returns JUnit XML with one suite per system and one case per story.
 pub(crate) fn junit(result: &CampaignResult) -> String {
-    let system = |tally: &StoryTally| tally.story.split('/').next().unwrap_or_default().to_owned();
-    let Counts { mut tests, skipped, errors, mut failures } = count(&result.stories);
+    let system = |tally: &StoryTally| {
+        tally.story.split('/').find(|part| !part.is_empty()).unwrap_or_default().to_owned()
+    };
+    let Counts { mut tests, mut skipped, errors, mut failures } = count(&result.stories);
+    tests += result.corpus_skipped.len();
+    skipped += result.corpus_skipped.len();
     let open_parts = open_parts(result).join("; ");
     if !open_parts.is_empty() {
         (tests, failures) = (tests + 1, failures + 1);
@@ -50,7 +54,22 @@ pub(crate) fn junit(result: &CampaignResult) -> String {
              <failure message=\"{message}\" type=\"undecided\"/>\n        </testcase>\n    </testsuite>"
         );
     }
+    skipped_corpus(&mut xml, result);
     xml + "</testsuites>\n"
+}
+
+/// Adds a skipped case for each finding of the corpus that is undecided or did not run.
+fn skipped_corpus(xml: &mut String, result: &CampaignResult) {
+    let count @ 1.. = result.corpus_skipped.len() else { return };
+    _ = writeln!(
+        xml,
+        "    <testsuite name=\"corpus\" tests=\"{count}\" skipped=\"{count}\" errors=\"0\" failures=\"0\">"
+    );
+    for (file, why) in &result.corpus_skipped {
+        _ = writeln!(xml, "        <testcase name=\"{}\" classname=\"corpus\">", text(file));
+        _ = writeln!(xml, "            <skipped message=\"{}\"/>\n        </testcase>", text(why));
+    }
+    xml.push_str("    </testsuite>\n");
 }
 
 /// Returns the element that says how a story ended; `None` for a story that holds.
@@ -89,7 +108,7 @@ fn case(xml: &mut String, tally: &StoryTally, system: &str) {
     }
     if let Some(element) = element(tally) {
         let unexpected = || tally.failure_reports().filter(|failure| failure.known.is_none());
-        let titles = unexpected().map(|failure| super::title(&failure.identity, failure.outcome));
+        let titles = unexpected().map(|failure| super::title(failure.failure, failure.outcome));
         let message = titles.chain(tally.warnings.clone()).collect::<Vec<_>>().join("; ");
         let reports = unexpected().map(|failure| plain_failure(&failure));
         let content: String =

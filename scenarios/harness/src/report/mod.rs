@@ -14,14 +14,13 @@ mod witness;
 
 pub(crate) use event::{event, event_at};
 pub(crate) use file_system::file_system_line;
-pub use identity::title;
-pub(crate) use identity::titles;
+pub use identity::{title, titles};
 pub use invocation::command;
 pub(crate) use junit::junit;
 pub(crate) use publish::{annotations, markdown};
-pub(crate) use summary::{open_parts, standing, summary};
+pub(crate) use summary::{acceptance, open_parts, standing, summary};
 pub use tested::remark_lines;
 pub(crate) use tested::tested_lines;
 pub use text::{details, failure, headline};
-pub(crate) use text::{verdict_line, weather};
+pub(crate) use text::{other_failures, verdict_line, weather};
 pub(crate) use witness::witness;

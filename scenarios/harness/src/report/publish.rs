@@ -3,18 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use super::summary::{Share, answer, open_parts, shares};
+use super::summary::{Share, acceptance, answer, open_parts, shares};
 use super::{headline, invocation::command, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally};
 
 /// Returns the text of a failure without colours.
-pub(super) fn plain_failure(failure: &FailureReport<'_>) -> String {
-    let FailureReport { identity, outcome, replay, frequency, known, kept, .. } = failure;
-    let witness = outcome.fall.as_ref().map(super::witness).unwrap_or_default().join("\n");
+pub(super) fn plain_failure(report: &FailureReport<'_>) -> String {
+    let FailureReport { failure, outcome, replay, frequency, kept, .. } = report;
+    let outcome = &outcome.focused_on(failure);
+    let witness = super::witness(&failure.violation).join("\n");
     let replays = std::iter::once(replay.as_str()).chain(kept.iter().copied().filter(|kept| kept != replay));
     let replay = Vec::from_iter(replays.map(|run| command(&format!("replay {run}")))).join("\nreplay: ");
-    let known = known.map(|reason| format!("\nknown: {reason}")).unwrap_or_default();
-    let (id, title) = (identity.id(), title(identity, outcome));
+    let known = acceptance(report).map(|line| format!("\n{line}")).unwrap_or_default();
+    let (id, title) = (failure.identity.id(), title(failure, outcome));
     format!("{} ({frequency})\n{witness}\nreplay: {replay}\nid {id}: {title}{known}", headline(outcome))
 }
 
@@ -33,7 +34,7 @@ pub(crate) fn annotations(result: &CampaignResult) -> Vec<String> {
         warnings.extend(tally.warnings.iter().map(|warning| annotation("warning", &tally.story, warning)));
     }
     warnings.extend(open_parts(result).iter().map(|part| annotation("warning", "merge", part)));
-    warnings.extend(result.unseen_known.iter().map(|line| annotation("warning", "known failures", line)));
+    warnings.extend(result.notices().map(|line| annotation("warning", "known failures and corpus", &line)));
     lines.append(&mut warnings);
     if lines.len() > MAX_ANNOTATIONS {
         let more = lines.len() + 1 - MAX_ANNOTATIONS;
@@ -60,7 +61,7 @@ pub(crate) fn markdown(result: &CampaignResult, limit: usize) -> String {
     let mut sections = vec![table(result)];
     for tally in &result.stories {
         for failure in tally.failure_reports() {
-            let (name, block) = (title(&failure.identity, failure.outcome), plain_failure(&failure));
+            let (name, block) = (title(failure.failure, failure.outcome), plain_failure(&failure));
             let (quote, fence) = (ticks(1, &name), ticks(3, &block));
             let space = if name.starts_with('`') || name.ends_with('`') { " " } else { "" };
             let title = format!("\n## {}: {quote}{space}{name}{space}{quote}\n", tally.story);
@@ -68,6 +69,9 @@ pub(crate) fn markdown(result: &CampaignResult, limit: usize) -> String {
         }
         sections.extend(tally.warnings.iter().map(|warning| format!("\n**{}**: {warning}\n", tally.story)));
     }
+    sections.extend(
+        result.notices().map(|line| format!("\n{fence}text\n{line}\n{fence}\n", fence = ticks(3, &line))),
+    );
     sections.extend([schedules(result), events(result), unreached(result)]);
     let (mut text, mut left_out) = (String::new(), 0);
     for section in sections {
@@ -180,14 +184,14 @@ fn unreached(result: &CampaignResult) -> String {
 pub(super) mod tests {
     use super::*;
     use crate::campaign::{Plan, Schedules};
-    use crate::outcome::{Outcome, Verdict, Violation};
+    use crate::outcome::{RunResult, Verdict, Violation};
     use crate::story::Story;
 
     pub(in crate::report) fn result() -> CampaignResult {
         let story = Story::new("kv/x", "c", |_| async {}).sometimes("a | retry").min_seeds(1);
         let mut tally = StoryTally::new(&story);
         let violation = Violation::new("always", "x < 1 & stays", "50% went:\nx, then <y>");
-        tally.count(&Outcome::lost("kv/x", 417, None, Verdict::Safety, violation));
+        tally.count(&RunResult::lost("kv/x", 417, None, Verdict::Safety, violation));
         let held = StoryTally::new(&Story::new("kvonce/y", "c", |_| async {}));
         let plan = Plan {
             stormglass: "0".into(),
@@ -241,9 +245,9 @@ pub(super) mod tests {
         let tally = |name: &'static str, events: &[(&str, u64)]| {
             let mut tally = StoryTally::new(&Story::new(name, "c", |_| async {}));
             let seen = events.iter().map(|(event, times)| ((*event).to_owned(), *times)).collect();
-            tally.count(&Outcome {
+            tally.count(&RunResult {
                 seen,
-                ..Outcome::lost(name, 1, None, Verdict::Holds, Violation::new("", "", ""))
+                ..RunResult::lost(name, 1, None, Verdict::Holds, Violation::new("", "", ""))
             });
             tally
         };

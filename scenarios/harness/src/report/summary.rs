@@ -11,7 +11,7 @@ use stormglass_sim::Schedule;
 
 use super::tested::{coverage_lines, tested_lines};
 use super::{title, titles};
-use crate::campaign::{CampaignResult, FailureReport, Plan, Shard, StoryTally};
+use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally};
 use crate::outcome::{Tested, Verdict};
 use crate::support::terminal::printable;
 use crate::support::units::{pace, span};
@@ -61,10 +61,11 @@ pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Durat
         text.push_str(&format!("all stories\n{}", tested_lines(&all)));
     }
     text.push_str(&schedules(tallies));
+    text.push_str(&known_lines(result));
     for place in &result.unreached {
         text.push_str(&format!("no run reached: {place}\n"));
     }
-    text.extend(result.unseen_known.iter().map(|line| printable(line) + "\n"));
+    text.extend(result.notices().map(|line| printable(&line) + "\n"));
     open_parts(result).iter().for_each(|part| text.push_str(&format!("{part}\n")));
     let runs: u64 = tallies.iter().map(|tally| tally.runs).sum();
     if tallies.iter().all(StoryTally::is_untried) {
@@ -81,8 +82,8 @@ pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Durat
 
 /// Returns the lines about one distinct failure: its headline, id, rate and best finding.
 fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> String {
-    let title = title(&failure.identity, failure.outcome);
-    let id = failure.identity.id();
+    let title = title(failure.failure, failure.outcome);
+    let id = failure.failure.identity.id();
     let mut text = match failure.runs {
         None => format!("  in the corpus: {title}\n      id {id}\n"),
         Some(runs) => {
@@ -103,8 +104,35 @@ fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> S
         let counts = Vec::from_iter(runs.strategies.iter().map(|(name, count)| format!("{name} ({count})")));
         text.push_str(&format!("      found by {}\n", printable(&counts.join(", "))));
     }
-    text.extend(failure.known.map(|reason| format!("      known: {}\n", printable(reason))));
+    text.extend(acceptance(failure).map(|line| format!("      {}\n", printable(&line))));
     text
+}
+
+/// Says what the file of known failures means for a failure that it lists.
+pub(crate) fn acceptance(failure: &FailureReport<'_>) -> Option<String> {
+    Some(match failure.rejection {
+        None => format!("known: {}", failure.known?),
+        Some(Rejection::AboveRate(rate)) => format!("listed as known, but clearly more frequent than {rate}: another bug may have the same symptom"),
+        Some(Rejection::Regression) => "listed as known, but the corpus has it as a fixed bug; if it is open, take its finding out of the corpus".to_owned(),
+    })
+}
+
+/// Returns the lines with which a file of known failures would accept the new failures.
+fn known_lines(result: &CampaignResult) -> String {
+    let mut lines = String::new();
+    for tally in result.stories.iter().filter(|_| result.plan.bug.is_none()) {
+        for report in tally.failure_reports().filter(|it| it.known.is_none() && it.rejection.is_none()) {
+            if let Some((runs, id)) = report.runs.zip(report.failure.listable_ids().next()) {
+                let rate = Rate { failed: runs.count, runs: tally.runs };
+                lines.push_str(&format!("  {id} {rate} {}: REASON\n", printable(&tally.story)));
+            }
+        }
+    }
+    if lines.is_empty() {
+        lines
+    } else {
+        format!("to accept an open bug, add its line to the file of --known:\n{lines}")
+    }
 }
 
 /// Returns one line that lists a campaign's missing shards, and one line for each unfinished shard.

@@ -4,7 +4,9 @@ use crate::campaign::StoryTally;
 use crate::outcome::{Operations, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::plural;
-use crate::verdict::is_mostly_untested;
+
+/// The maximum number of checks, of exits and of notes that are printed.
+const MAX_LINES: usize = 30;
 
 /// Formats what the runs tested as indented lines: the injected faults, the client operations and
 /// any unsupported Linux features.
@@ -47,7 +49,12 @@ fn evidence_lines(tested: &Tested) -> Vec<String> {
         |text: &str, times: u64| if times == 1 { text.to_owned() } else { format!("{text} ({times} times)") };
     let mut lines = Vec::new();
     for (label, counts) in [("checked", &tested.checks), ("exit", &tested.exits), ("note", &tested.notes)] {
-        lines.extend(counts.iter().map(|(text, times)| format!("{label}: {}", repeated(text, *times))));
+        lines.extend(
+            counts.iter().take(MAX_LINES).map(|(text, times)| format!("{label}: {}", repeated(text, *times))),
+        );
+        if counts.len() > MAX_LINES {
+            lines.push(format!("{label}: {} more are in the output of --json", counts.len() - MAX_LINES));
+        }
     }
     if tested.unread_writes > 0 {
         lines.push(format!("acknowledged writes that were not read back: {}", tested.unread_writes));
@@ -68,8 +75,11 @@ pub(super) fn coverage_lines(tally: &StoryTally) -> String {
     let mut lines = format!("  {} of {runs} runs tested something{starts}\n", tally.tested_runs());
     // Omit the reasons if most runs tested nothing, because the campaign's warnings already list
     // them.
-    for (why, count) in tested.nothing.iter().filter(|_| !is_mostly_untested(runs, tested)) {
+    for (why, count) in tally.untested().iter().filter(|_| !tally.is_mostly_untested()) {
         lines.push_str(&format!("  {count} did not: {}\n", printable(why)));
+    }
+    if tally.ended_early > 0 && !tally.known.is_empty() {
+        lines.push_str(&format!("  {} ended at a failure, before their last checks\n", tally.ended_early));
     }
     lines
 }

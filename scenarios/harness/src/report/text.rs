@@ -6,7 +6,7 @@ use stormglass_sim::Schedule;
 
 use super::values::{cut, without_runs};
 use super::{command, title, witness};
-use crate::outcome::{Identity, Outcome, Profile, Verdict, Violation, ViolationKind as Kind};
+use crate::outcome::{Failure, Identity, Profile, RunResult, Verdict, Violation, ViolationKind as Kind};
 use crate::support::terminal::printable;
 use crate::support::units::span;
 
@@ -17,8 +17,8 @@ const HEADLINE: usize = 64;
 const MAX_TESTS: usize = 5;
 
 /// Returns the text of a failure.
-pub fn failure(outcome: &Outcome, replay: &str) -> String {
-    if outcome.fall.is_none() {
+pub fn failure(outcome: &RunResult, replay: &str) -> String {
+    if outcome.violation().is_none() {
         return verdict_line(outcome);
     }
     let mut title = format!("{}  seed {}", outcome.story.bold(), outcome.seed.bold());
@@ -43,38 +43,52 @@ pub fn failure(outcome: &Outcome, replay: &str) -> String {
 }
 
 /// Returns the lines of the witness that the headline does not have, each indented after a line break.
-pub fn details(outcome: &Outcome) -> String {
-    let has_headline = event(outcome).is_some();
-    let lines = failed_tests(outcome).into_iter().chain(outcome.fall.iter().flat_map(witness));
-    let lines = lines.skip(usize::from(has_headline));
-    lines.chain(super::file_system_line(outcome)).map(|line| format!("\n  {}", printable(&line))).collect()
+pub fn details(outcome: &RunResult) -> String {
+    let Some(violation) = outcome.violation() else { return String::new() };
+    let has_headline = event(violation, outcome.profile).is_some();
+    let lines = failed_tests(outcome).into_iter().chain(witness(violation)).skip(usize::from(has_headline));
+    let others = other_failures(outcome).map(|title| format!("also: {title}"));
+    let lines = lines.chain(others).chain(super::file_system_line(outcome));
+    lines.map(|line| format!("\n  {}", printable(&line))).collect()
 }
 
-/// Returns a line with the name and assertion of each failed test, up to `MAX_TESTS`. Empty unless
-/// the run has the `Cluster` profile.
-fn failed_tests(outcome: &Outcome) -> Vec<String> {
-    let mut tests = outcome.identities();
-    tests.retain(|it| matches!(it, Identity::Test { .. }) && outcome.profile() == Profile::Cluster);
-    tests.iter().take(MAX_TESTS).map(|test| title(test, outcome)).collect()
+/// Returns the title of each failure that the first violation does not describe.
+pub(crate) fn other_failures(outcome: &RunResult) -> impl Iterator<Item = String> {
+    outcome
+        .failures
+        .iter()
+        .filter(|it| Some(&it.violation) != outcome.violation())
+        .map(|failure| title(failure, outcome) + if outcome.rules.knows(failure) { " (known)" } else { "" })
+}
+
+/// Returns a line with the name and assertion of each failed test of the first violation, up to
+/// `MAX_TESTS`. Empty unless the run has the `Cluster` profile.
+fn failed_tests(outcome: &RunResult) -> Vec<String> {
+    let own = outcome.failures.iter().filter(|it| Some(&it.violation) == outcome.violation());
+    let tests =
+        own.filter(|it| matches!(it.identity, Identity::Test { .. }) && outcome.profile == Profile::Cluster);
+    tests.take(MAX_TESTS).map(|test| title(test, outcome)).collect()
 }
 
 /// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would
 /// read like the opposite.
-pub(super) fn event(outcome: &Outcome) -> Option<&str> {
-    let violation = outcome.fall.as_ref()?;
-    let is_built_in = outcome.profile().has_built_in_claims();
+pub(super) fn event(violation: &Violation, profile: Profile) -> Option<&str> {
+    let is_built_in = profile.has_built_in_claims();
     let is_told = matches!(violation.kind(), Kind::Claim | Kind::History | Kind::Untested);
     violation.witness.lines().next().filter(|_| is_built_in && is_told)
 }
 
 /// Returns what has happened or the violated claim, with its node and time.
-pub fn headline(outcome: &Outcome) -> String {
-    let Some(violation) = &outcome.fall else { return outcome.verdict.to_string().to_uppercase() };
-    let mut headline = match (violation.kind(), outcome.verdict) {
-        (_, verdict) if event(outcome).is_some() => {
+pub fn headline(outcome: &RunResult) -> String {
+    let Some(Failure { verdict, violation, .. }) = outcome.failures.first() else {
+        return outcome.verdict.to_string().to_uppercase();
+    };
+    let event = event(violation, outcome.profile);
+    let mut headline = match (violation.kind(), *verdict) {
+        (_, verdict) if event.is_some() => {
             let label = if verdict == Verdict::Undecided { "UNDECIDED" } else { "FAILED" };
             let test = failed_tests(outcome).into_iter().next();
-            format!("{label}: {}", test.as_deref().or(event(outcome)).unwrap_or_default())
+            format!("{label}: {}", test.as_deref().or(event).unwrap_or_default())
         }
         (Kind::OutOfTime | Kind::OutOfMemory, _) => violation.oracle.to_uppercase(),
         (Kind::Linearizable, Verdict::Safety) => "NOT LINEARIZABLE".to_owned(),
@@ -111,7 +125,7 @@ fn labelled_claim(violation: &Violation) -> String {
 }
 
 /// Returns the line for a run that did not fail.
-pub(crate) fn verdict_line(outcome: &Outcome) -> String {
+pub(crate) fn verdict_line(outcome: &RunResult) -> String {
     let verdict = match outcome.verdict {
         Verdict::Holds => outcome.verdict.green().to_string(),
         verdict => verdict.yellow().to_string(),
@@ -125,13 +139,13 @@ pub(crate) fn verdict_line(outcome: &Outcome) -> String {
         line.push_str(&format!("  under {}", outcome.schedule));
     }
     line.push_str(&format!("  {verdict} after {} (simulated), digest {digest}", span(outcome.at())));
-    if let Some(reason) = &outcome.excuse {
+    if let Some(reason) = &outcome.inconclusive {
         line.push_str(&format!("\n  inconclusive: {reason}"));
     }
     line
 }
 
 /// Returns the lines about the random faults of a run.
-pub(crate) fn weather(outcome: &Outcome) -> String {
+pub(crate) fn weather(outcome: &RunResult) -> String {
     outcome.weather.iter().map(|line| format!("  weather: {line}\n")).collect()
 }

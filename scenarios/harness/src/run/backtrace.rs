@@ -3,7 +3,7 @@
 use stormglass_sim::{Finding, FindingKind};
 
 use super::Unit;
-use crate::outcome::{Outcome, ViolationKind};
+use crate::outcome::{RunResult, ViolationKind};
 use crate::story::Story;
 
 /// The maximum number of lines of a backtrace that are shown.
@@ -20,8 +20,10 @@ fn is_requested() -> bool {
 }
 
 /// Appends the backtrace to the witness of a run that has failed with a panic.
-pub(super) fn append(outcome: &mut Outcome, findings: &[Finding]) {
-    let Some(violation) = outcome.fall.as_mut().filter(|it| it.kind() == ViolationKind::Panic) else {
+pub(super) fn append(outcome: &mut RunResult, findings: &[Finding]) {
+    let Some(violation) =
+        outcome.failures.iter_mut().map(|it| &mut it.violation).find(|it| it.kind() == ViolationKind::Panic)
+    else {
         return;
     };
     let panic = findings.iter().find(|finding| finding.kind == FindingKind::Panic);

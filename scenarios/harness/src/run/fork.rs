@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use stormglass_sim::guard::{self, ForkError};
 
-use crate::outcome::{Outcome, Verdict, Violation, ViolationKind};
+use crate::outcome::{RunResult, Verdict, Violation, ViolationKind};
 use crate::run::mode::{self, Attempt, ExecutionMode};
 
 /// How long code may run without blocking or yielding.
@@ -18,12 +18,12 @@ pub(crate) struct Forks<'a> {
     /// Makes a run in the calling process.
     pub(crate) run: &'a dyn Fn(ExecutionMode) -> Attempt,
     /// Returns the outcome of a run that does not end.
-    pub(crate) lost: &'a dyn Fn(Verdict, Violation) -> Outcome,
+    pub(crate) lost: &'a dyn Fn(Verdict, Violation) -> RunResult,
 }
 
 impl Forks<'_> {
     /// Runs the seed on threads if `on_threads` is set, or if it turns out to need them.
-    pub(crate) fn as_needed(self, on_threads: &mut bool) -> Outcome {
+    pub(crate) fn as_needed(self, on_threads: &mut bool) -> RunResult {
         if !*on_threads {
             let outcome = self.on_tasks();
             if !mode::needs_threads(&outcome) {
@@ -34,11 +34,11 @@ impl Forks<'_> {
         self.on_threads()
     }
 
-    pub(crate) fn on_tasks(self) -> Outcome {
+    pub(crate) fn on_tasks(self) -> RunResult {
         self.examine(self.once(&|| (self.run)(ExecutionMode::Tasks)))
     }
 
-    pub(crate) fn on_threads(self) -> Outcome {
+    pub(crate) fn on_threads(self) -> RunResult {
         self.once(&|| (self.run)(ExecutionMode::Threads)).outcome
     }
 
@@ -46,7 +46,7 @@ impl Forks<'_> {
     ///
     /// Such a panic differs from others only by its text, so an experiment decides. The run is repeated with a runtime that never
     /// runs, and without. Nothing else differs between these two, so if only one has the panic, the code has asked for the runtime.
-    pub(crate) fn examine(self, Attempt { outcome, may_need_runtime, .. }: Attempt) -> Outcome {
+    pub(crate) fn examine(self, Attempt { outcome, may_need_runtime, .. }: Attempt) -> RunResult {
         if !may_need_runtime {
             return outcome;
         }
@@ -61,7 +61,7 @@ impl Forks<'_> {
     }
 
     /// Repeats a run silently, until well after its panic.
-    fn probe(self, first: &Outcome, has_runtime: bool) -> Option<Panic> {
+    fn probe(self, first: &RunResult, has_runtime: bool) -> Option<Panic> {
         let run = || {
             silence();
             // Also where it is not used: it changes static variables, which processes inherit.
@@ -106,8 +106,8 @@ struct Panic {
 }
 
 impl Panic {
-    fn of(outcome: &Outcome) -> Option<Panic> {
-        let violation = outcome.fall.as_ref().filter(|violation| violation.kind() == ViolationKind::Panic)?;
+    fn of(outcome: &RunResult) -> Option<Panic> {
+        let violation = outcome.violation().filter(|violation| violation.kind() == ViolationKind::Panic)?;
         Some(Panic { place: violation.place.clone(), events: outcome.events })
     }
 }
@@ -131,9 +131,9 @@ const CPU_LIMIT: u64 = 60;
 /// is killed after `seconds` of CPU time. If it crashes or hangs, `lost` builds the outcome.
 pub(crate) fn run_alone(
     seconds: Option<u64>,
-    run: impl FnOnce() -> Outcome,
-    lost: impl Fn(Verdict, Violation) -> Outcome,
-) -> Outcome {
+    run: impl FnOnce() -> RunResult,
+    lost: impl Fn(Verdict, Violation) -> RunResult,
+) -> RunResult {
     let seconds = seconds.unwrap_or(CPU_LIMIT);
     let limited = || {
         let maximum = getrlimit(Resource::Cpu).maximum;

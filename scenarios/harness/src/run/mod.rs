@@ -1,4 +1,4 @@
-//! Runs one story with one seed, and determines the [`Outcome`].
+//! Runs one story with one seed, and determines the [`RunResult`].
 
 mod backtrace;
 pub(crate) mod branch;
@@ -9,31 +9,33 @@ pub(crate) mod fork;
 mod limits;
 pub(crate) mod mode;
 pub(crate) mod start;
+mod unit;
 pub(crate) mod visit;
 pub(crate) mod waits;
 
 use std::any::Any;
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stormglass_checker::Counterexample;
-use stormglass_sim::chance::{DecisionListener, Overrides};
+use stormglass_sim::activity::SimulatorRules;
+use stormglass_sim::chance::DecisionListener;
 use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
 use self::mode::{Attempt, ExecutionMode};
 use self::start::Course;
-use crate::outcome::{Outcome, Verdict, Violation, store_identities};
+pub(crate) use self::unit::Fork;
+pub use self::unit::Unit;
+use crate::outcome::{EventCounts, Failure, Profile, RunResult, Verdict, Violation, ViolationKind};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
 use crate::support::streams::SHIFT;
-use crate::verdict::{self, Conclusion, Extent, Objection, RunRecord};
+use crate::verdict::{self, Conclusion, Extent, RunRecord};
 use crate::weather::Script;
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
@@ -47,125 +49,6 @@ const MAX_LISTED_FAULTS: usize = 12;
 
 /// The stack size of the thread on which a world runs, in bytes.
 pub(crate) const STACK: usize = 8 << 20;
-
-/// One run that a worker is to do.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct Unit {
-    pub story: String,
-    pub seed: u64,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub bug: Option<String>,
-    #[serde(default)]
-    pub schedule: Schedule,
-    #[serde(default)]
-    pub overrides: Overrides,
-    /// Virtual time, in nanoseconds, at which the run is cut off. What happened until then is checked.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub until_ns: Option<u64>,
-    /// The file for the run's trace. Without it the run has only a digest.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trace: Option<PathBuf>,
-    /// Whether the trace has the bytes of all packets.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub traces_packets: bool,
-    /// The file for the run's decisions: JSON lines, each written when the decision is made.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub decisions: Option<PathBuf>,
-    /// The folder for the core files of executables.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cores: Option<PathBuf>,
-    /// The number of events after which the run is a liveness violation; `MAX_EVENTS` by default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_events: Option<u64>,
-    /// The number of the mutant that is in effect, in a program that `stormglass mutants` has built.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mutant: Option<u32>,
-    /// The file to which the run writes its CPU time, in milliseconds, and the mutants whose code
-    /// it reached. If this is set, no mutant is active.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reached: Option<PathBuf>,
-    /// Whether a run that turns out to need threads ends there.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_first_attempt: bool,
-    /// Whether similar units follow, so that a snapshot pays.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub may_branch: bool,
-    /// The fork that the run needs, if another worker has found that out and passes it on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fork: Option<Fork>,
-    /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cpu_limit: Option<u64>,
-    /// The settings from which the front end makes the story, for `stormglass exec`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub command: Option<serde_json::Value>,
-    /// Whether a story of executables prints their output.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub shows_logs: bool,
-    /// Whether to fill `Outcome::weather` with the injected faults in story file `sequence` syntax.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lists_sequence: bool,
-    /// Whether to fill `Outcome::weather` with the injected faults as JSON objects, which the
-    /// `confirm` command replays on a real cluster.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lists_script: bool,
-    /// The run's maximum CPU time, set by the worker.
-    #[serde(skip)]
-    pub timeout: Option<Duration>,
-    /// The memory limit for each node, set by the worker.
-    #[serde(skip)]
-    pub memory: Option<u64>,
-    /// The endless loops that earlier attempts at this run have found.
-    #[serde(skip)]
-    pub loops: Vec<process::EndlessLoop>,
-    /// Whether this run must capture stack traces, because it will not be rerun to collect them if
-    /// it fails.
-    #[serde(skip)]
-    pub captures_stacks: bool,
-    /// A number by which the sender recognizes the unit. It is not sent.
-    #[serde(skip)]
-    pub tag: usize,
-}
-
-/// Where the tasks of a run in a fork begin.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub enum Fork {
-    Tasks,
-    Threads,
-}
-
-impl Unit {
-    #[doc(hidden)]
-    pub fn new(story: &str, seed: u64, bug: Option<&str>) -> Unit {
-        Unit { story: story.into(), seed, bug: bug.map(str::to_owned), ..Unit::default() }
-    }
-
-    /// Returns the unit with another schedule.
-    pub(crate) fn under(self, schedule: Schedule) -> Unit {
-        Unit { schedule, ..self }
-    }
-
-    /// Returns the name for files about this run: story, seed, bug, schedule.
-    pub(crate) fn name(&self) -> String {
-        // The name of a story may be a path.
-        let story =
-            self.story.replace('/', ".").replace(|c: char| !c.is_alphanumeric() && c != '.' && c != '-', "_");
-        let mut name = format!("{}-{}", story.trim_start_matches(['.', '-']), self.seed);
-        if let Some(bug) = &self.bug {
-            name.push_str(&format!("-{bug}"));
-        }
-        if self.schedule != Schedule::default() {
-            name.push_str(&format!("-{}", self.schedule));
-        }
-        name
-    }
-
-    /// Returns the outcome if the worker's process ended before it answered.
-    pub(crate) fn lost(&self, verdict: Verdict, violation: Violation) -> Outcome {
-        Outcome::lost(&self.story, self.seed, self.bug.as_deref(), verdict, violation).under(self.schedule)
-    }
-}
 
 /// The outcome of a run, and its trace if the unit asked for one.
 pub(crate) struct Completed {
@@ -204,7 +87,7 @@ pub(crate) fn on_fresh_thread(
 }
 
 /// Makes one run of a search for all orders of events. Returns it with the choices that it had.
-pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (Outcome, Run) {
+pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (RunResult, Run) {
     let (story, unit) = (story.clone(), unit.clone());
     guard::on_fresh_thread(unit.seed, STACK, move || {
         let (strategy, followed) = run.follow();
@@ -243,6 +126,10 @@ fn prepare(
         ..Config::default()
     };
     let mut sim = new_sim(config);
+    sim.set_rules(SimulatorRules {
+        is_before_format_5: unit.rules.format < 5,
+        forces_ext4: unit.rules.forces_ext4,
+    });
     story.rules.configure(&mut sim);
     if !backtrace::is_captured(story, unit) {
         sim.without_backtraces();
@@ -266,8 +153,8 @@ fn perform(
     guard::refuse_files();
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
-    let record = Rc::new(RefCell::new(Record::new(own, start.is_some())));
-    record.borrow().storm.borrow_mut().sequence = unit.lists_sequence.then(Vec::new);
+    let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
+    record.borrow().storm.borrow_mut().injected = (story.profile() == Profile::Cluster).then(Vec::new);
     record.borrow().storm.borrow_mut().script = unit.lists_script.then(Vec::new).map(Script::Record);
     let shift = SHIFT.to_string();
     record.borrow_mut().shifts_faults =
@@ -280,7 +167,7 @@ fn perform(
     if let Some(stage) = stage {
         stage.record_programs(sim.caught_panics());
     }
-    let is_stalled = matches!(record.borrow().violation, Some((Verdict::Liveness, _)));
+    let is_stalled = record.borrow().reported.ended_by == Some(Verdict::Liveness);
     let executables = sim.executables();
     let activity = sim.activity();
     let file_system = sim.file_system_relied_on();
@@ -288,43 +175,45 @@ fn perform(
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
     waits::add(&sim, &mut ran, is_stalled, unit.captures_stacks || unit.trace.is_some());
     drop(sim);
-    if let Some(exceeded) = exceeded {
-        record.borrow_mut().violation.get_or_insert(exceeded);
+    if let Some((verdict, violation)) = exceeded.filter(|_| record.borrow().reported.ended_by.is_none()) {
+        record.borrow_mut().reported.end_with(vec![Failure::new(verdict, violation)]);
     }
-    let objections = objections(&record, &ran.findings);
+    let failures = failures(&record, &ran.findings);
     let mut record = record.take();
     record.evidence.ended_at = ran.now;
-    let weather = take_weather(&mut record);
     let extent = match ran.value {
-        Some(()) => Extent::Complete,
+        Some(()) if record.reported.ended_by.is_none() => Extent::Complete,
         // The run was stopped on purpose: at `until_ns`, or by an exhaustive search that had
         // already seen this order of events.
         None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
-        None => Extent::Aborted,
+        _ => Extent::Aborted,
     };
-    let Record { course, evidence, inconclusive, .. } = record;
-    let mut conclusion =
-        verdict::conclude(RunRecord { extent, evidence, activity, objections, inconclusive });
-    conclusion.tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
-    conclusion.tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
-    conclusion.tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
-    conclusion.tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
+    let mut conclusion = verdict::conclude(RunRecord {
+        extent,
+        evidence: std::mem::take(&mut record.evidence),
+        activity,
+        failures,
+        rules: unit.rules.clone(),
+        inconclusive: record.inconclusive.take(),
+    });
+    let tested = &mut conclusion.tested;
+    tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
+    tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
+    tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
+    tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
+    tested.strategies.extend(record.strategies.iter().map(|name| ((*name).to_owned(), 1)));
 
-    let mut outcome = outcome_of(story.name(), course.seed, unit.bug.clone(), &ran, conclusion);
-
-    outcome.schedule = course.schedule;
-    // The world notices the cut-off only at its next event, which is later.
-    outcome.at_ns = outcome.at_ns.min(unit.until_ns.unwrap_or(u64::MAX));
-    outcome.weather = weather;
+    let counterexample = record.counterexample.take();
+    let mut outcome = RunResult { profile, ..result_of(story, unit, &ran, record, conclusion) };
     if backtrace::is_captured(story, unit) {
         backtrace::append(&mut outcome, &ran.findings);
     }
-    outcome.converged_ns = record.converged.map(nanos);
-    for (event, times) in record.seen {
-        *outcome.seen.entry(event).or_default() += times;
-    }
-    profile.store(&mut outcome.seen);
-    if let (Some(trace), Some(found)) = (&mut ran.trace, record.counterexample) {
+    // The trace explains the first failure.
+    let is_of_history =
+        matches!(outcome.violation_kind(), Some(ViolationKind::Linearizable | ViolationKind::History));
+    if let (Some(trace), Some(found)) =
+        (&mut ran.trace, counterexample.filter(|_| is_of_history || outcome.failures.len() == 1))
+    {
         trace.extend(order_line(&found, outcome.at_ns).bytes());
     }
     Completed {
@@ -334,16 +223,10 @@ fn perform(
     }
 }
 
-/// Takes the descriptions of the injected faults out of `record`, for `Outcome::weather`.
+/// Takes the descriptions of the injected faults out of `record`, for `RunResult::weather`.
 fn take_weather(record: &mut Record) -> Vec<String> {
-    if let Some(entries) = record.storm.borrow_mut().sequence.take() {
-        return entries;
-    }
-    if let Some(Script::Record(entries)) = record.storm.borrow_mut().script.take() {
-        return entries.iter().map(|entry| json!(entry).to_string()).collect();
-    }
     let mut lines = std::mem::take(&mut record.weather);
-    let struck = record.storm.take().struck;
+    let struck = std::mem::take(&mut record.storm.borrow_mut().struck);
     lines.extend(struck.iter().take(MAX_LISTED_FAULTS).cloned());
     if struck.len() > MAX_LISTED_FAULTS {
         lines.push(format!("{} more faults", struck.len() - MAX_LISTED_FAULTS));
@@ -367,31 +250,44 @@ fn order_line(found: &Counterexample, at: u64) -> String {
     format!("{line}\n")
 }
 
-fn outcome_of<T>(
-    story: &str,
-    seed: u64,
-    bug: Option<String>,
+fn result_of<T>(
+    story: &Story,
+    unit: &Unit,
     ran: &stormglass_sim::Outcome<T>,
+    mut record: Record,
     conclusion: Conclusion,
-) -> Outcome {
-    let Conclusion { verdict, identities, violation, inconclusive, tested } = conclusion;
-    let mut seen = ran.properties.iter().map(|(name, counts)| (name.clone(), counts.held)).collect();
-    tested.store(&mut seen);
-    store_identities(&identities, &mut seen);
-    Outcome {
-        story: story.into(),
-        seed,
-        bug,
-        schedule: Schedule::default(),
+) -> RunResult {
+    let Conclusion { verdict, failures, gaps, inconclusive, tested } = conclusion;
+    let weather = take_weather(&mut record);
+    let storm = record.storm.take();
+    let mut seen: EventCounts = record.seen;
+    for (name, counts) in &ran.properties {
+        *seen.entry(name.clone()).or_default() += counts.held;
+    }
+    RunResult {
+        story: story.name().into(),
+        seed: record.course.seed,
+        bug: unit.bug.clone(),
+        schedule: record.course.schedule,
+        rules: record.rules,
+        profile: story.profile(),
         verdict,
-        fall: violation,
-        excuse: inconclusive,
-        at_ns: nanos(ran.now),
+        failures,
+        gaps,
+        inconclusive,
+        // The world notices the cut-off only at its next event, which is later.
+        at_ns: nanos(ran.now).min(unit.until_ns.unwrap_or(u64::MAX)),
         digest: Some(ran.digest),
         events: ran.events,
         seen,
-        weather: Vec::new(),
-        converged_ns: None,
+        tested,
+        faults: storm.injected.unwrap_or_default(),
+        script: match storm.script {
+            Some(Script::Record(entries)) => entries,
+            _ => Vec::new(),
+        },
+        weather,
+        converged_ns: record.converged.map(nanos),
         file: None,
     }
 }
@@ -400,28 +296,31 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Collects the violations reported by the story and the simulator, and runs the final checks.
-///
-/// The history is checked even if the run stalled, since a wrong answer is more severe.
-fn objections(record: &RefCell<Record>, findings: &[Finding]) -> Vec<Objection> {
-    let mut found = Vec::from_iter(record.borrow_mut().violation.take().map(Objection::from));
+/// Collects the failures that the story and the simulator have reported, and runs the final checks.
+fn failures(record: &RefCell<Record>, findings: &[Finding]) -> Vec<Failure> {
+    let ended_by = record.borrow().reported.ended_by;
     // A story that ends its run leaves a finding in the world, which repeats what the story reported.
-    let has_reported = !found.is_empty() || record.borrow().inconclusive.is_some();
+    let has_reported = ended_by.is_some() || record.borrow().inconclusive.is_some();
     let repeats = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
-    found.extend(findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::violation_of));
+    let of_world =
+        Vec::from_iter(findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::failure_of));
+    let ended_by = of_world.iter().map(|failure| failure.verdict).chain(ended_by).max();
+    let mut found = std::mem::take(&mut record.borrow_mut().reported.failures);
+    found.extend(of_world);
     let final_checks = std::mem::take(&mut record.borrow_mut().final_checks);
-    if !branch::is_abandoned() && found.iter().all(|objection| objection.verdict < Verdict::Safety) {
-        found.extend(final_checks.into_iter().filter_map(run_final_check));
+    if !branch::is_abandoned() && ended_by != Some(Verdict::Broken) {
+        // After a safety violation the state is incomplete, so a check can only show another wrong result.
+        let counts = |it: &Failure| ended_by != Some(Verdict::Safety) || it.verdict == Verdict::Safety;
+        found.extend(final_checks.into_iter().flat_map(run_final_check).filter(counts));
     }
     found
 }
 
-fn run_final_check(check: FinalCheck) -> Option<Objection> {
-    let found = catch_unwind(AssertUnwindSafe(check)).unwrap_or_else(|panic| {
-        let message = panic_message(&*panic);
-        Some((Verdict::Broken, Violation::new("harness", "the check of the history ends", message)))
-    });
-    found.map(Objection::from)
+fn run_final_check(check: FinalCheck) -> Vec<Failure> {
+    catch_unwind(AssertUnwindSafe(check)).unwrap_or_else(|panic| {
+        let violation = Violation::new("harness", "the check of the history ends", panic_message(&*panic));
+        vec![Failure::new(Verdict::Broken, violation)]
+    })
 }
 
 /// Returns the message of a panic.

@@ -12,7 +12,7 @@ use stormglass_sim::guard::{self, Needs};
 use stormglass_sim::{Sim, World, process};
 use tokio::runtime::Handle;
 
-use crate::outcome::{Outcome, Verdict, Violation, ViolationKind};
+use crate::outcome::{Failure, RunResult, Verdict, Violation, ViolationKind};
 
 /// Where tasks execute.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +52,7 @@ impl ExecutionMode {
 /// The result of one run.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Attempt {
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: RunResult,
     /// Whether it has ended by a panic on the thread of the world, which may be that of tokio without a runtime.
     pub(crate) may_need_runtime: bool,
     pub(crate) costs: super::costs::Costs,
@@ -60,7 +60,7 @@ pub(crate) struct Attempt {
 
 impl Attempt {
     /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
-    pub(crate) fn new(mut outcome: Outcome, mode: &ExecutionMode) -> Attempt {
+    pub(crate) fn new(mut outcome: RunResult, mode: &ExecutionMode) -> Attempt {
         let needs = Needs::take();
         let is_refused = outcome.violation_kind() == Some(ViolationKind::Refused);
         let is_panic = outcome.violation_kind() == Some(ViolationKind::Panic);
@@ -69,7 +69,7 @@ impl Attempt {
         }
         if needs.fork {
             outcome.verdict = Verdict::Broken;
-            outcome.fall = Some(request_for_fork());
+            outcome.failures = vec![Failure::new(Verdict::Broken, request_for_fork())];
             return outcome.into();
         }
         if needs.kernel && is_refused {
@@ -79,8 +79,8 @@ impl Attempt {
     }
 }
 
-impl From<Outcome> for Attempt {
-    fn from(outcome: Outcome) -> Attempt {
+impl From<RunResult> for Attempt {
+    fn from(outcome: RunResult) -> Attempt {
         Attempt { outcome, may_need_runtime: false, costs: Default::default() }
     }
 }
@@ -91,21 +91,22 @@ pub(crate) fn request_for_fork() -> Violation {
 }
 
 /// Turns a failure into the refusal of a run that needs threads.
-pub(crate) fn ask_for_threads(outcome: Outcome) -> Outcome {
+pub(crate) fn ask_for_threads(outcome: RunResult) -> RunResult {
     let refuse = |violation| Violation {
         oracle: ViolationKind::NeedsThreads.name().into(),
         claim: "all tasks can share the thread of the world".into(),
         ..violation
     };
-    Outcome { verdict: Verdict::Broken, fall: outcome.fall.map(refuse), ..outcome }
+    let refusal = outcome.violation().cloned().map(|it| Failure::new(Verdict::Broken, refuse(it)));
+    RunResult { verdict: Verdict::Broken, failures: Vec::from_iter(refusal), ..outcome }
 }
 
 /// Returns whether a run ended because it needs a fork, with or without threads.
-pub(crate) fn needs_fork(outcome: &Outcome) -> bool {
+pub(crate) fn needs_fork(outcome: &RunResult) -> bool {
     outcome.violation_kind() == Some(ViolationKind::NeedsFork) || needs_threads(outcome)
 }
 
 /// Returns whether a run ended because a native node called tokio or the operating system.
-pub(crate) fn needs_threads(outcome: &Outcome) -> bool {
+pub(crate) fn needs_threads(outcome: &RunResult) -> bool {
     outcome.violation_kind() == Some(ViolationKind::NeedsThreads)
 }

@@ -12,13 +12,6 @@ use crate::story::Story;
 pub(super) use crate::story::stage::Course;
 use crate::story::stage::Stage;
 
-/// A run in which this stream is calm has a start of its own. Nothing is drawn from it.
-pub(crate) const SHARED_START: &str = "shared start";
-
-/// A marker for `Overrides::calm_streams`. If it is listed there, consecutive seeds share a startup
-/// phase instead of alternating between several, as finding files of format 3 expect.
-pub(crate) const INTERLEAVED_STARTS: &str = "interleaved starts";
-
 impl Course {
     pub(super) fn of(story: &Story, unit: &Unit) -> Course {
         Course { seed: unit.seed, schedule: story.schedule(unit.schedule) }
@@ -27,11 +20,11 @@ impl Course {
     /// Returns the course of a run's start; `None` if it shares none.
     pub(super) fn shared(story: &Story, unit: &Unit) -> Option<Course> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
-        if unit.overrides.calm_streams.contains(INTERLEAVED_STARTS) {
+        if unit.rules.format < 4 {
             starts.interleaved = 1;
         }
         let schedule = match unit.schedule {
-            _ if unit.overrides.calm_streams.contains(SHARED_START) => return None,
+            _ if unit.rules.format < 3 => return None,
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),

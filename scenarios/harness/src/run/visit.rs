@@ -7,7 +7,7 @@ use stormglass_sim::{Seed, Sim, World, guard};
 use super::mode::ExecutionMode;
 use super::start::Course;
 use super::{STACK, Unit, perform};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::story::Story;
 
 /// Runs a unit in this process until a time, or to its end, and then runs `visitor`.
@@ -16,7 +16,7 @@ pub(crate) fn visit(
     mut unit: Unit,
     time: Duration,
     visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
-) -> Outcome {
+) -> RunResult {
     let seed = Course::shared(story, &unit).map_or(unit.seed, |start| start.seed);
     loop {
         let (story, attempt, visitor) = (story.clone(), unit.clone(), visitor.clone());

@@ -6,7 +6,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 
 use super::{Effort, Limit, Locate, Moment};
 use crate::campaign::{Baseline, Finding, Pool, Unit, measure};
-use crate::outcome::{Identity, Outcome, Profile, Verdict};
+use crate::outcome::{Failure, Profile, RunResult, Tolerance, Verdict};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
@@ -30,7 +30,7 @@ pub(super) trait Candidates {
 
     /// Repeats a run that has the same failure, and returns its decisions. An error if the code under test is
     /// not deterministic.
-    fn record(&mut self, overrides: &Overrides) -> Result<(Outcome, Vec<Decision>), CommandError>;
+    fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError>;
 
     /// Returns whether the run has the same failure if it is cut off at this virtual time, in nanoseconds. If
     /// so, all later runs are cut off there.
@@ -59,49 +59,57 @@ pub(super) trait Candidates {
     }
 }
 
-/// The failure that every smaller run must have, too.
+/// The failures that every smaller run must have, too.
 #[derive(Clone)]
-pub(crate) struct Failure {
+pub(crate) struct Goal {
     verdict: Verdict,
-    /// The identity keys of the failures that shrinking must preserve.
-    keys: Vec<String>,
+    failures: Vec<Failure>,
+    /// Whether they are of the run's first violation. That must stay so, since reports explain it.
+    comes_first: bool,
 }
 
-impl Failure {
-    /// Returns the failure of a run, or an error if it did not fail.
-    pub(crate) fn of(outcome: &Outcome) -> Result<Failure, CommandError> {
-        Failure::among(outcome, &[])
+impl Goal {
+    /// Returns the main failures of a run, or an error if it did not fail.
+    pub(crate) fn of(outcome: &RunResult) -> Result<Goal, CommandError> {
+        Goal::among(outcome, &[])
     }
 
-    /// Like `of`, but keeps only the run's failures whose id is in `ids`. If none matches, all are
-    /// kept.
-    fn among(outcome: &Outcome, ids: &[String]) -> Result<Failure, CommandError> {
-        let verdict = outcome.verdict;
-        let mut identities = outcome.identities();
-        if identities.is_empty() || !verdict.is_failure() {
+    /// Like `of`, but takes the run's failures whose id is in `ids`, if there are any.
+    fn among(outcome: &RunResult, ids: &[String]) -> Result<Goal, CommandError> {
+        let is_named = |failure: &&Failure| ids.contains(&failure.identity.id());
+        let named = Vec::from_iter(outcome.failures.iter().filter(is_named));
+        let failures = if named.is_empty() { outcome.main_failures() } else { named };
+        let Some(first) = failures.first().filter(|it| it.verdict.is_failure() || it.is_of_system()) else {
             return Err(CommandError::usage(format!(
-                "{}: {verdict}, there is no failure to explain or to shrink",
-                outcome.reference()
+                "{}: {}, there is no failure to explain or to shrink",
+                outcome.reference(),
+                failures.first().map_or(outcome.verdict, |it| it.verdict)
             )));
-        }
-        if identities.iter().any(|identity| ids.contains(&identity.id())) {
-            identities.retain(|identity| ids.contains(&identity.id()));
-        }
+        };
+        Ok(Goal {
+            verdict: first.verdict,
+            comes_first: outcome.violation() == Some(&first.violation),
+            failures: failures.into_iter().cloned().collect(),
+        })
+    }
 
-        Ok(Failure { verdict, keys: identities.iter().map(Identity::key).collect() })
+    fn includes(&self, failure: &Failure) -> bool {
+        self.failures.iter().any(|own| own.recurs_as(failure, Tolerance::SameBuild))
     }
 
     /// Returns whether a run had this failure before its event limit. A history that was cut off at the limit
     /// does not count, since it could fail differently if the run continued.
-    pub(super) fn matches_within(&self, outcome: &Outcome, max_events: Option<u64>) -> bool {
+    pub(super) fn matches_within(&self, outcome: &RunResult, max_events: Option<u64>) -> bool {
         let is_complete =
             outcome.verdict != Verdict::Safety || max_events.is_none_or(|max| outcome.events <= max);
         is_complete && self.matches(outcome)
     }
 
     /// Returns whether a run had this failure.
-    pub(crate) fn matches(&self, outcome: &Outcome) -> bool {
-        outcome.verdict == self.verdict && self.keys.iter().all(|key| outcome.has_identity(key))
+    pub(crate) fn matches(&self, outcome: &RunResult) -> bool {
+        let is_first = |it: &Failure| outcome.violation() == Some(&it.violation) && self.includes(it);
+        self.failures.iter().all(|failure| outcome.has(failure, Tolerance::SameBuild))
+            && (!self.comes_first || outcome.failures.iter().any(is_first))
     }
 }
 
@@ -111,7 +119,7 @@ pub(super) struct WorkerCandidates {
     unit: Unit,
     /// The limit on the events of a candidate, which is computed from the failing run.
     max_events: Option<u64>,
-    failure: Failure,
+    failure: Goal,
     pool: Pool,
     workers: usize,
     /// The budget that is left, including the reserved part.
@@ -129,7 +137,7 @@ pub(super) struct WorkerCandidates {
 /// A run with its decisions.
 struct Record {
     unit: Unit,
-    outcome: Outcome,
+    outcome: RunResult,
     decisions: Vec<Decision>,
     violation: Option<Moment>,
 }
@@ -161,11 +169,11 @@ impl WorkerCandidates {
         let began = Stopwatch::start();
         let latest = Record::make(&mut pool, unit.clone(), locate)?;
         let outcome = latest.outcome.clone();
-        let failure = Failure::among(&outcome, ids)?;
+        let failure = Goal::among(&outcome, ids)?;
         let max_events = event_limit(&outcome);
         unit.max_events = max_events;
         Ok(WorkerCandidates {
-            profile: outcome.profile(),
+            profile: outcome.profile,
             unit,
             max_events,
             failure,
@@ -195,7 +203,10 @@ impl WorkerCandidates {
 
     /// Removes from the finding all failures that shrinking did not have to preserve.
     pub(super) fn narrow(&self, finding: &mut Finding) {
-        finding.expected.iter_mut().for_each(|outcome| outcome.retain_identities(&self.failure.keys));
+        finding
+            .expected
+            .iter_mut()
+            .for_each(|outcome| outcome.failures.retain(|it| self.failure.includes(it)));
     }
 
     /// Measures the shrunk finding's reproduction rate, using what is left of the run budget. Stops
@@ -219,7 +230,7 @@ impl WorkerCandidates {
     }
 
     /// Runs a unit with a record of its decisions, unless that has just been done.
-    fn recorded(&mut self, unit: Unit) -> Result<(Outcome, Vec<Decision>), CommandError> {
+    fn recorded(&mut self, unit: Unit) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let known = &self.latest.unit;
         let is_same = known.overrides == unit.overrides && known.until_ns == unit.until_ns;
         // Reuse the latest record only if runs are costly or time is up. Otherwise run again, which
@@ -231,7 +242,7 @@ impl WorkerCandidates {
         Ok((self.latest.outcome.clone(), self.latest.decisions.clone()))
     }
 
-    fn has_failure(&self, outcome: &Outcome) -> bool {
+    fn has_failure(&self, outcome: &RunResult) -> bool {
         self.failure.matches_within(outcome, self.unit.max_events)
     }
 
@@ -266,7 +277,7 @@ impl Candidates for WorkerCandidates {
         Ok(None)
     }
 
-    fn record(&mut self, overrides: &Overrides) -> Result<(Outcome, Vec<Decision>), CommandError> {
+    fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let (outcome, decisions) = self.recorded(self.unit(overrides))?;
         if !self.failure.matches(&outcome) {
             return Err(CommandError::Internal(format!(
@@ -321,7 +332,7 @@ impl Candidates for WorkerCandidates {
 
 /// Returns the most events of a run with the same failure. `None` if the run ended its process, so that its
 /// events are unknown.
-pub(crate) fn event_limit(outcome: &Outcome) -> Option<u64> {
+pub(crate) fn event_limit(outcome: &RunResult) -> Option<u64> {
     let limit = outcome.events.saturating_mul(MAX_GROWTH).saturating_add(10_000);
     outcome.digest.map(|_| limit.min(MAX_EVENTS))
 }

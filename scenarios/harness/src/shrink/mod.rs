@@ -35,13 +35,13 @@ use std::time::Duration;
 use stormglass_sim::chance::{Decision, Overrides};
 
 use candidates::{Candidates, WorkerCandidates};
-pub(crate) use candidates::{Failure, event_limit};
+pub(crate) use candidates::{Goal, event_limit};
 pub(crate) use costly::Moment;
 use part::{Part, is_independent};
 pub(crate) use part::{Size, without_faults};
 
 use crate::campaign::{Baseline, Finding, Unit, Workers};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::support::error::CommandError;
 use crate::support::streams::{EPISODES, STYLE};
 
@@ -57,7 +57,7 @@ pub(crate) struct Effort {
 }
 
 /// Finds the violation of a run in its trace.
-pub(crate) type Locate = fn(&str, &Outcome) -> Option<Moment>;
+pub(crate) type Locate = fn(&str, &RunResult) -> Option<Moment>;
 
 /// Which budget of an [`Effort`] ran out: the number of runs or the real time.
 #[derive(Clone, Copy, serde::Serialize)]
@@ -233,7 +233,7 @@ impl<'a> Search<'a> {
         })
     }
 
-    fn checkpoint(&self, outcome: Outcome, decisions: &[Decision]) -> Checkpoint {
+    fn checkpoint(&self, outcome: RunResult, decisions: &[Decision]) -> Checkpoint {
         let finding = Finding { until_ns: self.until_ns, ..Finding::new(outcome, self.overrides.clone()) };
         Checkpoint { finding, size: Size::of(decisions) }
     }
@@ -261,13 +261,6 @@ impl<'a> Search<'a> {
             return Ok(true);
         }
         let mut overrides = Overrides::default();
-        for stream in [
-            crate::run::start::SHARED_START,
-            crate::run::start::INTERLEAVED_STARTS,
-            Overrides::BEFORE_FORMAT_5,
-        ] {
-            overrides.calm_streams.extend(self.overrides.calm_streams.get(stream).cloned());
-        }
         for decision in &self.decisions {
             overrides.calm(decision.stream.clone());
             if decision.value != decision.calm {

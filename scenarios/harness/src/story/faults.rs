@@ -7,8 +7,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::Phase;
 
 use super::stage::Stage;
-use crate::outcome::Tested;
-use crate::verdict::Gap;
+use crate::outcome::Gap;
 use crate::weather::{FaultPlan, Kind, Missed, Shared, Strike, Target, Weather, strike_now};
 
 impl Stage {
@@ -40,22 +39,35 @@ impl Stage {
             world.note("the storm begins");
             world.activity(|activity| activity.phase = Phase::Storm);
             self.record.borrow_mut().weather.extend(plan.lines());
-            let strategies = plan.strategy.iter().map(|it| (it.name().to_owned(), 1)).collect();
-            Tested { strategies, ..Tested::default() }.store(&mut self.record.borrow_mut().seen);
+            self.record.borrow_mut().strategies.extend(plan.strategy.iter().map(|it| it.name()));
             plan.run(world, &shared, servers, clients).await;
             for missed in self.shared(|storm| std::mem::take(&mut storm.missed)) {
                 let gap = match missed {
                     Missed::Line(text) => Gap::TriggerUnmatched { text },
-                    Missed::Role(Target::Printer) => Gap::RoleVacant { role: "printer" },
-                    Missed::Role(_) => Gap::RoleVacant { role: "former-leader" },
+                    Missed::Role(Target::Printer) => Gap::RoleVacant { role: "printer".into() },
+                    Missed::Role(_) => Gap::RoleVacant { role: "former-leader".into() },
                 };
                 self.evidence(|evidence| evidence.add_gap(gap));
             }
             world.note("the storm ends");
             world.activity(|activity| activity.phase = Phase::Calm);
+            self.record.borrow_mut().storm_ended_at = Some(world.now());
             self.mark_calm();
             self.use_fair_schedule();
         })
+    }
+
+    /// Returns the time at which the latest storm ended, in nanoseconds.
+    #[doc(hidden)]
+    pub fn storm_ended_at(&self) -> Option<u64> {
+        self.record.borrow().storm_ended_at.map(|at| at.as_nanos() as u64)
+    }
+
+    /// Names the peers of the storm's servers that are exempt from faults. A network fault of a
+    /// server also affects its links to them.
+    #[doc(hidden)]
+    pub fn set_exempt_peers(&self, peers: Vec<NodeId>) {
+        self.shared(|storm| storm.exempt = peers);
     }
 
     /// Tells the storm how to find the leader, which faults prefer. Without an answer it is the server that has sent most to the

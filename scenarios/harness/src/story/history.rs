@@ -18,7 +18,7 @@ use stormglass_checker::{
 use stormglass_sim::activity::Phase;
 use stormglass_sim::{World, guard, trace};
 
-use crate::outcome::{Verdict, Violation};
+use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 use crate::verdict::Answers;
 
@@ -213,8 +213,9 @@ impl<M: Model> History<M> {
         self.with(|shared| shared.records.is_empty())
     }
 
-    /// Checks whether the history is linearizable. `look` sees the checker's verdict.
-    pub(crate) fn check(&self, look: impl FnOnce(&HistoryVerdict)) -> Option<(Verdict, Violation)> {
+    /// Checks whether the history is linearizable. `look` sees the checker's verdict. Reads from
+    /// the time `final_from` on show the final state.
+    pub(crate) fn check(&self, final_from: Option<u64>, look: impl FnOnce(&HistoryVerdict)) -> Vec<Failure> {
         self.with(|shared| shared.records.retain(|operation| operation.call != WITHDRAWN));
         let verdict = self.with(|shared| checker::check(&shared.model, &shared.records, Budget::default()));
         look(&verdict);
@@ -224,14 +225,18 @@ impl<M: Model> History<M> {
             }
             _ => None,
         };
-        let mut result = violation(verdict);
-        if let Some((_, violation)) = &mut result {
-            if let Some(lost) = lost {
-                violation.witness.insert_str(0, &format!("{lost}\n"));
-            }
-            violation.witness.push_str(&self.with(|shared| shared.legend(&violation.witness)));
+        let Some((verdict, mut violation)) = violation(verdict) else { return Vec::new() };
+        if let Some(lost) = lost {
+            violation.witness.insert_str(0, &format!("{lost}\n"));
         }
-        result
+        violation.witness.push_str(&self.with(|shared| shared.legend(&violation.witness)));
+        let failure = Failure::new(verdict, violation);
+        match verdict {
+            Verdict::Safety => {
+                self.with(|shared| failure.by_symptom(&shared.model, &shared.records, final_from))
+            }
+            _ => vec![failure],
+        }
     }
 
     /// Describes the operation that `client` is waiting for, if there is one.
@@ -309,9 +314,9 @@ mod tests {
                 let [writer, reader] = names;
                 history.record(writer, Input::write("x", "1"), async { Some(Output::Done) }).await;
                 history.record(reader, Input::read("x"), async { Some(Output::Value(None)) }).await;
-                history.check(|_| {})
+                history.check(None, |_| {}).pop()
             });
-            outcome.unwrap().expect("it reads an overwritten value").1.witness
+            outcome.unwrap().expect("it reads an overwritten value").violation.witness
         };
         let [own, others, mixed] = [["c7", "c3"], ["gate", "clerk"], ["gate", "c0"]].map(witness);
         assert!(own.starts_with("c3 read x") && own.contains("c7's write") && !own.contains(" is "), "{own}");
@@ -350,9 +355,9 @@ mod tests {
                 history
                     .record("c0", Input::read("x"), async { Some(Output::Value(Some(seen.into()))) })
                     .await;
-                history.check(|_| {})
+                history.check(None, |_| {}).pop()
             });
-            outcome.unwrap().map(|(verdict, _)| verdict)
+            outcome.unwrap().map(|failure| failure.verdict)
         };
         assert_eq!([verdict("2"), verdict("1")], [None, Some(Verdict::Safety)]);
     }

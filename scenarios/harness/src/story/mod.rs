@@ -2,6 +2,7 @@
 
 pub(crate) mod clients;
 pub(crate) mod edition;
+mod failures;
 mod faults;
 pub(crate) mod history;
 pub(crate) mod kv_history;

@@ -5,8 +5,7 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
 
 use super::stage::Stage;
-use crate::outcome::Verdict;
-use crate::verdict::{self, End, Evidence, Expectation, Hang, Process, Subject, Touch};
+use crate::verdict::{self, Child, ChildRecord, End, Evidence, Expectation, Hang, Process, Subject, Touch};
 
 /// A handle for recording the starts and exits of one process. Clones update the same record.
 #[derive(Clone)]
@@ -83,23 +82,41 @@ impl ProcessLog {
     pub fn ended(&self, end: End) {
         self.observe();
         let now = self.stage.world().now();
-        let had_listening_peers = self.are_peers_listening();
+        let node = self.change(|process| process.node.filter(|_| process.subject == Subject::Node));
+        let had_port = node.is_some_and(|node| !self.stage.world().was_stopped_without_port(node));
+        let had_listening_peers = had_port && self.are_peers_listening();
+        let ignored_stop =
+            node.is_some_and(|node| self.stage.record.borrow().storm.borrow_mut().overdue.remove(&node));
         self.change(|process| {
             let start = process.current_start(now);
             start.end = Some(end);
             start.had_listening_peers = had_listening_peers;
+            start.ignored_stop = ignored_stop;
         });
-        let failure = self.stage.evidence(|it| verdict::failure_of_last_exit(it, &it.processes[self.index]));
-        if let Some(violation) = failure {
-            self.stage.end(Verdict::Safety, violation);
+        match self.stage.evidence(|it| verdict::failures_of_last_exit(it, &it.processes[self.index])) {
+            Some(failures) if self.change(|process| verdict::survives_last_exit(process)) => {
+                self.stage.report(failures)
+            }
+            Some(failures) => self.stage.end_with(failures),
+            None => {}
         }
+    }
+
+    /// Records that a descendant of the process has failed.
+    pub fn child_ended(&self, child: Child) {
+        let record = ChildRecord { child, at: self.stage.world().now(), touch: self.touch() };
+        self.change(|process| process.current_start(record.at).children.push(record));
+    }
+
+    /// Sets what returns the last error of the running process, which identifies a stall.
+    pub fn read_last_error_with(&self, read: impl Fn() -> Option<String> + 'static) {
+        self.stage.record.borrow_mut().stalls.last_errors.insert(self.index, Box::new(read));
     }
 
     /// Ends the run because the process should have exited and did not.
     pub fn hangs(&self, hang: Hang) {
         self.observe();
-        let objection = hang.objection();
-        self.stage.end(objection.verdict, objection.violation);
+        self.stage.end_with(vec![hang.failure()]);
     }
 
     fn are_peers_listening(&self) -> bool {
@@ -107,24 +124,24 @@ impl ProcessLog {
         self.stage.evidence(|evidence| {
             let own = &evidence.processes[self.index];
             let mut peers = evidence.processes.iter().filter(|it| it.role == own.role && it.name != own.name);
-            peers.all(|peer| {
-                peer.node.is_some_and(|node| world.has_listened(node) && world.is_listening(node))
-            })
+            peers.all(|peer| peer.node.is_some_and(|node| world.accepts_connections(node)))
         })
+    }
+
+    /// Returns the fault that could explain an exit now.
+    fn touch(&self) -> Option<Touch> {
+        match self.change(|process| process.node) {
+            Some(node) if self.stage.is_damaged(node) => Some(Touch::Damage),
+            Some(node) if self.stage.world().had_disk_fault(node) => Some(Touch::DiskError),
+            _ => self.stage.record.borrow().storm.borrow().has_run_command.then_some(Touch::Command),
+        }
     }
 
     /// Updates the record of the running process from the current state of the simulation.
     fn observe(&self) {
         let (world, node) = (self.stage.world(), self.change(|process| process.node));
         let now = world.now();
-        let touch = if node.is_some_and(|node| self.stage.is_damaged(node)) {
-            Some(Touch::Damage)
-        } else if node.is_some_and(|node| world.had_disk_fault(node)) {
-            Some(Touch::DiskError)
-        } else {
-            self.stage.record.borrow().storm.borrow().has_run_command.then_some(Touch::Command)
-        };
-
+        let touch = self.touch();
         self.change(|process| {
             let is_main = process.subject == Subject::Node;
             let start = process.current_start(now);

@@ -11,7 +11,8 @@ use stormglass_checker::{Counterexample, Model};
 use stormglass_sim::task::JoinHandle;
 use stormglass_sim::{NodeId, Schedule, Seed, World};
 
-use crate::outcome::{EventCounts, Verdict, Violation};
+use crate::outcome::{EventCounts, Failure, Rules, Verdict, Violation};
+use crate::story::failures::Reported;
 use crate::story::history::History;
 use crate::story::programs::Roles;
 use crate::story::stalls::Stalls;
@@ -21,7 +22,7 @@ use crate::verdict::Evidence;
 use crate::weather::Shared;
 
 /// A check that runs when the run is over.
-pub(crate) type FinalCheck = Box<dyn FnOnce() -> Option<(Verdict, Violation)>>;
+pub(crate) type FinalCheck = Box<dyn FnOnce() -> Vec<Failure>>;
 
 /// Describes what a client is waiting for, if it knows the client.
 type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;
@@ -47,7 +48,12 @@ pub(crate) struct Record {
     pub(crate) shares_start: bool,
     /// Whether the run is a variation of a finding, in which the random faults are shifted in time.
     pub(crate) shifts_faults: bool,
-    pub(crate) violation: Option<(Verdict, Violation)>,
+    pub(crate) rules: Rules,
+    pub(crate) reported: Reported,
+    /// The fault strategy of each storm.
+    pub(crate) strategies: Vec<&'static str>,
+    /// The time at which the latest storm ended.
+    pub(super) storm_ended_at: Option<Duration>,
     /// Why the run is inconclusive, if it is.
     pub(crate) inconclusive: Option<String>,
     pub(crate) seen: EventCounts,
@@ -69,8 +75,8 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    pub(crate) fn new(course: Course, shares_start: bool) -> Record {
-        Record { course, shares_start, ..Record::default() }
+    pub(crate) fn new(course: Course, rules: Rules, shares_start: bool) -> Record {
+        Record { course, rules, shares_start, ..Record::default() }
     }
 
     fn unfinished_clients(&self) -> impl Iterator<Item = &Client> {
@@ -207,7 +213,7 @@ impl Stage {
         move || {
             check().map_err(|violation| {
                 let message = format!("{}: {}", violation.claim, violation.witness);
-                record.borrow_mut().violation.get_or_insert((Verdict::Safety, violation));
+                record.borrow_mut().reported.end_with(vec![Failure::new(Verdict::Safety, violation)]);
                 message
             })
         }
@@ -218,9 +224,9 @@ impl Stage {
         let history = History::new(model);
         let (checked, waited) = (history.clone(), history.clone());
         let stage = self.clone();
-        self.check_at_end(move || {
+        self.add_final_check(move || {
             stage.record_history(&checked);
-            checked.check(|verdict| stage.keep_counterexample(verdict))
+            checked.check(stage.storm_ended_at(), |verdict| stage.keep_counterexample(verdict))
         });
         self.describe_wait(move |client| waited.describe_wait(client));
         history
@@ -235,7 +241,9 @@ impl Stage {
     /// Runs `check` when the run is over, however it ended. It returns a violation, if there is one: see
     /// [`linearizable`](crate::linearizable).
     pub fn check_at_end(&self, check: impl FnOnce() -> Option<(Verdict, Violation)> + 'static) {
-        self.record.borrow_mut().final_checks.push(Box::new(check));
+        self.add_final_check(|| {
+            Vec::from_iter(check().map(|(verdict, violation)| Failure::new(verdict, violation)))
+        });
     }
 
     /// Describes what a client is waiting for, by its name. The message of a client that did not finish
@@ -313,16 +321,19 @@ impl Stage {
         condition: impl Fn() -> bool,
         describe: impl Fn() -> String,
     ) {
-        self.wait_until(within, claim, &condition, &describe).await;
+        self.wait_until(within, claim, &condition, &describe, &Vec::new).await;
     }
 
-    /// The non-generic body of [`converges`](Stage::converges), so that it is compiled once.
-    async fn wait_until(
+    /// The non-generic body of [`converges`](Stage::converges), so that it is compiled once. `stuck`
+    /// names the processes that keep `condition` from holding.
+    #[doc(hidden)]
+    pub async fn wait_until(
         &self,
         within: Duration,
         claim: &str,
         condition: &dyn Fn() -> bool,
         describe: &dyn Fn() -> String,
+        stuck: &dyn Fn() -> Vec<String>,
     ) {
         let start = self.world.now();
         // Another wait may have replaced the schedule that was not fair.
@@ -332,7 +343,7 @@ impl Stage {
                 let mut parts = vec![describe()];
                 parts.extend(self.world.errors());
                 let witness = format!("{} after the calm began: {}", span(waited()), parts.join("; "));
-                self.stall(claim, witness).await;
+                self.stall(claim, witness, &stuck()).await;
             }
             stormglass_sim::time::sleep(POLL_INTERVAL).await;
         }
@@ -379,17 +390,6 @@ impl Stage {
     ) -> impl Iterator<Item = I::Item> + use<I> {
         let stream = self.world.stream(&stream.to_string());
         steps.into_iter().filter(move |_| stream.happens())
-    }
-
-    /// Ends the run with a violation.
-    #[doc(hidden)]
-    pub fn end(&self, verdict: Verdict, violation: Violation) {
-        if self.record.borrow().stalls.is_inquiring {
-            return;
-        }
-        let message = format!("{}: {}", violation.claim, violation.witness);
-        self.record.borrow_mut().violation.get_or_insert((verdict, violation));
-        self.world.fail(message);
     }
 }
 

@@ -9,7 +9,7 @@ use std::io::Write;
 use stormglass_checker::Sort;
 
 use crate::campaign::StoryTally;
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::support::terminal::printable;
 
 /// The maximum number of warnings shown per test. Without a limit, a message that contains varying
@@ -26,9 +26,9 @@ thread_local! {
 }
 
 /// Returns whether this outcome alone fails the test. A run that tested nothing does not.
-pub(super) fn fails_test(outcome: &Outcome) -> bool {
+pub(super) fn fails_test(outcome: &RunResult) -> bool {
     match outcome.verdict {
-        Verdict::Undecided => outcome.tested().untested_runs() == 0,
+        Verdict::Undecided => outcome.tested.untested_runs() == 0,
         verdict => verdict.is_failure(),
     }
 }

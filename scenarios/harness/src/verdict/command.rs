@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use stormglass_sim::process::Exit;
 
-use super::{End, Objection};
-use crate::outcome::{Verdict, Violation, ViolationKind};
+use super::End;
+use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 use crate::support::units::span;
 
 /// The claim that `stormglass exec` checks, as shown in reports.
@@ -31,7 +31,7 @@ pub enum HangCause {
 }
 
 impl Hang {
-    pub(crate) fn objection(self) -> Objection {
+    pub(crate) fn failure(self) -> Failure {
         let (kind, what) = match self.cause {
             HangCause::Deadlock => {
                 (ViolationKind::Deadlock, "its threads wait, and nothing can wake them".to_owned())
@@ -41,10 +41,7 @@ impl Hang {
                 format!("it still runs after {} (--deadline gives more time)", span(self.at)),
             ),
         };
-        Objection {
-            verdict: Verdict::Liveness,
-            violation: Violation::new(kind.name(), "the program ends", what + &self.output),
-        }
+        Failure::new(Verdict::Liveness, Violation::new(kind.name(), "the program ends", what + &self.output))
     }
 }
 

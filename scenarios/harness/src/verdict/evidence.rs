@@ -7,7 +7,7 @@ use stormglass_sim::activity::{Activity, Phase};
 
 use super::rust_story::RustStory;
 use super::{Gap, Process, exits};
-use crate::outcome::{Identity, Tested, Violation};
+use crate::outcome::Tested;
 
 /// Whether a story ran to completion or was stopped early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,6 @@ pub struct Evidence {
     /// For each check that the story has requested, whether it ran.
     checks: BTreeMap<String, bool>,
     gaps: Vec<Gap>,
-    identified: Vec<Identified>,
     notes: BTreeSet<String>,
     /// The summary of the clients' operations, if the story records them.
     pub answers: Option<Answers>,
@@ -44,13 +43,6 @@ pub struct Evidence {
     /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by
     /// a newline.
     pub last_output: String,
-}
-
-/// A violation that a front end has reported, with its identities.
-#[derive(Debug)]
-struct Identified {
-    violation: Violation,
-    identities: Vec<Identity>,
 }
 
 /// A summary of the answered operations, which shows whether a check could have found a violation.
@@ -81,20 +73,6 @@ impl Evidence {
         self.checks.insert(check.to_owned(), true);
     }
 
-    /// Attaches failure identities to a violation. They are used if it is the one that the run
-    /// reports.
-    pub fn identify(&mut self, violation: &Violation, identities: Vec<Identity>) {
-        self.identified.push(Identified { violation: violation.clone(), identities });
-    }
-
-    pub(super) fn identities_of(&self, violation: &Violation) -> Vec<Identity> {
-        let told =
-            self.identified.iter().find(|it| it.violation == *violation).map(|it| it.identities.clone());
-        told.or_else(|| self.processes.iter().find_map(|process| exits::identities(process, violation)))
-            .or_else(|| self.rust.identities(violation))
-            .unwrap_or_default()
-    }
-
     /// Records missing evidence that the harness cannot detect by itself, such as a story file's
     /// fault command that failed every time.
     pub fn add_gap(&mut self, gap: Gap) {
@@ -109,7 +87,9 @@ impl Evidence {
 
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
     pub(super) fn summarize(&self, tested: &mut Tested) {
-        for exit in self.processes.iter().flat_map(exits::tolerated) {
+        for exit in
+            self.processes.iter().flat_map(|it| exits::tolerated(it).chain(exits::tolerated_children(it)))
+        {
             *tested.exits.entry(exit).or_default() += 1;
         }
         tested
@@ -130,7 +110,8 @@ impl Evidence {
         gaps.extend(self.gaps.iter().cloned());
         let skipped = self.checks.iter().filter(|(_, ran)| !**ran);
         gaps.extend(skipped.map(|(check, _)| Gap::CheckSkipped { check: check.clone() }));
-        gaps.extend((self.expects_faults && !has_faults).then_some(Gap::NoFault));
+        let no_fault = if activity.has_unnoticed_partition() { Gap::NoTrafficBlocked } else { Gap::NoFault };
+        gaps.extend((self.expects_faults && !has_faults).then_some(no_fault));
         gaps
     }
 }

@@ -2,22 +2,44 @@
 
 use stormglass_sim::process::Exit;
 
-use super::process::Start;
-use super::{End, Evidence, Expectation, Process, Subject, Touch, recovery};
-use crate::outcome::{Identity, Violation};
+use super::process::{ChildRecord, Start};
+use super::{Child, End, Evidence, Expectation, Process, Subject, Touch, recovery};
+use crate::outcome::{Failure, Identity, Verdict, Violation, without_values};
+use crate::support::units::span;
 
 /// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose so that its
 /// supervisor restarts it, but these signals indicate a bug.
 const CRASH_SIGNALS: [i32; 4] = [4, 7, 8, 11];
 
-/// Returns a failure if the latest exit of a process fails the run regardless of what happens later.
-pub(crate) fn failure_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Violation> {
+/// SIGHUP, SIGINT, SIGPIPE and SIGTERM, with which programs routinely end their children.
+const ROUTINE_SIGNALS: [i32; 4] = [1, 2, 13, 15];
+
+/// Returns the failures of the latest exit of a process, if it fails the run regardless of what happens later.
+pub(crate) fn failures_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Vec<Failure>> {
     let start = process.starts.last()?;
     // Ignore a failed client if faults destroyed its servers' data. Such a run is undecided.
     let lacks_servers =
         || process.subject == Subject::Client && recovery::role_lost_to_damage(evidence).is_some();
     let end = start.own_end().filter(|end| is_failure(process, start, end) && !lacks_servers())?;
-    Some(violation(process, end))
+    Some(failures(process, end, violation(process, end)))
+}
+
+/// Returns whether the story can continue after the latest exit of a process has failed the run. A
+/// node must be restarted for that, and must not have failed in its previous start too.
+pub(crate) fn survives_last_exit(process: &Process) -> bool {
+    let is_restarted = |end: &End| {
+        let previous = process.starts.iter().nth_back(1);
+        end.stop_signal.is_some() || end.is_supervised && previous.is_none_or(|it| !has_failed(process, it))
+    };
+    match process.subject {
+        Subject::Client => process.expectation != Expectation::Prerequisite,
+        _ => process.last_end().is_some_and(is_restarted),
+    }
+}
+
+/// Returns whether the end of this execution has failed the run.
+pub(super) fn has_failed(process: &Process, start: &Start) -> bool {
+    start.own_end().is_some_and(|end| is_failure(process, start, end))
 }
 
 pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
@@ -61,26 +83,90 @@ pub(super) fn violation(process: &Process, end: &End) -> Violation {
     )
 }
 
-/// Returns the identities of a violation, if it is about an exit of this process.
-pub(super) fn identities(process: &Process, reported: &Violation) -> Option<Vec<Identity>> {
-    let end = process
-        .starts
-        .iter()
-        .rev()
-        .filter_map(Start::own_end)
-        .find(|end| violation(process, end) == *reported)?;
+/// Returns the failures of an exit, which `violation` describes.
+pub(super) fn failures(process: &Process, end: &End, violation: Violation) -> Vec<Failure> {
     let mut symptoms = end.symptoms.clone();
     // Ignore failed tests in a server's output: they may be log lines that resemble a test report.
     if matches!(process.expectation, Expectation::Server | Expectation::Resident) {
         symptoms.forget_tests();
     }
-    Some(symptoms.identities(&process.identity_role, end.exit).into_iter().map(|it| it.identity).collect())
+    Failure::new(Verdict::Safety, violation).split(symptoms.identities(&process.identity_role, end.exit))
+}
+
+/// Returns the signal of a child's crash, if no fault explains it. The children of clients and tests
+/// may crash, since a test may expect just that.
+fn unexplained_crash(process: &Process, record: &ChildRecord) -> Option<i32> {
+    let Exit::Signal(signal) = record.child.exit else { return None };
+    let is_explained = matches!(record.touch, Some(Touch::Damage | Touch::DiskError));
+    let is_of_test = matches!(process.subject, Subject::Client | Subject::Command);
+    (CRASH_SIGNALS.contains(&signal) && !is_explained && !is_of_test).then_some(signal)
+}
+
+/// Returns the failed children of a process, except those whose status it passed on as its own, as
+/// a wrapper script does.
+fn children(process: &Process) -> impl Iterator<Item = &ChildRecord> {
+    process.starts.iter().flat_map(|start| {
+        let is_passed_on = start.children.last().zip(start.own_end()).is_some_and(|(last, end)| {
+            end.exit == last.child.exit
+                || matches!(last.child.exit, Exit::Signal(signal) if end.exit == Exit::Code(128 + signal))
+        });
+        &start.children[..start.children.len() - usize::from(is_passed_on)]
+    })
+}
+
+/// Returns a failure for each process that has crashed below a node's program, such as a supervisor.
+pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Failure> {
+    children(process).filter_map(|record| {
+        let signal = unexplained_crash(process, record)?;
+        let Child { name, exit, origin } = record.child.clone();
+        let witness = format!(
+            "the process `{name}` of {} ended with {exit}\nit crashed at {}, and the run continued",
+            process.title(&process.name),
+            span(record.at)
+        );
+        let violation = Violation::new("claim", format!("no process of {} crashes", process.role), witness);
+        // The name of an interpreter ends in its version.
+        let role = format!(
+            "{}/{}",
+            process.identity_role,
+            name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.')
+        );
+        Some(Failure::new(Verdict::Safety, violation).identified_as(Identity::Signal {
+            role,
+            signal,
+            origin,
+        }))
+    })
+}
+
+/// Describes each abnormal end of a child that does not fail the run.
+pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = String> {
+    children(process).filter(|record| unexplained_crash(process, record).is_none()).filter_map(|record| {
+        let Child { name, exit, origin } = &record.child;
+        let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
+        let title = process.title(&process.role);
+        (!is_routine).then(|| {
+            format!("the process `{name}` of {title} ended with {exit}{}", quoted(origin.message.as_deref()))
+        })
+    })
+}
+
+/// Returns the end of a description that quotes a program. Values are left out, so that equal ends
+/// are counted together.
+pub(super) fn quoted(message: Option<&str>) -> String {
+    message.map(|message| format!(": {}", without_values(message))).unwrap_or_default()
 }
 
 /// Describes each exit of a process that was tolerated, with the reason.
 pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = String> {
     process.starts.iter().filter_map(|start| {
         let (end, title) = (start.end.as_ref()?, process.title(&process.role));
+        if start.ignored_stop {
+            let last_line = quoted(end.output.lines().rev().find_map(|line| line.strip_prefix("| ")));
+            return Some(format!(
+                "{title} was killed because it still ran long after its stop signal{last_line}"
+            ));
+        }
         if end.is_injected() {
             return (process.subject == Subject::Client).then(|| format!("{title} went down with its node"));
         }
@@ -95,9 +181,13 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = String> {
                 "and was taken for a job"
             }
             None if process.may_be_server() => "by itself",
-            None => return None,
+            None => "and was run again",
         };
-        Some(format!("{title} ended with {} {reason}", end.exit))
+        Some(format!(
+            "{title} ended with {} {reason}{}",
+            end.exit,
+            quoted(end.symptoms.origin.message.as_deref())
+        ))
     })
 }
 

@@ -1,12 +1,11 @@
-//! Converts the findings of a world, such as panics and false assertions, to violations.
+//! Converts the findings of a world, such as panics and false assertions, to failures.
 
 use stormglass_sim::{Finding, FindingKind};
 
-use super::Objection;
-use crate::outcome::{Verdict, Violation};
+use crate::outcome::{Failure, Verdict, Violation};
 
 /// Converts a finding of the world.
-pub(crate) fn violation_of(finding: &Finding) -> Objection {
+pub(crate) fn failure_of(finding: &Finding) -> Failure {
     let (verdict, oracle, claim) = match finding.kind {
         FindingKind::Panic => (Verdict::Safety, "panic", None),
         FindingKind::Always => (Verdict::Safety, "always", None),
@@ -34,7 +33,7 @@ pub(crate) fn violation_of(finding: &Finding) -> Objection {
     let mut violation = Violation::new(oracle, claim, witness);
     violation.node = finding.node.clone();
     violation.place = place.map(str::to_owned);
-    Objection { verdict, violation }
+    Failure::new(verdict, violation)
 }
 
 /// Splits the message of a panic, `text (src/main.rs:3:5)`, into text and place.

@@ -9,7 +9,6 @@ mod command;
 mod evidence;
 mod exits;
 mod findings;
-mod gap;
 mod process;
 mod recovery;
 mod rust_story;
@@ -19,31 +18,20 @@ mod tests;
 pub use command::{COMMAND_CLAIM, Hang, HangCause};
 pub(crate) use evidence::Extent;
 pub use evidence::{Answers, Evidence};
-pub(crate) use exits::failure_of_last_exit;
-pub(crate) use findings::violation_of;
-pub use gap::Gap;
-use gap::Weight;
-pub(crate) use process::Start;
-pub use process::{End, Expectation, Process, Subject, Touch};
+pub(crate) use exits::{failures_of_last_exit, survives_last_exit};
+pub(crate) use findings::failure_of;
+pub use process::{Child, End, Expectation, Process, Subject, Touch};
+pub(crate) use process::{ChildRecord, Start};
 pub use recovery::COMPANION_STAYS;
-pub(crate) use recovery::{has_failed_node, is_recovering};
+pub(crate) use recovery::{has_failed_node, is_recovering, keeps_failing};
 pub(crate) use rust_story::{NodeRecord, Panic, State};
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use stormglass_sim::activity::Activity;
 
-use crate::outcome::{Identity, Tested, UNTESTED, Verdict, Violation};
-
-/// A reason why a run does not pass.
-pub(crate) struct Objection {
-    pub(crate) verdict: Verdict,
-    pub(crate) violation: Violation,
-}
-
-impl From<(Verdict, Violation)> for Objection {
-    fn from((verdict, violation): (Verdict, Violation)) -> Objection {
-        Objection { verdict, violation }
-    }
-}
+use crate::outcome::{Failure, Gap, Rules, Tested, UNTESTED, Verdict, Violation, Weight};
 
 /// Everything that is known about a run when it is over.
 pub(crate) struct RunRecord {
@@ -52,80 +40,82 @@ pub(crate) struct RunRecord {
     /// The faults that took effect, and the number of operations.
     pub(crate) activity: Activity,
     /// The failed assertions, exits and checks, in the order in which they were found.
-    pub(crate) objections: Vec<Objection>,
+    pub(crate) failures: Vec<Failure>,
+    pub(crate) rules: Rules,
     /// The reason given by the story, if it declared that the faults exceeded what its protocol
     /// tolerates.
     pub(crate) inconclusive: Option<String>,
 }
 
-/// The verdict on a run, with its reason and with what the run has tested.
+/// The verdict on a run, with its reasons and with what the run has tested.
 pub(crate) struct Conclusion {
     pub(crate) verdict: Verdict,
-    pub(crate) violation: Option<Violation>,
-    pub(crate) identities: Vec<Identity>,
+    pub(crate) failures: Vec<Failure>,
+    pub(crate) gaps: Vec<Gap>,
     pub(crate) inconclusive: Option<String>,
     pub(crate) tested: Tested,
 }
 
 /// Returns the verdict on a run.
 pub(crate) fn conclude(record: RunRecord) -> Conclusion {
-    let RunRecord { extent, evidence, activity, mut objections, inconclusive } = record;
+    let RunRecord { extent, evidence, activity, mut failures, rules, inconclusive } = record;
     let mut tested = Tested::of(&activity);
     evidence.summarize(&mut tested);
     let mut gaps = Vec::new();
+    let mut is_down = false;
     if let Some(role) = recovery::role_lost_to_damage(&evidence) {
         // A system cannot make progress without its data, so liveness violations are dropped. Wrong answers
         // still count.
-        let before = objections.len();
-        objections.retain(|objection| objection.verdict != Verdict::Liveness);
-        if objections.len() < before || extent == Extent::Complete {
+        let before = failures.len();
+        failures.retain(|failure| failure.verdict != Verdict::Liveness);
+        if failures.len() < before || extent == Extent::Complete {
             gaps.push(Gap::LostToDamage { role: role.to_owned() });
         }
     } else if extent == Extent::Complete {
-        recovery::check(&evidence, &mut objections, &mut gaps);
+        recovery::check(&evidence, &mut failures, &mut gaps);
+        is_down = has_failed_node(&evidence);
     }
-    evidence.rust.check(extent, &activity, &mut objections, &mut gaps, &mut tested);
+    failures.extend(evidence.processes.iter().flat_map(exits::crashes_of_children));
+    evidence.rust.check(extent, &activity, &mut failures, &mut gaps, &mut tested);
     match extent {
+        // A failure that leaves a program down explains the evidence that is missing afterwards.
+        Extent::Complete if is_down || evidence.rust.is_down() => gaps = vec![Gap::StoryUnfinished],
         Extent::Complete => gaps.extend(evidence.gaps(&activity)),
         Extent::Aborted => gaps.push(Gap::StoryUnfinished),
         Extent::CutOff => {}
     }
 
-    let mut conclusion = Conclusion {
-        verdict: Verdict::Undecided,
-        violation: None,
-        identities: Vec::new(),
-        inconclusive: None,
-        tested,
-    };
-    // Among equally severe objections, report the first, since it often causes the later ones.
-    let worst = objections.into_iter().rev().max_by_key(|objection| objection.verdict);
-    let gap = gaps.into_iter().rev().max_by_key(Gap::weight);
-    if inconclusive.is_some() && worst.as_ref().is_none_or(|it| it.verdict <= Verdict::Liveness) {
-        return Conclusion { verdict: Verdict::Excused, inconclusive, ..conclusion };
-    }
-    if let Some(Objection { verdict, violation }) = worst {
-        let identities = if verdict.is_failure() { evidence.identities_of(&violation) } else { Vec::new() };
-        return Conclusion { verdict, identities, violation: Some(violation), ..conclusion };
-    }
-    if let Some(gap) = gap {
-        let text = gap.text();
-        if gap.weight() != Weight::Suspicious {
-            conclusion.tested.nothing.insert(format!("{}: {}", text.what, text.advice), 1);
-        }
-        if gap.weight() != Weight::Unchallenged {
-            let witness = format!("{}\n{}{}", text.what, text.advice, evidence.last_output);
-            return Conclusion {
-                violation: Some(Violation::new(UNTESTED, text.claim, witness)),
-                ..conclusion
-            };
+    if inconclusive.is_some() {
+        failures.retain(|failure| failure.verdict > Verdict::Liveness);
+        if failures.is_empty() {
+            return Conclusion { verdict: Verdict::Excused, failures, gaps, inconclusive, tested };
         }
     }
-    Conclusion { verdict: Verdict::Holds, ..conclusion }
+    let suspicious = gaps.iter().filter(|gap| gap.weight() == Weight::Suspicious);
+    failures.extend(suspicious.map(|gap| failure_of_gap(gap, &evidence)));
+    if let Some(gap) = Gap::worst(&gaps).filter(|_| failures.is_empty()) {
+        tested.nothing.insert(gap.summary(), 1);
+        failures.extend((gap.weight() == Weight::Untested).then(|| failure_of_gap(gap, &evidence)));
+    }
+    // Equally severe failures keep their order, since the first often causes the later ones.
+    failures.sort_by_cached_key(|failure| (rules.knows(failure), Reverse(failure.verdict)));
+    let mut keys = BTreeSet::new();
+    failures.retain(|failure| keys.insert(failure.identity.key()));
+    let verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(Verdict::Holds);
+    Conclusion { verdict, failures, gaps, inconclusive: None, tested }
 }
 
-/// Returns whether a campaign is undecided because most of its runs tested nothing. `tested` is the
-/// sum over these runs.
-pub fn is_mostly_untested(runs: u64, tested: &Tested) -> bool {
-    tested.untested_runs() > runs / 2
+fn failure_of_gap(gap: &Gap, evidence: &Evidence) -> Failure {
+    let text = gap.text();
+    let witness = format!("{}\n{}{}", text.what, text.advice, evidence.last_output);
+    let failure = Failure::new(Verdict::Undecided, Violation::new(UNTESTED, text.claim, witness));
+    match gap.stuck_role() {
+        Some(role) => failure.stuck(role, None),
+        None => failure,
+    }
+}
+
+/// Returns whether a campaign is undecided because most of its runs tested nothing.
+pub fn is_mostly_untested(runs: u64, untested: u64) -> bool {
+    untested > runs / 2
 }

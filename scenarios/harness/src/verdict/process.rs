@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
-use crate::outcome::Symptoms;
+use crate::outcome::{Origin, Symptoms};
 
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub enum Expectation {
     Companion,
     /// The process must finish with exit code 0.
     Job,
+    /// The process must finish with exit code 0 before the story can continue.
+    Prerequisite,
     /// The process may run until its node goes down or the run ends.
     Workload,
 }
@@ -85,6 +87,25 @@ impl End {
     }
 }
 
+/// The unsuccessful end of a process that a story's program has started, directly or not.
+#[derive(Clone, Debug)]
+pub struct Child {
+    /// The name of the process.
+    pub name: String,
+    /// Its exit status.
+    pub exit: Exit,
+    /// Its error message and stack, as far as they are known.
+    pub origin: Origin,
+}
+
+/// A [`Child`], and the circumstances of its end.
+#[derive(Clone, Debug)]
+pub(crate) struct ChildRecord {
+    pub(crate) child: Child,
+    pub(crate) at: Duration,
+    pub(crate) touch: Option<Touch>,
+}
+
 /// One execution of a process, from a start or restart until its exit.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Start {
@@ -93,13 +114,16 @@ pub(crate) struct Start {
     pub(crate) lasted: Duration,
     /// Whether the process has listened on a TCP port that other nodes can reach.
     pub(crate) has_listened: bool,
-    /// Whether all other replicas were listening when the process ended.
+    /// Whether the process and all other replicas were listening when it ended.
     pub(crate) had_listening_peers: bool,
     /// Whether the process has passed its readiness test.
     pub(crate) was_ready: bool,
     /// Whether the readiness test was a connection or a command, which is stronger evidence than a log line.
     pub(crate) was_probed: bool,
     pub(crate) touch: Option<Touch>,
+    pub(crate) children: Vec<ChildRecord>,
+    /// Whether the process was killed because it did not end in time after a stop signal.
+    pub(crate) ignored_stop: bool,
     pub(crate) end: Option<End>,
 }
 
@@ -158,6 +182,11 @@ impl Process {
     /// Returns how the latest execution ended, or `None` if there is none or it is still running.
     pub(super) fn last_end(&self) -> Option<&End> {
         self.starts.last()?.end.as_ref()
+    }
+
+    /// Returns the error with which the process last ended by itself.
+    pub(crate) fn last_exit_message(&self) -> Option<String> {
+        self.starts.iter().rev().find_map(Start::own_end)?.symptoms.origin.message.clone()
     }
 
     pub(super) fn has_succeeded(&self) -> bool {

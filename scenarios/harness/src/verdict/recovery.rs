@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use super::process::Start;
-use super::{Evidence, Expectation, Gap, Objection, Process, Subject, Touch, exits};
-use crate::outcome::{Verdict, Violation};
+use super::{Evidence, Expectation, Gap, Process, Subject, Touch, exits};
+use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 
 /// The uptime after which a process counts as having started successfully, even if it fails later.
@@ -30,15 +30,15 @@ pub const COMPANION_STAYS: Duration = Duration::from_secs(2);
 
 /// A problem with a process at the end of a run: a definite failure, or missing evidence.
 enum Trouble {
-    Failure(Objection),
+    Failure(Vec<Failure>),
     Gap(Gap),
 }
 
-/// Checks each process at the end of a run, and adds its problems to `objections` or `gaps`.
-pub(super) fn check(evidence: &Evidence, objections: &mut Vec<Objection>, gaps: &mut Vec<Gap>) {
+/// Checks each process at the end of a run, and adds its problems to `failures` or `gaps`.
+pub(super) fn check(evidence: &Evidence, failures: &mut Vec<Failure>, gaps: &mut Vec<Gap>) {
     for trouble in evidence.processes.iter().filter_map(|process| trouble(evidence, process)) {
         match trouble {
-            Trouble::Failure(objection) => objections.push(objection),
+            Trouble::Failure(found) => failures.extend(found),
             Trouble::Gap(gap) => gaps.push(gap),
         }
     }
@@ -58,6 +58,12 @@ pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
 pub(crate) fn has_failed_node(evidence: &Evidence) -> bool {
     let mut nodes = evidence.processes.iter().filter(|process| process.subject != Subject::Client);
     nodes.any(|process| matches!(trouble(evidence, process), Some(Trouble::Failure(_))))
+}
+
+/// Returns whether a node's program has ended with an error, and has not stayed up since.
+pub(crate) fn keeps_failing(process: &Process) -> bool {
+    process.subject != Subject::Client
+        && unsettled_start(process).and_then(Start::own_end).is_some_and(|end| !end.exit.is_success())
 }
 
 /// Returns the name of a group of replicas in which at least half the nodes are down because faults
@@ -108,8 +114,10 @@ fn stable_uptime(failed: &Start) -> Duration {
 fn trouble(evidence: &Evidence, process: &Process) -> Option<Trouble> {
     match process.expectation {
         Expectation::Workload => None,
+        // The exit itself is reported.
+        _ if unsettled_start(process).is_some_and(|start| exits::has_failed(process, start)) => None,
         _ if process.subject != Subject::Client && is_down_by_damage(evidence, process) => None,
-        Expectation::Job => unfinished_job(evidence, process),
+        Expectation::Job | Expectation::Prerequisite => unfinished_job(evidence, process),
         Expectation::Companion => failed_companion(process),
         _ => quiet_exit(evidence, process)
             .or_else(|| crash_loop(process))
@@ -117,11 +125,9 @@ fn trouble(evidence: &Evidence, process: &Process) -> Option<Trouble> {
     }
 }
 
-fn stalled(claim: String, witness: String) -> Trouble {
-    Trouble::Failure(Objection {
-        verdict: Verdict::Liveness,
-        violation: Violation::new("claim", claim, witness),
-    })
+fn stalled(process: &Process, claim: String, witness: String) -> Trouble {
+    let failure = Failure::new(Verdict::Liveness, Violation::new("claim", claim, witness));
+    Trouble::Failure(vec![failure.stuck(&process.identity_role, process.last_exit_message())])
 }
 
 fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
@@ -135,7 +141,7 @@ fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
     }
     let how = process.last_end().map(|end| format!(": it ended with {}", end.exit)).unwrap_or_default();
     let claim = format!("{} finishes", process.title(&process.role));
-    Some(stalled(claim, format!("{name} has not finished{how}{}", evidence.last_output)))
+    Some(stalled(process, claim, format!("{name} has not finished{how}{}", evidence.last_output)))
 }
 
 /// Checks a node's `started` command. If it never exited with 0, it is treated as a server: an
@@ -146,7 +152,7 @@ fn failed_companion(process: &Process) -> Option<Trouble> {
     };
     let mut ends = process.starts.iter().filter(was_server).filter_map(Start::own_end);
     let Some(end) = ends.find(|end| !end.is_supervised) else { return crash_loop(process) };
-    Some(Trouble::Failure(Objection { verdict: Verdict::Safety, violation: exits::violation(process, end) }))
+    Some(Trouble::Failure(exits::failures(process, end, exits::violation(process, end))))
 }
 
 /// Returns whether the process served its clients and exited with 0 when they had finished.
@@ -158,12 +164,14 @@ fn was_shut_down(evidence: &Evidence, start: &Start) -> bool {
 
 /// Reports a failure if a server exited with 0 unprompted. In production it would stay down.
 fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<Trouble> {
-    let is_unexplained = |start: &&Start| start.touch.is_none() && !was_shut_down(evidence, start);
+    let is_unexplained = |start: &&Start| {
+        start.touch.is_none() && !exits::has_failed(process, start) && !was_shut_down(evidence, start)
+    };
     let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Start::own_end);
     let end = ends.find(|end| !end.is_supervised).filter(|_| process.expectation == Expectation::Server)?;
     let advice = "a node that has been ready is a server; if it is meant to finish, give it `job = true`";
     let witness = format!("{} ended by itself with {}\n{advice}{}", process.name, end.exit, end.output);
-    Some(stalled(format!("the node {} stays up", process.role), witness))
+    Some(stalled(process, format!("the node {} stays up", process.role), witness))
 }
 
 fn crash_loop(process: &Process) -> Option<Trouble> {
@@ -172,7 +180,7 @@ fn crash_loop(process: &Process) -> Option<Trouble> {
     let name = process.title(&process.name);
     let has_worked = |other: &Start| other.was_ready || other.lasted >= STAYED_UP.min(stable_uptime(start));
     if !process.starts.iter().any(has_worked) {
-        return Some(Trouble::Gap(Gap::NeverStayedUp { name, exit: end.exit }));
+        return Some(Trouble::Gap(Gap::NeverStayedUp { name, exit: end.exit.to_string() }));
     }
     let witness = format!(
         "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{}",
@@ -182,7 +190,7 @@ fn crash_loop(process: &Process) -> Option<Trouble> {
         end.exit,
         end.output
     );
-    Some(stalled(format!("the node {} recovers", process.role), witness))
+    Some(stalled(process, format!("the node {} recovers", process.role), witness))
 }
 
 /// Checks whether a process that looks like a server is not running or has stopped listening.
@@ -233,5 +241,8 @@ fn no_server(evidence: &Evidence) -> Option<Gap> {
     };
     let mut servers = evidence.processes.iter().filter(|process| process.may_be_server());
     let first = servers.clone().next().filter(|_| !servers.any(has_stayed))?;
-    Some(Gap::NeverStayedUp { name: first.name.clone(), exit: unsettled_start(first)?.own_end()?.exit })
+    Some(Gap::NeverStayedUp {
+        name: first.name.clone(),
+        exit: unsettled_start(first)?.own_end()?.exit.to_string(),
+    })
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use stormglass_sim::activity::{Activity, FailedAttempt, Traffic};
 
-use super::{Answers, End, Expectation, Extent, Gap, Objection, Process, Subject, Touch, exits};
-use crate::outcome::{Identity, Tested, Verdict, Violation, ViolationKind};
+use super::{Answers, End, Expectation, Extent, Gap, Process, Subject, Touch, exits};
+use crate::outcome::{Failure, Tested, Verdict, Violation, ViolationKind};
 
 /// A program that fails within this time of starting is reported as having failed to start.
 const STARTUP: Duration = Duration::from_secs(1);
@@ -79,7 +79,11 @@ struct FailedExit<'a> {
 impl NodeRecord {
     /// Returns the program's first exit that counts as a failure.
     fn failure(&self) -> Option<FailedExit<'_>> {
-        self.process.starts.iter().find_map(|start| {
+        self.failures().next()
+    }
+
+    fn failures(&self) -> impl Iterator<Item = FailedExit<'_>> {
+        self.process.starts.iter().filter_map(|start| {
             let end = start.own_end().filter(|end| exits::is_failure(&self.process, start, end))?;
             Some(FailedExit { process: &self.process, at: start.at + start.lasted, end })
         })
@@ -107,7 +111,12 @@ impl NodeRecord {
                 Some(Touch::DiskError) => "after an injected disk error",
                 _ => "as the story allows",
             };
-            Some(format!("{} ended with {} {reason}", self.process.name, end.exit))
+            Some(format!(
+                "{} ended with {} {reason}{}",
+                self.process.name,
+                end.exit,
+                exits::quoted(end.symptoms.origin.message.as_deref())
+            ))
         })
     }
 
@@ -125,13 +134,13 @@ impl NodeRecord {
 }
 
 impl RustStory {
-    /// Checks the story's programs and histories. Adds failures to `objections`, missing evidence
+    /// Checks the story's programs and histories. Adds violations to `failures`, missing evidence
     /// to `gaps` and warnings to `tested`.
     pub(super) fn check(
         &self,
         extent: Extent,
         activity: &Activity,
-        objections: &mut Vec<Objection>,
+        failures: &mut Vec<Failure>,
         gaps: &mut Vec<Gap>,
         tested: &mut Tested,
     ) {
@@ -140,9 +149,13 @@ impl RustStory {
         }
         let mut warnings = Vec::new();
         if self.is_strict {
+            if self.is_down() {
+                // The others wait in vain for that program.
+                failures.retain(|failure| failure.verdict != Verdict::Liveness);
+            }
             // List a failed exit first: the run continued after the exit, so the exit may have
             // caused the other failures.
-            objections.splice(0..0, self.failed_exit().or_else(|| self.quiet_exit()));
+            failures.splice(0..0, self.failed_exits().into_iter().chain(self.quiet_exit()));
         } else {
             warnings.extend(self.tolerated_failures());
         }
@@ -172,28 +185,22 @@ impl RustStory {
         self.nodes.iter().filter(|node| node.process.expectation == Expectation::Server)
     }
 
-    fn first_failure(&self) -> Option<FailedExit<'_>> {
-        self.nodes.iter().filter_map(NodeRecord::failure).min_by_key(|exit| exit.at)
+    /// Returns whether a program has failed the run by its exit, and has not been started again.
+    pub(super) fn is_down(&self) -> bool {
+        let has_failed = |node: &NodeRecord| node.state != State::Running && node.failure().is_some();
+        self.is_strict && (self.nodes.iter().any(has_failed) || self.quit_server().is_some())
     }
 
-    /// Returns the identities of a violation, if it is about an exit.
-    pub(super) fn identities(&self, violation: &Violation) -> Option<Vec<Identity>> {
-        let FailedExit { process, end, .. } = self.first_failure()?;
-        (self.failed_exit()?.violation == *violation).then(|| {
-            end.symptoms
-                .clone()
-                .identities(&process.role, end.exit)
-                .into_iter()
-                .map(|it| it.identity)
-                .collect()
-        })
-    }
-
-    fn failed_exit(&self) -> Option<Objection> {
-        let FailedExit { process, end, .. } = self.first_failure()?;
-        let mut violation = exits::violation(process, end);
-        violation.witness.push_str("\nif the story expects this, call `stage.allow_exits` for the node");
-        Some(Objection { verdict: Verdict::Safety, violation })
+    /// Returns the failures of all exits, the earliest first.
+    fn failed_exits(&self) -> Vec<Failure> {
+        let mut all = Vec::from_iter(self.nodes.iter().flat_map(NodeRecord::failures));
+        all.sort_by_key(|exit| exit.at);
+        let failures = |FailedExit { process, end, .. }| {
+            let mut violation = exits::violation(process, end);
+            violation.witness.push_str("\nif the story expects this, call `stage.allow_exits` for the node");
+            exits::failures(process, end, violation)
+        };
+        all.into_iter().flat_map(failures).collect()
     }
 
     /// Returns the name of a server that exited with 0 unprompted. Returns `None` if the story has
@@ -203,14 +210,14 @@ impl RustStory {
         self.servers().find(|server| server.has_quit()).map(|server| server.process.name.as_str())
     }
 
-    fn quiet_exit(&self) -> Option<Objection> {
+    fn quiet_exit(&self) -> Option<Failure> {
         let name = self.quit_server()?;
         let witness = format!(
             "{name} ended by itself with exit code 0\nif the story expects this, call `stage.allow_exits` for the node"
         );
         let violation =
             Violation::new(ViolationKind::Claim.name(), format!("the node {name} stays up"), witness);
-        Some(Objection { verdict: Verdict::Liveness, violation })
+        Some(Failure::new(Verdict::Liveness, violation))
     }
 
     /// Describes what edition 2 would report as failures.

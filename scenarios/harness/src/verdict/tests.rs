@@ -44,7 +44,14 @@ fn record() -> RunRecord {
     evidence.expects_faults = true;
     evidence.ended_at = Duration::from_secs(60);
     evidence.clients_finished_at = Some(Duration::from_secs(50));
-    RunRecord { extent: Extent::Complete, evidence, activity, objections: Vec::new(), inconclusive: None }
+    RunRecord {
+        extent: Extent::Complete,
+        evidence,
+        activity,
+        failures: Vec::new(),
+        rules: Rules::default(),
+        inconclusive: None,
+    }
 }
 
 /// Returns the record of a run with a healthy server and a process that had these starts.
@@ -54,14 +61,14 @@ fn with_process(subject: Subject, expectation: Expectation, starts: Vec<Start>) 
     record.evidence.processes = vec![Process::new("db1", "db", subject, expectation), healthy];
     for start in starts {
         record.evidence.processes[0].starts.push(start);
-        let failure = failure_of_last_exit(&record.evidence, &record.evidence.processes[0]);
-        record.objections.extend(failure.map(|violation| Objection { verdict: Safety, violation }));
+        let failure = failures_of_last_exit(&record.evidence, &record.evidence.processes[0]);
+        record.failures.extend(failure.into_iter().flatten());
     }
     record
 }
 
-fn objection(verdict: Verdict, claim: &str) -> Objection {
-    Objection { verdict, violation: Violation::new("claim", claim, "") }
+fn failure(verdict: Verdict, claim: &str) -> Failure {
+    Failure::new(verdict, Violation::new("claim", claim, ""))
 }
 
 #[test]
@@ -173,7 +180,7 @@ fn missing_evidence_has_its_verdict() {
     }
     let calm = conclude(RunRecord { activity: Activity::default(), ..record() });
     assert_eq!((calm.verdict, calm.tested.untested_runs()), (Holds, 1));
-    assert!(!is_mostly_untested(2, &calm.tested) && is_mostly_untested(1, &calm.tested));
+    assert!(!is_mostly_untested(2, 1) && is_mostly_untested(1, 1));
     let mut unchecked = record();
     unchecked.evidence.request_check("the history");
     assert_eq!(conclude(unchecked).verdict, Undecided);
@@ -192,9 +199,87 @@ fn the_most_severe_failure_decides_and_only_a_stall_can_be_inconclusive() {
         (&[Liveness], true, Excused, 0),
         (&[Liveness, Safety], true, Safety, 1),
     ] {
-        let objections = verdicts.iter().map(|it| objection(*it, &it.to_string())).collect();
+        let failures = verdicts.iter().map(|it| failure(*it, &it.to_string())).collect();
         let inconclusive = is_inconclusive.then(String::new);
-        let found = conclude(RunRecord { objections, inconclusive, ..record() }).verdict;
+        let found = conclude(RunRecord { failures, inconclusive, ..record() }).verdict;
         assert_eq!((found, found.exit_code()), (verdict, code), "{verdicts:?}");
+    }
+}
+
+fn claims(record: RunRecord) -> Vec<String> {
+    conclude(record).failures.into_iter().map(|it| it.violation.claim).collect()
+}
+
+#[test]
+fn every_failure_is_kept_once_and_known_ones_come_last() {
+    let mut record = record();
+    record.failures = vec![
+        failure(Safety, "known"),
+        failure(Liveness, "slow"),
+        failure(Safety, "lost 1"),
+        failure(Safety, "lost 2"),
+    ];
+    record.rules.known.insert(record.failures[0].identity.id());
+    record.evidence.add_gap(Gap::NoWriteAfterRecovery);
+    assert_eq!(claims(record), ["lost 1", "slow", "a write is acknowledged after the storm", "known"]);
+}
+
+#[test]
+fn the_effects_of_a_dead_server_are_no_further_failures() {
+    assert_eq!(
+        claims(with_process(Subject::Node, Server, vec![ended(9, Code(1))])),
+        ["the node db does not fail"]
+    );
+    let mut quit = with_process(Subject::Node, Server, vec![ended(9, Code(0))]);
+    quit.evidence.add_gap(Gap::NoWriteAfterRecovery);
+    assert_eq!(claims(quit), ["the node db stays up"]);
+}
+
+#[test]
+fn a_crashed_child_fails_unless_a_fault_explains_it() {
+    for (exit, touch, verdict, listed) in [
+        (Signal(11), None, Safety, 0),
+        (Signal(7), Some(Touch::DiskError), Holds, 1),
+        (Signal(11), Some(Touch::Damage), Holds, 1),
+        (Signal(6), None, Holds, 1),
+        (Code(1), None, Holds, 1),
+        (Signal(SIGTERM), None, Holds, 0),
+    ] {
+        let child = Child { name: "worker".into(), exit, origin: Default::default() };
+        let start = Start { children: vec![ChildRecord { child, at: Duration::ZERO, touch }], ..running(60) };
+        let conclusion = conclude(with_process(Subject::Node, Server, vec![start]));
+        assert_eq!((conclusion.verdict, conclusion.tested.exits.len()), (verdict, listed), "{exit}");
+    }
+}
+
+#[test]
+fn only_a_misbehaviour_of_the_system_can_be_known() {
+    let of_gap = |gap| failure_of_gap(&gap, &Evidence::default());
+    for (failure, can_be_known) in [
+        (failure(Safety, ""), true),
+        (failure(Liveness, ""), true),
+        (of_gap(Gap::NoWriteAfterRecovery), true),
+        (of_gap(Gap::InputMissing), false),
+        (failure(Undecided, ""), false),
+        (failure(Broken, ""), false),
+    ] {
+        let rules = Rules { known: failure.ids().collect(), ..Rules::default() };
+        assert_eq!(rules.knows(&failure), can_be_known, "{failure:?}");
+    }
+}
+
+#[test]
+fn a_run_survives_a_failed_exit_only_if_the_system_does() {
+    let crash = || restarted(9, Signal(11));
+    for (subject, expectation, starts, survives) in [
+        (Subject::Node, Server, vec![crash()], true),
+        (Subject::Node, Server, vec![crash(), crash()], false),
+        (Subject::Node, Server, vec![asked_to_stop(Code(1))], true),
+        (Subject::Node, Server, vec![ended(9, Code(1))], false),
+        (Subject::Client, Job, vec![ended(9, Code(1))], true),
+        (Subject::Client, Prerequisite, vec![ended(9, Code(1))], false),
+    ] {
+        let process = Process { starts, ..Process::new("a", "a", subject, expectation) };
+        assert_eq!(survives_last_exit(&process), survives, "{process:?}");
     }
 }

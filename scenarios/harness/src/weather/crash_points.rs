@@ -90,6 +90,8 @@ async fn restart(targets: &Targets, mut crashed: UnboundedReceiver<Crashed>) {
             continue;
         };
         if crashes.power {
+            // The crash at the point and this power loss are one fault.
+            world.activity(|activity| activity.remove_fault(super::Kind::Crashes.name().noun));
             world.power_off(server);
         }
         let down: Rc<Cell<usize>> = targets.down.clone();

@@ -41,6 +41,7 @@ pub use crate::support::fault_table::Kind;
 use crate::support::fault_table::Occurs;
 pub use fault_plan::FaultPlan;
 pub(crate) use inject::script::{Entry, Script};
+pub(crate) use inject::sequence::Injected;
 pub(crate) use inject::{Missed, Shared, strike_now};
 pub use profile::Profile;
 pub(crate) use shift::SHIFTS;

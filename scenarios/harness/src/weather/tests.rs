@@ -97,8 +97,11 @@ fn every_seed_has_a_fault() {
         (Kind::Commands, "command"),
     ] {
         for seed in 0..25 {
+            let activity = storm(seed, &[kind], 1, &[]).activity;
+            // Only the leader sends, so a partition of the others blocks nothing.
             assert!(
-                storm(seed, &[kind], 1, &[]).activity.faults.contains_key(counted),
+                activity.faults.contains_key(counted)
+                    || kind == Kind::Partitions && activity.has_unnoticed_partition(),
                 "{kind:?}, seed {seed}"
             );
         }

@@ -254,7 +254,10 @@ impl WorldState {
         let message = self.net.messages.get(index);
         let (Header { from, to, label, sent, .. }, size) = (message.header, message.payload.len() as u64);
         let fault = match why {
-            Loss::Partition | Loss::CutInFlight => self.cut_event(from, to),
+            Loss::Partition | Loss::CutInFlight => {
+                self.activity.add_blocked_message([from, to]);
+                self.cut_event(from, to)
+            }
             Loss::NodeDown | Loss::NoListener => self.stop_event(to),
             _ => None,
         };
@@ -359,7 +362,7 @@ impl WorldState {
         (link.cut, link.delays) = (cut, 0);
         if cut {
             link.epoch += 1;
-            self.activity.add_cut(self.now);
+            self.activity.add_cut([from, to], self.now);
         }
         self.record_link(from, to, if cut { "cut" } else { "mend" }, u64::from(cut));
         if cut {

@@ -46,7 +46,7 @@ impl Thread {
         };
         memory.record(&self.process, self.kernel.tid, call, &result);
         let has_waited = self.note_call(call, &result);
-        for released in holds_of_output(|| self.machine.deliver_output()) {
+        for released in holds_of_output(|| self.machine.deliver_output(&self.process)) {
             _ = released.await;
         }
         // Another thread must not take the signal that has interrupted the call.

@@ -54,9 +54,21 @@ impl Machine {
         Ok(job)
     }
 
-    pub(super) fn deliver_output_of_jobs(&self) {
+    pub(super) fn deliver_output_of_jobs(&self, writer: &Process) {
         let jobs = self.jobs.borrow().clone();
-        jobs.iter().for_each(|job| job.streams.deliver());
+        jobs.iter().for_each(|job| job.streams.deliver(Some(writer.pid)));
+    }
+
+    /// Reports a failed process to the job in whose session it ran, or else to the node's program,
+    /// which has the streams `main`.
+    pub(super) fn report_child(&self, main: &Streams, process: &Rc<Process>, exit: Exit) {
+        let session = process.family.session.get();
+        let job = self.jobs.borrow().iter().find(|job| job.process.family.session.get() == session).cloned();
+        match job {
+            Some(job) if Rc::ptr_eq(&job.process, process) => {}
+            Some(job) => job.streams.report_child(process, exit),
+            None => main.report_child(process, exit),
+        }
     }
 
     /// Tells the test of the end of a process, if that is a job's.

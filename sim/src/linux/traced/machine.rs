@@ -236,10 +236,10 @@ impl Machine {
         !self.handle.program.is_strict
     }
 
-    pub(super) fn deliver_output(&self) {
+    pub(super) fn deliver_output(&self, writer: &Process) {
         if !self.is_down() {
-            self.streams.deliver();
-            self.deliver_output_of_jobs();
+            self.streams.deliver(Some(writer.pid));
+            self.deliver_output_of_jobs(writer);
         }
     }
 
@@ -270,7 +270,7 @@ impl Machine {
         drop(slot);
         self.naps.end_turn();
         // A write may be waiting for room.
-        self.deliver_output();
+        self.deliver_output(&task.process);
         match std::task::ready!(poll) {
             _ if self.is_down() => {}
             End::Thread(_) if task.process.has_threads() => {}
@@ -305,6 +305,9 @@ impl Machine {
         if !self.is_first(process) {
             if let Some(features) = absent {
                 self.absent.borrow_mut().entry(process.family.parent.get()).or_default().extend(features);
+            }
+            if !exit.is_success() && exit != Exit::Stopped {
+                self.report_child(&self.streams, process, exit);
             }
             self.end_other_threads(process);
             let status = match exit {

@@ -1,6 +1,6 @@
 //! The standard streams of a node's first process: pipes whose other ends belong to the test.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::Waker;
@@ -8,8 +8,8 @@ use std::task::Waker;
 use crate::engine::with_world;
 use crate::guard::output::Standard;
 use crate::linux::kernel::{OuterEnd, Process};
-use crate::process::Stream;
 use crate::process::exec::Handle;
+use crate::process::{ChildEnd, Exit, Stream};
 use crate::{NodeId, guard};
 
 /// The number of lines that the message of a failure has, and the most bytes of each.
@@ -21,6 +21,8 @@ pub(super) struct Streams {
     handle: Rc<Handle>,
     input: RefCell<Option<OuterEnd>>,
     outputs: [Output; 2],
+    /// The process that wrote the latest output, if it is known.
+    last_writer: Cell<Option<i32>>,
 }
 
 struct Output {
@@ -44,6 +46,7 @@ impl Streams {
             node: process.node,
             handle,
             input,
+            last_writer: Cell::default(),
             outputs: [output(Stream::Stdout, 1), output(Stream::Stderr, 2)],
         }
     }
@@ -62,10 +65,11 @@ impl Streams {
         }
     }
 
-    /// Hands what the programs have written to the test.
-    pub(super) fn deliver(&self) {
+    /// Hands what the programs have written to the test. `writer` is the process that has just run.
+    pub(super) fn deliver(&self, writer: Option<i32>) {
         for output in &self.outputs {
             let Some(bytes) = output.end.read() else { continue };
+            self.last_writer.set(writer);
             guard::inside(|| {
                 self.handle.program.on_output.iter().for_each(|reader| reader(output.stream, &bytes))
             });
@@ -80,11 +84,18 @@ impl Streams {
 
     /// Delivers the rest of the output, with lines that have no end.
     pub(super) fn finish(&self) {
-        self.deliver();
+        self.deliver(None);
         self.outputs
             .iter()
             .filter(|output| !output.line.borrow().is_empty())
             .for_each(|output| self.end_line(output));
+    }
+
+    /// Tells the test that a descendant of the program with these streams has failed.
+    pub(super) fn report_child(&self, child: &Process, exit: Exit) {
+        let has_printed_last = self.last_writer.get() == Some(child.pid);
+        let end = ChildEnd { name: child.name(), exit, has_printed_last };
+        guard::inside(|| self.handle.program.on_child_end.iter().for_each(|observer| observer(&end)));
     }
 
     /// Adds a line of the simulator to the standard error of a program that has ended.

@@ -27,12 +27,6 @@ impl Chance {
         if *overrides == self.overrides {
             return true;
         }
-        // These two names are flags, not random streams. They cannot change in the middle of a run,
-        // because they have affected the simulator's behaviour since the run began.
-        let rules = [Overrides::BEFORE_FORMAT_5, Overrides::FORCE_EXT4];
-        if rules.iter().any(|rule| overrides.calms(rule) != self.overrides.calms(rule)) {
-            return false;
-        }
         let done = self.drawn();
         if self.redrawn > 0 || overrides.is_empty() || overrides.redraws.iter().any(|it| it.after < done) {
             return false;

@@ -120,12 +120,6 @@ impl Chance {
         self.keep(0);
     }
 
-    /// Returns whether `stream` is listed in the overrides' `calm_streams`, which turns off that
-    /// stream's randomness. Flags such as `FORCE_EXT4` are stored in the same list.
-    pub(crate) fn is_calm(&self, stream: &str) -> bool {
-        self.overrides.calm_streams.contains(stream)
-    }
-
     /// Returns bits that depend only on the seed, for hashes that must not change during a run.
     pub(crate) fn hash_key(&self) -> u64 {
         u64::from(self.root[0]) << 32 | u64::from(self.root[1])

@@ -69,15 +69,6 @@ impl Overrides {
     #[doc(hidden)]
     pub const SWITCHES: &str = "switches";
 
-    /// Listing this name in `calm_streams` makes the simulator behave as it did for findings of
-    /// format 4 and earlier. The name is only a flag, not a real random stream.
-    #[doc(hidden)]
-    pub const BEFORE_FORMAT_5: &str = "before format 5";
-
-    /// Listing this name in `calm_streams` gives all programs the ext4 model, overriding the story.
-    #[doc(hidden)]
-    pub const FORCE_EXT4: &str = "force ext4";
-
     /// Returns whether the decisions of a stream are calm unless they are set.
     #[doc(hidden)]
     pub fn calms(&self, stream: &str) -> bool {

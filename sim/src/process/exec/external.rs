@@ -197,6 +197,9 @@ impl World {
             link.messages += 1;
             link.bytes += bytes;
             link.delivered += u64::from(!link.cut);
+            if link.cut {
+                world.activity.add_blocked_message([from, to]);
+            }
         });
     }
 }

@@ -12,7 +12,7 @@ pub use external::{External, Launch};
 pub use guest::Guest;
 pub use inspection::{MappedCode, ThreadState};
 pub use job::Job;
-pub use program::{Program, Stream};
+pub use program::{ChildEnd, Program, Stream};
 
 pub use crate::model::container::{self, REPORTS};
 

@@ -25,6 +25,16 @@ pub enum Stream {
     Stderr,
 }
 
+/// The unsuccessful end of a process that a program has started, directly or not.
+#[doc(hidden)]
+pub struct ChildEnd {
+    pub name: String,
+    pub exit: Exit,
+    /// Whether the program's latest output came from this process.
+    pub has_printed_last: bool,
+}
+
+type ChildObserver = Rc<dyn Fn(&ChildEnd)>;
 type Reader = Rc<dyn Fn(Stream, &[u8])>;
 type SignalObserver = Rc<dyn Fn(i32, &ThreadState)>;
 
@@ -51,6 +61,7 @@ pub struct Program {
     pub(crate) max_stall: Option<Duration>,
     pub(crate) locate: Option<Locate>,
     pub(crate) on_fatal_signal: Vec<SignalObserver>,
+    pub(crate) on_child_end: Vec<ChildObserver>,
     pub(crate) memory: u64,
     pub(crate) is_strict: bool,
     /// Whether its node sees its installation only once it starts.
@@ -87,6 +98,7 @@ impl Program {
             max_stall: None,
             locate: None,
             on_fatal_signal: Vec::new(),
+            on_child_end: Vec::new(),
             memory: 4 << 30,
             is_strict: false,
             is_guest: false,
@@ -194,6 +206,14 @@ impl Program {
     #[doc(hidden)]
     pub fn on_fatal_signal(mut self, observer: impl Fn(i32, &ThreadState) + 'static) -> Program {
         self.on_fatal_signal.push(Rc::new(observer));
+        self
+    }
+
+    /// Calls `observer` whenever a descendant of this program ends with a signal or an exit code
+    /// other than 0.
+    #[doc(hidden)]
+    pub fn on_child_end(mut self, observer: impl Fn(&ChildEnd) + 'static) -> Program {
+        self.on_child_end.push(Rc::new(observer));
         self
     }
 

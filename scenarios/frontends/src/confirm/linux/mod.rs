@@ -26,7 +26,7 @@ use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use stormglass_harness::Outcome;
+use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::confirm::own_command;
 use stormglass_harness::internal::{CommandError, CommandResult, Unit};
 use stormglass_sim::task;
@@ -50,14 +50,14 @@ impl<T, E: Into<io::Error>> Attempt<T> for Result<T, E> {
 
 /// Starts a supervisor process in new namespaces, has it run `request` once, and returns the
 /// outcome.
-pub(super) fn run(request: &Request) -> Result<Outcome, CommandError> {
+pub(super) fn run(request: &Request) -> Result<RunResult, CommandError> {
     let refuse = |why: String| refusal(&format!("{why}\n{REQUIREMENTS}"));
     let (channel, other_end) = UnixStream::pair()?;
     let mut command = own_command("confirm-run");
     command.stdin(OwnedFd::from(other_end)).stdout(Stdio::null());
     let supervisor = sandbox::spawn_supervisor(command).attempt("create the namespaces");
     let mut supervisor = supervisor.map_err(|error| refuse(error.to_string()))?;
-    let reply = send(&channel, request).and_then(|()| receive::<Result<Outcome, String>>(&channel));
+    let reply = send(&channel, request).and_then(|()| receive::<Result<RunResult, String>>(&channel));
     drop(channel);
     supervisor.wait()?;
     reply.attempt("get the result of the run")?.map_err(refuse)
@@ -79,7 +79,7 @@ pub(crate) fn serve() -> CommandResult {
     Ok(0)
 }
 
-fn supervise(Request { run, tables, memory }: Request) -> Result<Outcome, String> {
+fn supervise(Request { run, tables, memory }: Request) -> Result<RunResult, String> {
     let unit = Unit { memory: Some(memory), ..run.unit.clone() };
     let story = story_file::story_of(&unit)?;
     sandbox::protect_host().map_err(|error| error.to_string())?;

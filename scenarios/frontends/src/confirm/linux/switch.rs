@@ -109,7 +109,10 @@ impl Switch {
                 if protocol != libc::ETH_P_IP {
                     continue;
                 }
-                if let Some(bytes @ 1..) = payload_length(&frame[PACKET..]) {
+                // A partition also counts if it only blocks a handshake.
+                if let Some(bytes) =
+                    payload_length(&frame[PACKET..]).filter(|bytes| *bytes > 0 || world.is_cut(from, to))
+                {
                     world.count_external_message(from, to, bytes as u64);
                 }
                 let latency = world.link_config(from, to).latency;

@@ -1,12 +1,12 @@
 //! Checks one invariant while a story runs.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use stormglass_harness::internal::verdict::Gap;
-use stormglass_harness::internal::{Identity, printable, span};
+use stormglass_harness::internal::{Failure, Identity, printable, span};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::NodeId;
 
@@ -29,11 +29,14 @@ pub(crate) struct Monitor {
     invariant: &'static Invariant,
     /// The earlier lines that a new line may conflict with, grouped by the values named in `per`.
     lines: RefCell<BTreeMap<Vec<String>, VecDeque<Line>>>,
+    /// Whether any node has printed a line, matching or not.
+    has_read: Cell<bool>,
 }
 
 impl Monitor {
     pub(in crate::story_file) fn new(stage: &Stage, invariant: &'static Invariant) -> Monitor {
-        let monitor = Monitor { stage: stage.clone(), invariant, lines: RefCell::default() };
+        let monitor =
+            Monitor { stage: stage.clone(), invariant, lines: RefCell::default(), has_read: Cell::default() };
         if invariant.is_rare && monitor.needs_match() {
             stage.expect_event(&monitor.event());
         }
@@ -41,7 +44,7 @@ impl Monitor {
     }
 
     fn needs_match(&self) -> bool {
-        !matches!(self.invariant.rule, Rule::AtMost { lines: 0, .. })
+        !matches!(self.invariant.rule, Rule::AtMost { .. })
     }
 
     fn event(&self) -> String {
@@ -51,6 +54,7 @@ impl Monitor {
     /// Checks a line that a node has just printed.
     pub(crate) fn observe(&self, node: NodeId, text: &str) {
         let Invariant { name, pattern, per, rule, .. } = self.invariant;
+        self.has_read.set(true);
         let Some(groups) = pattern.captures(text) else { return };
         let world = self.stage.world();
         let start = world.starts(node);
@@ -83,9 +87,8 @@ impl Monitor {
         let earlier = all.entry(per.iter().map(value_of).collect()).or_default();
         if let Some(conflict) = self.conflict(earlier, &line) {
             let violation = Violation::new("claim", name, format!("{name}: {conflict}{}", self.quote(&line)));
-            self.stage
-                .evidence(|it| it.identify(&violation, vec![Identity::Assertion { message: name.clone() }]));
-            self.stage.end(Verdict::Safety, violation);
+            let identity = Identity::Assertion { message: name.clone() };
+            self.stage.report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
         }
         earlier.push_back(line);
     }
@@ -137,7 +140,9 @@ impl Monitor {
     /// Records at the end of a run whether the invariant had anything to check.
     pub(crate) fn finish(&self) {
         let name = self.invariant.name.clone();
-        if !self.needs_match() || !self.lines.borrow().is_empty() {
+        if !self.needs_match() && !self.has_read.get() {
+            self.stage.evidence(|evidence| evidence.add_gap(Gap::NoOutput { name }));
+        } else if !self.needs_match() || !self.lines.borrow().is_empty() {
             self.stage.evidence(|evidence| evidence.check_ran(&name));
         } else if self.invariant.is_rare {
             self.stage.evidence(|evidence| evidence.note(format!("no line matched the invariant {name:?}")));

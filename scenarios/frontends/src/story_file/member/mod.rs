@@ -44,7 +44,7 @@ pub(super) struct Member {
     /// The name of the `[[client]]` table whose output this client reads as its input.
     pub(super) stdin_from: Option<String>,
     pub(super) announces: Announces,
-    environment: BTreeMap<String, String>,
+    pub(super) environment: BTreeMap<String, String>,
     /// By their paths on the node.
     pub(super) files: BTreeMap<PathBuf, Copied>,
     readable: Vec<PathBuf>,

@@ -1,30 +1,31 @@
 //! Checks the recorded history at the end of a run.
 
+use std::collections::BTreeMap;
+
 use stormglass_checker::workloads::Kind;
+use stormglass_harness::internal::Failure;
 use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
 use super::recorded::Recorded;
-use stormglass_check::{
-    AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, Report,
-};
+use stormglass_check::{AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas};
 
-/// Checks the history. Returns `None` if it passes, and otherwise the verdict with its reason.
+/// Checks the history, and returns its failures.
 pub(super) fn check(
     stage: &Stage,
     history: &Recorded,
     is_complete: bool,
     replicas: Replicas,
-) -> Option<(Verdict, Violation)> {
+) -> Vec<Failure> {
     let check = history.check;
     let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
     if !has_answers || check.needs_complete_history() && !is_complete {
-        return None;
+        return Vec::new();
     }
     let lines = history.lines();
     let mut report = match check.check_lines(&lines) {
         Ok(report) => report,
-        Err(error) => return Some((Verdict::Broken, invalid(&quote(&error, &lines)))),
+        Err(error) => return vec![Failure::new(Verdict::Broken, invalid(&quote(&error, &lines)))],
     };
     if is_complete {
         check.read_back(&mut report, &history.operations, &history.clients, replicas);
@@ -33,25 +34,40 @@ pub(super) fn check(
     if let Some(counterexample) = report.counterexample.take() {
         stage.keep_counterexample(&stormglass_checker::Verdict::NotLinearizable(counterexample));
     }
-    objection(stage, check, report).filter(|(verdict, _)| is_complete || *verdict == Verdict::Safety)
+    let final_from = final_reads_from(stage, history, is_complete);
+    let failure = |verdict, mut violation: Violation| {
+        violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
+        Failure::new(verdict, violation)
+    };
+    let failures = |conclusion| match conclusion {
+        Conclusion::Undecided { why } if is_complete => {
+            let witness = format!("the check of the history has no verdict\n{why}");
+            vec![failure(
+                Verdict::Undecided,
+                Violation::new(ViolationKind::History.name(), check.claim(), witness),
+            )]
+        }
+        Conclusion::Violated { class, identities, explanation } => {
+            let failure = failure(Verdict::Safety, violation(check, class, &explanation));
+            match class {
+                AnomalyClass::Level(Level::Linearizable) => check.by_symptom(failure, &lines, final_from),
+                _ => failure.split(identities),
+            }
+        }
+        Conclusion::NoViolation | Conclusion::Undecided { .. } => Vec::new(),
+    };
+    [report.conclusion].into_iter().chain(report.further).flat_map(failures).collect()
 }
 
-fn objection(stage: &Stage, check: &CheckSpec, report: Report) -> Option<(Verdict, Violation)> {
-    let mut identities = Vec::new();
-    let (verdict, mut violation) = match report.conclusion {
-        Conclusion::NoViolation => return None,
-        Conclusion::Undecided { why } => {
-            let witness = format!("the check of the history has no verdict\n{why}");
-            (Verdict::Undecided, Violation::new(ViolationKind::History.name(), check.claim(), witness))
-        }
-        Conclusion::Violated { class, identities: found, explanation } => {
-            identities = found;
-            (Verdict::Safety, violation(check, class, &explanation))
-        }
-    };
-    violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
-    stage.evidence(|evidence| evidence.identify(&violation, identities));
-    Some((verdict, violation))
+/// Returns the time from which reads show the final state. There is none while a client still waits
+/// for a final read, since its replica may have what the others lack.
+fn final_reads_from(stage: &Stage, history: &Recorded, is_complete: bool) -> Option<u64> {
+    let mut reads = history.operations.iter().filter(|operation| operation.is_final);
+    let is_answered = BTreeMap::from_iter(reads.clone().map(|read| (read.client, read.answer().is_some())));
+    match reads.next() {
+        Some(first) => (is_complete || is_answered.into_values().all(|it| it)).then_some(first.call),
+        None => stage.storm_ended_at().filter(|_| is_complete),
+    }
 }
 
 fn violation(check: &CheckSpec, class: AnomalyClass, explanation: &str) -> Violation {

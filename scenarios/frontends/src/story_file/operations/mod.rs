@@ -97,7 +97,7 @@ impl Log {
         let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check)));
         let replicas = Rc::new(Cell::new(Replicas::MayLag));
         stage.evidence(|evidence| evidence.request_check(&check.title()));
-        stage.check_at_end({
+        stage.add_final_check({
             let (stage, history, replicas) = (stage.clone(), history.clone(), replicas.clone());
             move || {
                 guard::suspend(|| ending::check(&stage, &history.borrow(), is_complete.get(), replicas.get()))

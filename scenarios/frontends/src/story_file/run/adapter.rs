@@ -9,13 +9,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
 use stormglass_sim::NodeId;
-use stormglass_sim::process::{Job, Program, Stream};
+use stormglass_sim::process::{Exit, Job, Program, Stream};
 use stormglass_sim::sync::Semaphore;
 use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use stormglass_sim::time::{sleep, timeout};
 
 use super::Run;
+use crate::output;
 use crate::story_file::faults::STORM;
 use crate::story_file::member::{Member, Pace};
 use crate::story_file::operations::phases::{BURST, Load, Phases};
@@ -136,6 +138,16 @@ impl Adapter {
                     }
                 },
             );
+        let process =
+            Process::new(&member.host.name, &member.host.group, Subject::Client, Expectation::Workload);
+        let log = run.stage.add_process(process);
+        server.inspect(|server| log.runs_on(*server));
+        let program = output::on_end(program, &log.clone(), move |end| {
+            // An adapter is killed at each timeout.
+            if end.exit != Exit::Stopped {
+                log.ended(End { is_supervised: true, ..end });
+            }
+        });
         let job = server.map(|server| run.world.run_on(server, program.clone()));
         let host = server.unwrap_or_else(|| run.world.exec(&member.host.name, program.clone()));
         Adapter { run: run.clone(), member, host, program, job, lines, has_ended: false }

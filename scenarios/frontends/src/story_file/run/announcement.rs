@@ -32,7 +32,10 @@ impl Run {
         match member.announces {
             Announces::No => {}
             Announces::Yes if is_last_chance => {
-                self.within_deadline("the setup becomes complete", heard, describe).await
+                self.within_deadline("the setup becomes complete", heard, describe, || {
+                    vec![member.host.name.clone()]
+                })
+                .await
             }
             Announces::Probably if is_last_chance => {
                 if timeout(self.setup.deadline, heard).await.is_err() {

@@ -57,7 +57,11 @@ impl Client {
         // Being killed is acceptable for a `workload` client, and for a client that runs on a
         // server's node during the storm. All other clients must run to completion.
         let may_be_stopped = member.is_workload || server.is_some() && member.phase == Phase::Storm;
-        let expectation = if may_be_stopped { Expectation::Workload } else { Expectation::Job };
+        let expectation = match member.phase {
+            _ if may_be_stopped => Expectation::Workload,
+            Phase::Setup => Expectation::Prerequisite,
+            _ => Expectation::Job,
+        };
         let log = run.stage.add_process(Process::new(
             &member.host.name,
             &member.host.group,
@@ -69,8 +73,13 @@ impl Client {
             .stdin_from
             .as_deref()
             .map(|name| run.outputs.borrow().get(name).cloned().unwrap_or_default());
+        if let Some(source) =
+            member.stdin_from.clone().filter(|_| input.iter().flatten().all(u8::is_ascii_whitespace))
+        {
+            run.stage.evidence(|it| it.add_gap(Gap::EmptyInput { name: member.host.group.clone(), source }));
+        }
         let (run, stopped) = (run.clone(), was_stopped.clone());
-        let program = output::on_end(program, move |end| {
+        let program = output::on_end(program, &log.clone(), move |end| {
             if member.is_workload && end.exit == Exit::Stopped && run.storm_ended_at.get().is_some() {
                 return;
             }
@@ -154,6 +163,15 @@ fn notice_skip(run: &Run, member: &'static Member, program: Program) -> Program 
             stage.evidence(|it| it.add_gap(Gap::ClientSkipped { name: member.host.group.clone(), reason }));
         }
     })
+}
+
+/// Returns the names of the clients that still run.
+pub(super) fn unfinished(clients: &[Client]) -> Vec<String> {
+    clients
+        .iter()
+        .filter(|client| !client.has_ended())
+        .map(|client| client.member.host.name.clone())
+        .collect()
 }
 
 pub(super) async fn all_end(clients: &[Client]) {

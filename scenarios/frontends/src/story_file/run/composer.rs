@@ -133,15 +133,16 @@ impl Composer {
             stage.add_process(Process::new(&name, &command.name, Subject::Client, Expectation::Workload));
         log.runs_on(node.id);
         let was_interrupted = self.was_interrupted.clone();
-        let program = output::on_end(self.run.program(node.member, &command.command), move |end| {
-            if end.exit == Exit::Stopped {
-                return was_interrupted.set(true);
-            }
-            if end.exit.is_success() {
-                stage.sometimes(&success_of(command));
-            }
-            log.ended(end);
-        });
+        let program =
+            output::on_end(self.run.program(node.member, &command.command), &log.clone(), move |end| {
+                if end.exit == Exit::Stopped {
+                    return was_interrupted.set(true);
+                }
+                if end.exit.is_success() {
+                    stage.sometimes(&success_of(command));
+                }
+                log.ended(end);
+            });
         let job = world.run_on(node.id, program);
         self.running.borrow_mut().push(Running { command, job: job.clone() });
         Some(job)
@@ -248,7 +249,7 @@ impl Composer {
                 self.run.last_lines(&[])
             )
         };
-        self.run.within_deadline(&success_of(command), job.wait(), describe).await;
+        self.run.within_deadline(&success_of(command), job.wait(), describe, Vec::new).await;
         if job.wait().await == Exit::Stopped {
             self.skip(&command.name);
         }

@@ -20,7 +20,12 @@ impl Run {
     /// injected. Used for stories without a final phase.
     pub(super) fn record_end_of_clients(&self) {
         let gap = self.world.activity(|activity| match activity.phase {
-            _ if !activity.faults.is_empty() || !self.expects_faults() => None,
+            _ if !activity.faults.is_empty()
+                || activity.has_unnoticed_partition()
+                || !self.expects_faults() =>
+            {
+                None
+            }
             Phase::Before => Some(Gap::ClientsEndedBeforeStorm),
             Phase::Storm => Some(Gap::ClientsEndedBeforeFault),
             Phase::Calm => None,

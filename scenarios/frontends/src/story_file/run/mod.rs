@@ -46,6 +46,8 @@ use crate::output::{self, Recent};
 /// The most programs whose last lines a witness has.
 const MAX_QUOTED: usize = 7;
 
+const UNBUFFERED: &str = "PYTHONUNBUFFERED";
+
 /// What all parts of a run share.
 struct Run {
     stage: Stage,
@@ -61,7 +63,7 @@ struct Run {
     /// The saved standard output of the clients that `stdin-from` refers to, by client table name.
     outputs: RefCell<BTreeMap<&'static str, Vec<u8>>>,
     storm_ended_at: Cell<Option<Duration>>,
-    /// Whether all phases have ended.
+    /// Whether the history has its final reads.
     is_complete: Rc<Cell<bool>>,
 }
 
@@ -113,9 +115,12 @@ impl Run {
         for table in self.clients_of(Phase::Setup).chunk_by(|one, next| one.host.group == next.host.group) {
             let clients =
                 Vec::from_iter(table.iter().map(|client| Client::start(&self, client, &nodes, None)));
-            self.within_deadline("the setup clients finish", clients::all_end(&clients), || {
-                self.describe_unfinished(&clients)
-            })
+            self.within_deadline(
+                "the setup clients finish",
+                clients::all_end(&clients),
+                || self.describe_unfinished(&clients),
+                || clients::unfinished(&clients),
+            )
             .await;
         }
 
@@ -151,6 +156,8 @@ impl Run {
                 None => true,
             };
             self.stage.evidence(|evidence| evidence.clients_finished_at = Some(self.world.now()));
+            // The history has its final reads, even if a final client ends the run.
+            self.is_complete.set(has_read && workload.is_some());
             self.clients_finish(&Vec::from_iter(last.into_iter().map(start))).await;
             join_all(composer.iter().map(|it| it.conclude())).await;
             self.is_complete.set(has_read);
@@ -201,6 +208,12 @@ impl Run {
             sleep(storm.after).await;
             let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
             let servers = Vec::from_iter(running.map(|node| node.id).filter(|id| !hosts.contains(id)));
+            if !self.stage.rules().is_before_format_6() {
+                let peers = nodes.iter().filter(|node| !node.service.is_done.get()).map(|node| node.id);
+                self.stage.set_exempt_peers(
+                    peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect(),
+                );
+            }
             match &storm.sequence[..] {
                 [] => {
                     let weather =
@@ -239,33 +252,44 @@ impl Run {
                 self.last_lines(&[])
             )
         };
-        self.within_deadline(claim, join_all(nodes.iter().map(|node| node.ready())), describe).await;
+        self.within_deadline(claim, join_all(nodes.iter().map(|node| node.ready())), describe, || {
+            nodes::unready(&nodes)
+        })
+        .await;
     }
 
-    /// Waits for `work`, and ends the run if the deadline passes first.
-    async fn within_deadline(&self, claim: &str, work: impl Future, describe: impl Fn() -> String) {
+    /// Waits for `work`, and ends the run if the deadline passes first. `stuck` names who is to blame then.
+    async fn within_deadline(
+        &self,
+        claim: &str,
+        work: impl Future,
+        describe: impl Fn() -> String,
+        stuck: impl Fn() -> Vec<String>,
+    ) {
         let mut work = pin!(work);
         while timeout(self.setup.deadline, &mut work).await.is_err() {
             if !self.stage.use_fair_schedule() {
                 let witness = format!("after {}: {}", span(self.setup.deadline), describe());
-                self.stage.stall(claim, witness).await;
+                self.stage.stall(claim, witness, &stuck()).await;
             }
         }
     }
 
     async fn clients_finish(&self, clients: &[Client]) {
-        let have_ended = || clients.iter().all(Client::has_ended);
+        self.wait_for_clients(clients, &|| clients.iter().all(Client::has_ended)).await;
+    }
+
+    /// Waits until `condition` holds. At the deadline, the unfinished clients fail the run.
+    async fn wait_for_clients(&self, clients: &[Client], condition: &dyn Fn() -> bool) {
+        let describe = || self.describe_unfinished(clients);
+        let stuck = || clients::unfinished(clients);
         self.stage
-            .converges(self.setup.deadline, "every client finishes", have_ended, || {
-                self.describe_unfinished(clients)
-            })
+            .wait_until(self.setup.deadline, "every client finishes", condition, &describe, &stuck)
             .await;
     }
 
     fn describe_unfinished(&self, clients: &[Client]) -> String {
-        let names = Vec::from_iter(
-            clients.iter().filter(|client| !client.has_ended()).map(|client| client.member.host.name.clone()),
-        );
+        let names = clients::unfinished(clients);
         format!(
             "{} (`deadline` gives more time){}",
             self.stage.describe_waits(&names),
@@ -294,6 +318,14 @@ impl Run {
     /// Returns the program of one of a member's commands.
     fn program(&self, member: &'static Member, command: &Command) -> Program {
         let mut program = member.program(command).strict(self.setup.is_strict);
+        // An invariant cannot see a line that stays in a buffer. Clients are not watched.
+        if !self.setup.invariants.is_empty()
+            && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))
+            && member.environment.iter().all(|(name, _)| name != UNBUFFERED)
+            && !self.stage.rules().is_before_format_6()
+        {
+            program = program.env(UNBUFFERED, "1");
+        }
         program = member.memory.or(self.memory).into_iter().fold(program, Program::memory);
         program = self.recent.borrow_mut().entry(&member.host.name).or_default().listen(program);
         let listener = || Listener::new(&self.stage, &member.host.name);

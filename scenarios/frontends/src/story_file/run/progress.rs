@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::internal::span;
-use stormglass_harness::{Verdict, Violation};
 use stormglass_sim::time::sleep;
 
 use super::clients::Client;
@@ -80,10 +79,7 @@ pub(super) async fn watch(nodes: Vec<Rc<Node>>, clients: Vec<Client>, limit: Dur
                 span(since),
                 run.last_lines(&waiting)
             );
-            return run.stage.end(
-                Verdict::Liveness,
-                Violation::new("converges", "a connected majority acknowledges a write", witness),
-            );
+            return run.stage.stall_now("a connected majority acknowledges a write", witness, &waiting);
         }
     }
 }

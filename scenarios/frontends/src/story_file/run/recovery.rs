@@ -60,7 +60,8 @@ impl Run {
         if self.world.activity(|activity| activity.restarts > 0) {
             sleep(CALM_AFTER_CLIENTS).await;
         }
-        if self.world.activity(|activity| !activity.faults.is_empty() || activity.restarts > 0) {
+        if self.world.activity(|it| !it.faults.is_empty() || it.has_unnoticed_partition() || it.restarts > 0)
+        {
             self.wait_until_ready(nodes, READY_AGAIN).await;
         }
     }
@@ -136,8 +137,7 @@ impl Run {
             let before = workload.final_reads.get();
             let has_progress =
                 || workload.final_reads.get() > before || clients.iter().all(Client::has_ended);
-            let describe = || self.describe_unfinished(clients);
-            self.stage.converges(self.setup.deadline, "every client finishes", has_progress, describe).await;
+            self.wait_for_clients(clients, &has_progress).await;
         }
         if let Some(table) = lost.filter(|_| !workload.has_final_reads.get()) {
             let role = table[0].member.host.group.clone();

@@ -14,7 +14,7 @@ use stormglass_sim::guard;
 use super::exit_status::{self, Cause, Hang};
 use super::limits::Limits;
 use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::run::Unit;
 use crate::run::costs::Costs;
 use crate::support::wall::Stopwatch;
@@ -181,7 +181,7 @@ impl Worker {
     }
 
     /// Handles an event of this worker. Returns a unit and its outcome if the event is an answer.
-    pub(super) fn handle(&mut self, event: Event) -> io::Result<Option<(Unit, Outcome)>> {
+    pub(super) fn handle(&mut self, event: Event) -> io::Result<Option<(Unit, RunResult)>> {
         match event {
             Event::StdoutClosed(_) => self.stdout_closed = Some(Stopwatch::start()),
             Event::StderrClosed(_) => self.stderr_closed = true,
@@ -207,7 +207,7 @@ impl Worker {
         Ok(None)
     }
 
-    fn receive(&mut self, message: &str) -> io::Result<Option<(Unit, Outcome)>> {
+    fn receive(&mut self, message: &str) -> io::Result<Option<(Unit, RunResult)>> {
         if message == READY {
             (self.ready, self.waited) = (true, Duration::ZERO);
             return Ok(None);
@@ -227,7 +227,7 @@ impl Worker {
             }
             return Ok(None);
         }
-        let (seconds, outcome): (f64, Outcome) = serde_json::from_str(message).map_err(|error| {
+        let (seconds, outcome): (f64, RunResult) = serde_json::from_str(message).map_err(|error| {
             io::Error::other(format!("a worker's answer is not valid ({error}): {message}"))
         })?;
         self.cpu_seconds.set(self.cpu_seconds.get() + seconds);

@@ -31,7 +31,7 @@ fn witness(events: Vec<Event>) -> String {
     let Some((_, Cause::Run(outcome))) = worker.finish(false).unwrap().0 else {
         panic!("a run was in progress")
     };
-    outcome.fall.unwrap().witness
+    outcome.violation().unwrap().witness.clone()
 }
 
 #[test]

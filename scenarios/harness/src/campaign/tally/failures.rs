@@ -7,8 +7,8 @@ use stormglass_sim::Schedule;
 
 use super::{StoryTally, add};
 use crate::campaign::schedules::read_counts;
-use crate::campaign::{Known, Unit};
-use crate::outcome::{Identity, Outcome};
+use crate::campaign::{Known, Rate, Unit};
+use crate::outcome::{Failure, RunResult};
 
 /// The number of seeds that are listed for one failure.
 pub(super) const SEEDS_PER_FAILURE: usize = 20;
@@ -22,7 +22,7 @@ pub(crate) const FILES_PER_FAILURE: usize = 3;
 
 /// One distinct failure, with statistics about all runs that failed with the same identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Failure {
+pub(crate) struct Group {
     pub(crate) count: u64,
     /// The number of runs with this failure, per schedule.
     #[serde(deserialize_with = "read_counts")]
@@ -33,7 +33,7 @@ pub(crate) struct Failure {
     /// The lowest seeds that failed.
     pub(crate) seeds: Vec<u64>,
     /// The run with the lowest seed.
-    pub(crate) first: Outcome,
+    pub(crate) first: RunResult,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) findings: Vec<Sample>,
 }
@@ -62,9 +62,9 @@ pub(crate) struct Counted {
 
 /// A distinct failure, for reports.
 pub(crate) struct FailureReport<'a> {
-    pub(crate) identity: Identity,
+    pub(crate) failure: &'a Failure,
     /// The failing run with the lowest seed, or else a run from the corpus.
-    pub(crate) outcome: &'a Outcome,
+    pub(crate) outcome: &'a RunResult,
     /// The arguments of `replay`.
     pub(crate) replay: String,
     /// The `replay` arguments of each finding in the corpus that has this failure.
@@ -73,13 +73,24 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) frequency: String,
     /// The statistics of the campaign's runs with this failure, or `None` if only findings from the
     /// corpus had it.
-    pub(crate) runs: Option<&'a Failure>,
+    pub(crate) runs: Option<&'a Group>,
     /// The reason that the file of known failures gives for accepting this failure.
     pub(crate) known: Option<&'a String>,
+    /// Why the failure is not accepted although that file lists it.
+    pub(crate) rejection: Option<Rejection>,
 }
 
-impl Failure {
-    pub(super) fn merge(&mut self, other: &Failure) {
+/// Why a listed failure fails a campaign.
+#[derive(Clone, Copy)]
+pub(crate) enum Rejection {
+    /// It is clearly more frequent than this rate of its entry.
+    AboveRate(Rate),
+    /// The corpus has a finding of it, which marks it as fixed.
+    Regression,
+}
+
+impl Group {
+    pub(super) fn merge(&mut self, other: &Group) {
         self.count += other.count;
         add(&mut self.schedules, &other.schedules);
         add(&mut self.strategies, &other.strategies);
@@ -100,23 +111,22 @@ impl Failure {
 
 impl StoryTally {
     /// Adds a run to the statistics of each distinct failure that occurred in it.
-    pub(super) fn count_failures(&mut self, outcome: &Outcome) -> Counted {
+    pub(super) fn count_failures(&mut self, outcome: &RunResult) -> Counted {
         let mut counted = Counted::default();
-        let identities = outcome.identities();
-        let Some(others) = identities.len().checked_sub(1) else { return counted };
-        let Outcome { seed, schedule, events, .. } = *outcome;
+        let Some(others) = outcome.failures.len().checked_sub(1) else { return counted };
+        let RunResult { seed, schedule, events, .. } = *outcome;
         let file = Unit::new(&outcome.story, seed, outcome.bug.as_deref()).under(schedule).name() + ".json";
-        let faults = outcome.tested().faults.values().sum();
-        let run = Failure {
+        let faults = outcome.tested.faults.values().sum();
+        let run = Group {
             count: 1,
             schedules: BTreeMap::from([(schedule, 1)]),
-            strategies: outcome.tested().strategies,
+            strategies: outcome.tested.strategies.clone(),
             seeds: vec![seed],
             first: outcome.clone(),
             findings: vec![Sample { others, faults, events, seed, file }],
         };
         let mut is_uncounted = false;
-        for key in identities.iter().map(Identity::key) {
+        for key in outcome.failures.iter().map(|it| it.identity.key()) {
             if let Some(failure) = self.failures.get_mut(&key) {
                 failure.merge(&run);
                 counted.needs_file |=
@@ -136,47 +146,71 @@ impl StoryTally {
     pub(crate) fn failure_reports(&self) -> impl Iterator<Item = FailureReport<'_>> {
         let mut of_corpus = BTreeMap::new();
         for (replay, outcome) in &self.corpus_failures {
-            for identity in outcome.identities() {
-                of_corpus
-                    .entry(identity.key())
-                    .or_insert_with_key(|key| FailureReport {
-                        identity,
-                        outcome,
-                        replay: replay.clone(),
-                        frequency: "a finding of the corpus that still fails".into(),
-                        kept: Vec::new(),
-                        runs: None,
-                        known: self.known.get(key),
-                    })
-                    .kept
-                    .push(replay);
+            for failure in &outcome.failures {
+                let report =
+                    || FailureReport { replay: replay.clone(), ..self.report(failure, outcome, None) };
+                of_corpus.entry(failure.identity.key()).or_insert_with(report).kept.push(replay);
             }
         }
-
-        let of_seeds = self.failures.iter().filter_map(|(key, failure)| {
-            // Pick the run's identity that matches `key`. If none does, take its first identity:
-            // the result may come from an older version, which computed keys differently.
-            let identity = failure.first.identities().into_iter().min_by_key(|it| it.key() != *key)?;
-            Some(FailureReport {
-                known: self.known.get(&identity.key()),
-                identity,
-                outcome: &failure.first,
-                replay: failure.first.reference(),
-                frequency: format!("{} of the story's runs", failure.count),
-                kept: of_corpus.remove(key).map(|it| it.kept).unwrap_or_default(),
-                runs: Some(failure),
-            })
+        let of_seeds = self.failures.iter().filter_map(|(key, group)| {
+            // Pick the run's failure that matches `key`. If none does, take its first one: the
+            // result may come from an older version, which computed keys differently.
+            let failures = &group.first.failures;
+            let failure = failures.iter().find(|it| it.identity.key() == *key).or(failures.first())?;
+            let kept = of_corpus.remove(key).map(|it| it.kept).unwrap_or_default();
+            Some(FailureReport { kept, ..self.report(failure, &group.first, Some(group)) })
         });
         let of_seeds = Vec::from_iter(of_seeds);
         of_corpus.into_values().chain(of_seeds)
     }
 
-    /// Marks the failures listed in `known` as accepted, replacing any earlier marks.
-    pub(crate) fn accept(&mut self, known: &Known) {
-        let listed = self.failure_reports().filter_map(|failure| {
-            Some((failure.identity.key(), known.reason(&failure.identity, failure.outcome)?.to_owned()))
+    fn report<'a>(
+        &'a self,
+        failure: &'a Failure,
+        outcome: &'a RunResult,
+        runs: Option<&'a Group>,
+    ) -> FailureReport<'a> {
+        let key = failure.identity.key();
+        let listed = self.known.get(&key);
+        let rate = Rate { failed: runs.map_or(0, |it| it.count), runs: self.runs };
+        let rejection = listed.and(match self.known_rates.get(&key) {
+            _ if self.regressions.contains(&key) => Some(Rejection::Regression),
+            Some(stated) if rate.is_clearly_above(*stated) => Some(Rejection::AboveRate(*stated)),
+            _ => None,
         });
-        self.known = listed.collect();
+        FailureReport {
+            failure,
+            outcome,
+            replay: outcome.reference(),
+            kept: Vec::new(),
+            frequency: match runs {
+                Some(runs) => format!("{} of the story's runs", runs.count),
+                None => "a finding of the corpus that still fails".into(),
+            },
+            runs,
+            known: listed.filter(|_| rejection.is_none()),
+            rejection,
+        }
+    }
+
+    /// Marks the failures that `known` lists, replacing any earlier marks.
+    pub(crate) fn accept(&mut self, known: &Known) {
+        let listed = self
+            .failure_reports()
+            .filter_map(|it| Some((it.failure.identity.key(), known.entry(it.failure, &self.story)?)));
+        let listed = Vec::from_iter(listed);
+        self.known = listed.iter().map(|(key, entry)| (key.clone(), entry.reason.clone())).collect();
+        self.known_rates = listed.into_iter().filter_map(|(key, entry)| Some((key, entry.rate?))).collect();
+    }
+
+    /// Returns whether the listed failures agree with the counts of runs, as they do unless a file
+    /// is damaged.
+    pub(in crate::campaign) fn is_consistent(&self) -> bool {
+        let listed =
+            self.failures.values().fold(self.uncounted_failures, |sum, it| sum.saturating_add(it.count));
+        listed >= self.safety_violated.saturating_add(self.liveness_violated)
+            && self.failures.values().all(|it| it.count <= self.runs && !it.first.failures.is_empty())
+            && self.known_rates.values().all(|rate| rate.is_possible())
     }
 
     /// Warns if one entry in the `--known` file matches several distinct failures, since it could
@@ -184,7 +218,7 @@ impl StoryTally {
     pub(super) fn warn_of_shared_ids(&mut self) {
         let mut counts = BTreeMap::<String, u64>::new();
         for failure in self.failure_reports().filter(|failure| failure.known.is_some()) {
-            *counts.entry(failure.identity.id()).or_default() += 1;
+            *counts.entry(failure.failure.identity.id()).or_default() += 1;
         }
         for (id, count) in counts.into_iter().filter(|(_, count)| *count > 1) {
             self.warnings.push(format!(

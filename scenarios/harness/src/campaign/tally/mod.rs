@@ -2,15 +2,16 @@
 
 mod failures;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use self::failures::{Counted, Failure, MAX_FAILURES};
-pub(crate) use self::failures::{FILES_PER_FAILURE, FailureReport};
+use self::failures::{Counted, Group, MAX_FAILURES};
+pub(crate) use self::failures::{FILES_PER_FAILURE, FailureReport, Rejection};
+use super::Rate;
 use super::schedules::read_counts;
-use crate::outcome::{EventCounts, Outcome, Profile, Tested, Verdict, ViolationKind, take_identities};
+use crate::outcome::{EventCounts, Gap, Profile, RunResult, Tested, Verdict, ViolationKind, Weight};
 use crate::story::Story;
 use crate::support::terminal::printable;
 use crate::verdict::is_mostly_untested;
@@ -49,18 +50,33 @@ pub(crate) struct StoryTally {
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     pub(crate) tested: Tested,
     /// The distinct failures, indexed by identity key.
-    pub(crate) failures: BTreeMap<String, Failure>,
+    pub(crate) failures: BTreeMap<String, Group>,
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
     #[serde(default, rename = "further")]
     pub(crate) uncounted_failures: u64,
     /// The findings of the corpus that still fail, by the arguments that replay them. They count in no field
     /// above.
     #[serde(default, rename = "again", skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) corpus_failures: BTreeMap<String, Outcome>,
+    pub(crate) corpus_failures: BTreeMap<String, RunResult>,
     /// The known failures that occurred: maps each identity key to the reason in the `--known`
     /// file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
+    /// The rates that the file states, by identity key.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    known_rates: BTreeMap<String, Rate>,
+    /// The identity keys of the corpus's failures that have come back. No known entry accepts them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) regressions: BTreeSet<String>,
+    /// The number of runs that a failure ended before their last checks.
+    #[serde(default)]
+    pub(crate) ended_early: u64,
+    /// The number of runs that tested nothing only because their partitions blocked no message.
+    #[serde(default)]
+    unblocked: u64,
+    /// The number of failed runs that tested nothing else, by the reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    nothing_else: BTreeMap<String, u64>,
     /// The reasons why the story is undecided although no run failed.
     #[serde(rename = "reproaches")]
     pub(crate) warnings: Vec<String>,
@@ -96,6 +112,11 @@ impl StoryTally {
             uncounted_failures: 0,
             corpus_failures: BTreeMap::new(),
             known: BTreeMap::new(),
+            known_rates: BTreeMap::new(),
+            regressions: BTreeSet::new(),
+            ended_early: 0,
+            unblocked: 0,
+            nothing_else: BTreeMap::new(),
             warnings: Vec::new(),
             expected: story.expected().iter().map(|event| (*event).to_owned()).collect(),
             min_runs: story.seeds_needed(),
@@ -114,6 +135,8 @@ impl StoryTally {
             (&mut self.inconclusive, other.inconclusive),
             (&mut self.broken, other.broken),
             (&mut self.uncounted_failures, other.uncounted_failures),
+            (&mut self.ended_early, other.ended_early),
+            (&mut self.unblocked, other.unblocked),
             (&mut self.events, other.events),
         ] {
             *sum += count;
@@ -126,9 +149,13 @@ impl StoryTally {
         add(&mut self.schedules, &other.schedules);
         // After merging, a failure counts as known only if it was marked as known in every shard
         // where it occurred.
-        let rejected = self.failure_reports().chain(other.failure_reports()).filter(|it| it.known.is_none());
-        let rejected = Vec::from_iter(rejected.map(|failure| failure.identity.key()));
+        let rejected = self
+            .failure_reports()
+            .chain(other.failure_reports())
+            .filter(|it| it.known.is_none() && it.rejection.is_none());
+        let rejected = Vec::from_iter(rejected.map(|it| it.failure.identity.key()));
         self.known.extend(other.known.clone());
+        self.known_rates.extend(other.known_rates.clone());
         self.known.retain(|key, _| !rejected.contains(key));
         for (key, failure) in &other.failures {
             self.failures
@@ -136,21 +163,23 @@ impl StoryTally {
                 .and_modify(|own| own.merge(failure))
                 .or_insert_with(|| failure.clone());
         }
+        self.regressions.extend(other.regressions.clone());
+        add(&mut self.nothing_else, &other.nothing_else);
         self.corpus_failures.extend(other.corpus_failures.clone());
     }
 
     /// Counts a run.
-    pub(crate) fn count(&mut self, outcome: &Outcome) -> Counted {
+    pub(crate) fn count(&mut self, outcome: &RunResult) -> Counted {
         self.runs += 1;
         self.events += outcome.events;
         self.simulated_ns = self.simulated_ns.saturating_add(outcome.at_ns);
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
-        let mut seen = outcome.seen.clone();
-        let tested = Tested::take(&mut seen);
-        self.tested.add(&tested);
-        self.profile = Profile::take(&mut seen).or(self.profile);
-        take_identities(&mut seen);
-        add(&mut self.seen, &seen);
+        let tested = &outcome.tested;
+        self.tested.add(tested);
+        self.unblocked +=
+            u64::from(outcome.verdict == Verdict::Holds && outcome.gaps == [Gap::NoTrafficBlocked]);
+        self.profile = Some(outcome.profile).filter(|it| *it != Profile::Linked).or(self.profile);
+        add(&mut self.seen, &outcome.seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
         if outcome.violation_kind() == Some(ViolationKind::Untested) && tested.untested_runs() > 0 {
@@ -166,13 +195,38 @@ impl StoryTally {
             Verdict::Safety => &mut self.safety_violated,
             Verdict::Broken => &mut self.broken,
         } += 1;
+        if outcome.failures.iter().any(|it| it.is_of_system()) {
+            if outcome.gaps.contains(&Gap::StoryUnfinished) {
+                self.ended_early += 1;
+            } else if let Some(gap) = Gap::worst(&outcome.gaps).filter(|it| it.weight() == Weight::Untested) {
+                *self.nothing_else.entry(gap.summary()).or_default() += 1;
+            }
+        }
         self.count_failures(outcome)
+    }
+
+    /// Counts the runs that tested nothing, by the reason. If all failures are known, the failed runs are among
+    /// them unless they tested something else.
+    pub(crate) fn untested(&self) -> BTreeMap<String, u64> {
+        let mut nothing = self.tested.nothing.clone();
+        if self.failure_reports().all(|failure| failure.known.is_some()) {
+            add(&mut nothing, &self.nothing_else);
+        }
+        nothing
+    }
+
+    /// Returns whether too few runs tested something. Whether a partition meets a message is up to
+    /// the system, so the runs in which none did count neither way, unless there are no others.
+    pub(crate) fn is_mostly_untested(&self) -> bool {
+        let neutral = if self.unblocked < self.runs { self.unblocked } else { 0 };
+        is_mostly_untested(self.runs - neutral, self.untested().values().sum::<u64>().saturating_sub(neutral))
     }
 
     /// Returns the number of runs that tested something and reached a verdict.
     pub(crate) fn tested_runs(&self) -> u64 {
-        self.runs
-            .saturating_sub(self.tested.untested_runs() + self.undecided + self.broken + self.inconclusive)
+        self.runs.saturating_sub(
+            self.untested().values().sum::<u64>() + self.undecided + self.broken + self.inconclusive,
+        )
     }
 
     /// Returns whether there are no runs.
@@ -191,8 +245,8 @@ impl StoryTally {
                 self.uncounted_failures
             ));
         }
-        if is_mostly_untested(self.runs, &self.tested) {
-            for (why, count) in &self.tested.nothing {
+        if self.is_mostly_untested() {
+            for (why, count) in &self.untested() {
                 let share = if *count < self.runs {
                     format!(" in {count} of {} runs", self.runs)
                 } else {
@@ -243,13 +297,10 @@ impl StoryTally {
             (self.broken, Verdict::Broken),
             (unless_known(self.safety_violated), Verdict::Safety),
             (unless_known(self.liveness_violated), Verdict::Liveness),
-            (self.undecided + self.warnings.len() as u64, Verdict::Undecided),
+            (unless_known(self.undecided) + self.warnings.len() as u64, Verdict::Undecided),
         ];
         let runs = counts.into_iter().find(|(count, _)| *count > 0).map(|(_, verdict)| verdict);
-        runs.into_iter()
-            .chain(unexpected.map(|failure| failure.outcome.verdict))
-            .max()
-            .unwrap_or(Verdict::Holds)
+        runs.into_iter().chain(unexpected.map(|it| it.failure.verdict)).max().unwrap_or(Verdict::Holds)
     }
 }
 

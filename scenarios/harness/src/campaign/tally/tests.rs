@@ -7,12 +7,12 @@ fn story() -> Story {
     Story::new("kv/x", "c", |_| async {}).sometimes("a retry").min_seeds(3)
 }
 
-fn failed(seed: u64, claim: &str) -> Outcome {
-    Outcome::lost("kv/x", seed, None, Verdict::Safety, Violation::new("always", claim, "w"))
+fn failed(seed: u64, claim: &str) -> RunResult {
+    RunResult::lost("kv/x", seed, None, Verdict::Safety, Violation::new("always", claim, "w"))
 }
 
-fn held(seed: u64) -> Outcome {
-    Outcome { fall: None, verdict: Verdict::Holds, ..failed(seed, "") }
+fn held(seed: u64) -> RunResult {
+    RunResult { failures: Vec::new(), verdict: Verdict::Holds, ..failed(seed, "") }
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn an_event_that_never_occurs_makes_a_story_undecided() {
 
     let mut seen = StoryTally::new(&story());
     for seed in 0..3 {
-        seen.count(&Outcome { seen: [("a retry".into(), 1)].into(), ..held(seed) });
+        seen.count(&RunResult { seen: [("a retry".into(), 1)].into(), ..held(seed) });
     }
     seen.add_warnings(false);
     assert_eq!(seen.verdict(), Verdict::Holds);
@@ -96,7 +96,7 @@ fn failures_of_the_corpus_count_only_for_the_verdict() {
 
 #[test]
 fn too_many_inconclusive_runs_make_a_story_undecided() {
-    let inconclusive = |seed| Outcome { verdict: Verdict::Excused, ..held(seed) };
+    let inconclusive = |seed| RunResult { verdict: Verdict::Excused, ..held(seed) };
     for (count, verdict) in [(2, Verdict::Holds), (3, Verdict::Undecided)] {
         let mut tally = StoryTally::new(&Story::new("kv/x", "c", |_| async {}));
         for seed in 0..100 {
@@ -104,5 +104,34 @@ fn too_many_inconclusive_runs_make_a_story_undecided() {
         }
         tally.add_warnings(false);
         assert_eq!(tally.verdict(), verdict, "{count} inconclusive");
+    }
+}
+
+#[test]
+fn partitions_that_block_nothing_count_neither_way() {
+    let is_undecided = |gaps: &[Option<Gap>]| {
+        let mut tally = StoryTally::new(&story());
+        for gap in gaps {
+            let mut run = RunResult { gaps: Vec::from_iter(gap.clone()), ..held(0) };
+            run.tested.nothing.extend(gap.iter().map(|gap| (gap.summary(), 1)));
+            tally.count(&run);
+        }
+        tally.is_mostly_untested()
+    };
+    const IDLE: Option<Gap> = Some(Gap::NoTrafficBlocked);
+    assert!(is_undecided(&[IDLE, IDLE]) && !is_undecided(&[IDLE, IDLE, None]));
+    assert!(is_undecided(&[IDLE, IDLE, None, Some(Gap::NoFault), Some(Gap::NoFault)]));
+}
+
+#[test]
+fn a_known_id_that_covers_two_panics_is_undecided() {
+    let mut tally = StoryTally::new(&story());
+    for (place, verdict) in [("a.rs:3:5", Verdict::Holds), ("a.rs:9:5", Verdict::Undecided)] {
+        let panic = Violation { place: Some(place.into()), ..Violation::new("panic", "lost", "") };
+        let run = RunResult::lost("kv/x", 0, None, Verdict::Safety, panic);
+        tally.count(&run);
+        tally.known.insert(run.failures[0].identity.key(), "open".into());
+        tally.add_warnings(false);
+        assert_eq!(tally.verdict(), verdict);
     }
 }

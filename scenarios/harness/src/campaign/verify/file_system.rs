@@ -5,12 +5,11 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use serde::Serialize;
-use stormglass_sim::chance::Overrides;
 use stormglass_sim::fs::FileSystem;
 
 use super::{Baseline, search};
 use crate::campaign::{Finding, Workers};
-use crate::outcome::Verdict;
+use crate::outcome::{Tolerance, Verdict};
 use crate::support::error::CommandError;
 
 /// The timeout for the ext4 check. Runs that have already started still finish.
@@ -43,18 +42,19 @@ impl OnExt4 {
         workers: Workers,
         time: Duration,
     ) -> Result<Option<OnExt4>, CommandError> {
-        if finding.expected.as_ref().and_then(|it| it.tested().file_system()) != Some(FileSystem::Posix) {
+        if finding.expected.as_ref().and_then(|it| it.tested.file_system()) != Some(FileSystem::Posix) {
             return Ok(None);
         }
         let mut finding = finding.clone();
-        finding.overrides.calm(Overrides::FORCE_EXT4);
+        finding.expected.iter_mut().for_each(|it| it.rules.forces_ext4 = true);
         let needed = baseline.needed_tries();
         let goal = needed.unwrap_or(0).max(MIN_TRIES);
         let mut passed = 0;
         let mut fails = false;
         search(&finding, &mut workers.one(), 2 * goal, time.min(MAX_TIME), &mut |_, outcome| {
-            fails = finding.recurs_in(&outcome) && outcome.tested().file_system() != Some(FileSystem::Posix);
-            passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested().nothing.is_empty());
+            fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
+                && outcome.tested.file_system() != Some(FileSystem::Posix);
+            passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested.nothing.is_empty());
             if fails || passed >= goal { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         Ok(Some(match needed {

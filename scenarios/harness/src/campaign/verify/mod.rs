@@ -21,7 +21,7 @@ use serde::Serialize;
 pub(crate) use self::baseline::Baseline;
 use self::recipe::Recipe;
 use super::{Finding, Pool, Unit};
-use crate::outcome::{Identity, Outcome, Verdict};
+use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
 pub(crate) use file_system::OnExt4;
@@ -104,17 +104,17 @@ pub(crate) fn measure(
 ) -> Result<Baseline, CommandError> {
     let mut baseline = Baseline::default();
     // Do not measure hangs, because each reproduction would run until the timeout.
-    let hangs = |it: &Outcome| it.is_cut_short() || it.digest.is_none() && it.verdict == Verdict::Liveness;
+    let hangs = |it: &RunResult| it.is_cut_short() || it.digest.is_none() && it.verdict == Verdict::Liveness;
     if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
         return Ok(baseline);
     }
     search(finding, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
         baseline.tries += 1;
-        if finding.recurs_in(&outcome) {
-            baseline.failed += 1;
-        } else if outcome.verdict.is_failure() {
-            baseline.others.extend(outcome.identities().iter().map(Identity::id));
-        }
+        baseline.failed += u64::from(finding.recurs_in(&outcome, Tolerance::OtherBuild));
+        let is_own =
+            |it: &Failure| finding.failures().iter().any(|own| own.recurs_as(it, Tolerance::OtherBuild));
+        let others = outcome.failures.iter().filter(|it| it.verdict.is_failure() && !is_own(it));
+        baseline.others.extend(others.map(|it| it.identity.id()));
         if baseline.failed < ENOUGH_FAILURES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;
     Ok(baseline)
@@ -134,21 +134,28 @@ pub(crate) fn verify(
     let goal = needed.unwrap_or(BLIND_TRIES);
     // If the original failure involved faults, a run that tested nothing (for example, because no
     // fault was injected) does not count as a pass.
-    let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested().faults.is_empty());
+    let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested.faults.is_empty());
     let mut tries = 0;
     let mut passed = 0;
     let mut same = None;
     let mut other = None;
     search(finding, pool, goal.saturating_mul(MAX_WASTE), time, &mut |unit, outcome| {
         tries += 1;
-        let is_new = |identity: &Identity| !baseline.others.contains(&identity.id());
-        let has_new = outcome.verdict.is_failure() && outcome.identities().iter().any(is_new);
-        if finding.recurs_in(&outcome) || has_new && finding.recurs_after_edit(&outcome) {
+        let is_old =
+            |it: &Failure| outcome.rules.knows(it) || it.ids().any(|id| baseline.others.contains(&id));
+        let has_new = outcome.failures.iter().any(|it| it.verdict.is_failure() && !is_old(it));
+        if finding.recurs_in(&outcome, if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild })
+        {
             same = Some(Box::new(Finding::new(outcome, unit.overrides)));
         } else if outcome.verdict == Verdict::Holds {
-            passed += u64::from(!had_faults || outcome.tested().nothing.is_empty());
-        } else if other.is_none() && has_new {
-            other = Some(Box::new(Finding::new(outcome, unit.overrides)));
+            passed += u64::from(!had_faults || outcome.gaps.is_empty());
+        } else if has_new {
+            other.get_or_insert_with(|| Box::new(Finding::new(outcome, unit.overrides)));
+        } else {
+            // Another bug that was there before does not keep a complete run from showing the fix.
+            let is_complete =
+                outcome.verdict == Verdict::Safety && outcome.digest.is_some() && outcome.gaps.is_empty();
+            passed += u64::from(is_complete && outcome.failures.iter().all(is_old));
         }
         progress(format!("searching around the finding: {passed} of {goal} tries have passed"));
         let is_over = same.is_some() || passed >= goal || other.is_some() && tries >= goal;
@@ -169,7 +176,7 @@ fn search(
     pool: &mut Pool,
     max_tries: u64,
     time: Duration,
-    visit: &mut dyn FnMut(Unit, Outcome) -> ControlFlow<()>,
+    visit: &mut dyn FnMut(Unit, RunResult) -> ControlFlow<()>,
 ) -> Result<(), CommandError> {
     if max_tries == 0 || time.is_zero() {
         return Ok(());

@@ -4,6 +4,7 @@
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
 use crate::campaign::{Unit, seed_of};
+use crate::outcome::Rules;
 use crate::support::streams::{REACTIONS, RandomStream, SHIFT, WORKLOAD_PHASES};
 use crate::weather::SHIFTS;
 
@@ -59,7 +60,7 @@ impl Recipe {
     /// Generates the similar run number `index`, and sets its tag to `index`. The run does not stop
     /// at the finding's end time, since the failure may occur later.
     pub(super) fn nth(&self, index: usize) -> Unit {
-        let Unit { story, seed, bug, schedule, overrides: all, .. } = &self.unit;
+        let Unit { story, seed, bug, schedule, overrides: all, rules, .. } = &self.unit;
         let keeps = TURNS[index % TURNS.len()];
         let draw = |purpose: &str| seed_of(&format!("{purpose} of try {index} around {seed}"));
         let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
@@ -68,13 +69,29 @@ impl Recipe {
         if !overrides.is_empty() {
             overrides.set(SHIFT.to_string(), 0, draw("shift") % SHIFTS);
         }
-        // Keep the overrides that select the simulator's rules, since the failure may depend on
-        // them.
-        for rules in [Overrides::BEFORE_FORMAT_5, Overrides::FORCE_EXT4] {
-            overrides.calm_streams.extend(all.calm_streams.get(rules).cloned());
-        }
+        // The failure may depend on the simulator's rules, but not on which seeds share a start.
+        let rules = Rules { format: rules.format.max(4), ..rules.clone() };
         let seed = draw("seed") % (1 << 32);
 
-        Unit { overrides, tag: index, ..Unit::new(story, seed, bug.as_deref()).under(*schedule) }
+        Unit { overrides, rules, tag: index, ..Unit::new(story, seed, bug.as_deref()).under(*schedule) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tries_have_new_seeds_and_keep_the_faults_the_plan_or_nothing() {
+        let mut unit = Unit::new("s", 1, None);
+        unit.rules.known.insert("0123456789".into());
+        let streams = ["weather/crashes/happens", "weather/episodes", "db/disk"];
+        streams.iter().for_each(|stream| unit.overrides.set(*stream, 0, 1));
+        let recipe = Recipe::new(unit.clone(), &[]);
+        let tries = Vec::from_iter((0..8).map(|index| recipe.nth(index)));
+        let keeping =
+            |stream: &str| tries.iter().filter(|it| it.overrides.points.contains_key(stream)).count();
+        assert_eq!((streams.map(keeping), keeping(&SHIFT.to_string())), ([4, 6, 0], 6));
+        assert!(tries.iter().all(|it| it.seed != unit.seed && it.rules == unit.rules));
     }
 }

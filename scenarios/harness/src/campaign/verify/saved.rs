@@ -21,7 +21,7 @@ impl Campaign {
             return Ok(());
         }
         let failures = self.state.tallies.iter().flat_map(|tally| tally.failures.values());
-        let failures = failures.filter(|failure| !failure.first.profile().is_loaded_from_file());
+        let failures = failures.filter(|failure| !failure.first.profile.is_loaded_from_file());
         // Time may run out, so measure the best finding of every failure before any second-best
         // one.
         let mut ranked = Vec::from_iter(failures.flat_map(|failure| failure.findings.iter().enumerate()));

@@ -89,7 +89,9 @@ fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identit
         }
         Identity::Assertion { .. } => values::of_assertion(witness),
         // In a checker's message, short words name clients, transactions and anomalies rather than values.
-        Identity::Anomaly { .. } | Identity::Check { verdict: Verdict::Safety, .. } => {
+        Identity::Anomaly { .. }
+        | Identity::History { .. }
+        | Identity::Check { verdict: Verdict::Safety, .. } => {
             values::words(witness).filter(|word| word.len() > 4 && values::is_id(word)).collect()
         }
         _ => Vec::new(),

@@ -14,11 +14,11 @@ use stormglass_sim::chance::{Decision, DecisionListener, Overrides, Redraw};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
 
-use super::candidates::{Candidates, Failure};
+use super::candidates::{Candidates, Goal};
 use super::part::{Part, is_independent};
 use super::{Shrunk, Size, search};
 use crate::campaign::Unit;
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::{RunResult, Verdict};
 use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
 use crate::support::error::CommandError;
@@ -62,7 +62,7 @@ const MAX_EVENTS: u64 = 100_000;
 struct LocalCandidates {
     story: Story,
     unit: Unit,
-    failure: Failure,
+    failure: Goal,
     mistake: Mistake,
     runs: u64,
     left: u64,
@@ -73,14 +73,14 @@ impl LocalCandidates {
     /// Creates the candidates for the failure of this unit.
     fn new(story: Story, unit: Unit) -> LocalCandidates {
         let Ok(failure) =
-            Failure::of(&on_fresh_thread(&story, &unit, ExecutionMode::Tasks, None).attempt.outcome)
+            Goal::of(&on_fresh_thread(&story, &unit, ExecutionMode::Tasks, None).attempt.outcome)
         else {
             panic!("it fails")
         };
         LocalCandidates { story, unit, failure, mistake: Mistake::None, runs: 0, left: BUDGET, reserved: 0 }
     }
 
-    fn run(&mut self, overrides: &Overrides) -> (Outcome, Vec<Decision>) {
+    fn run(&mut self, overrides: &Overrides) -> (RunResult, Vec<Decision>) {
         self.runs += 1;
         self.left = self.left.saturating_sub(1);
         let unit = Unit { overrides: overrides.clone(), ..self.unit.clone() };
@@ -113,7 +113,7 @@ impl Candidates for LocalCandidates {
         Ok(found.map(|found| if removes_next { (found + 1) % count } else { found }))
     }
 
-    fn record(&mut self, overrides: &Overrides) -> Result<(Outcome, Vec<Decision>), CommandError> {
+    fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let (outcome, decisions) = self.run(overrides);
         let is_complete = self.unit.max_events.is_none_or(|max| outcome.events <= max);
         assert!(is_complete || outcome.verdict != Verdict::Safety, "it was cut off");
@@ -202,8 +202,7 @@ fn the_result_has_the_same_failure_and_nothing_unnecessary() {
 #[test]
 fn a_run_with_a_redraw_is_reduced_as_far() {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let Ok(failure) =
-        Failure::of(&on_fresh_thread(&story, &unit(), ExecutionMode::Tasks, None).attempt.outcome)
+    let Ok(failure) = Goal::of(&on_fresh_thread(&story, &unit(), ExecutionMode::Tasks, None).attempt.outcome)
     else {
         panic!("it fails")
     };

@@ -9,7 +9,7 @@ use stormglass_sim::time::sleep;
 
 use super::super::Search;
 use super::super::shorter_run::MAX_SINGLE_DECISIONS;
-use super::{Failure, LocalCandidates, MAX_EVENTS, first_task, unit};
+use super::{Goal, LocalCandidates, MAX_EVENTS, first_task, unit};
 use crate::campaign::Unit;
 use crate::outcome::{Verdict, Violation};
 use crate::run::mode::ExecutionMode;
@@ -87,7 +87,7 @@ fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let story = Story::new("test/checked", "c", checked_at_end);
     let unit = |seed| Unit { story: "test/checked".into(), seed, max_events: Some(MAX_EVENTS), ..unit() };
     let ran = |seed: u64| on_fresh_thread(&story, &unit(seed), ExecutionMode::Tasks, None).attempt.outcome;
-    let seed = (0..).find(|seed| Failure::of(&ran(*seed)).is_ok()).unwrap();
+    let seed = (0..).find(|seed| Goal::of(&ran(*seed)).is_ok()).unwrap();
     let mut here = LocalCandidates::new(story.clone(), unit(seed));
     let mut search = Search::new(&mut here, Overrides::default());
     let Ok(()) = search.refresh() else { panic!("it runs here") };

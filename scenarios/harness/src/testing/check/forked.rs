@@ -5,7 +5,7 @@ use std::io::{Read, Seek};
 use stormglass_sim::{Seed, guard};
 
 use super::{Progress, Run, failure_message};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::run::fork::{self, Forks};
 use crate::run::mode::{self, Attempt, ExecutionMode};
 use crate::testing::tally::fails_test;
@@ -24,7 +24,7 @@ pub(super) fn check(mut progress: Progress, mut on_threads: bool, run: Run<'_>) 
 
 /// Continues after a seed has not held outside of a fork. If that was a failure and does not repeat, all seeds run again, so that
 /// a failure that does repeat is reported instead.
-pub(super) fn check_after(first: &Outcome, progress: &Progress, run: Run<'_>) -> Result<(), String> {
+pub(super) fn check_after(first: &RunResult, progress: &Progress, run: Run<'_>) -> Result<(), String> {
     let seed = Seed(first.seed);
     let rest = |attempt| {
         check(
@@ -41,7 +41,7 @@ pub(super) fn check_after(first: &Outcome, progress: &Progress, run: Run<'_>) ->
         run(seed, mode)
     };
     let second = in_forks(seed, &silently, |forks| forks.on_tasks());
-    let place = |outcome: &Outcome| outcome.fall.as_ref().and_then(|violation| violation.place.clone());
+    let place = |outcome: &RunResult| outcome.violation().and_then(|violation| violation.place.clone());
     let message = failure_message(first);
     match mode::needs_fork(&second) {
         true if place(first).is_some() && place(first) == place(&second) => return rest(&second),
@@ -58,7 +58,7 @@ pub(super) fn check_after(first: &Outcome, progress: &Progress, run: Run<'_>) ->
 
 /// Continues the check in forks of this process, after a seed turned out to need a fork. The forks
 /// write their output to a file, since output captured inside a fork is lost when the fork exits.
-pub(super) fn check_here(first: &Outcome, progress: &Progress, run: Run<'_>) -> Result<(), String> {
+pub(super) fn check_here(first: &RunResult, progress: &Progress, run: Run<'_>) -> Result<(), String> {
     let Ok(mut file) = tempfile::tempfile() else { return check_after(first, progress, run) };
     let result = check_after(first, progress, &|seed, mode| {
         if !matches!(mode, ExecutionMode::Probe { .. }) {
@@ -75,12 +75,12 @@ pub(super) fn check_here(first: &Outcome, progress: &Progress, run: Run<'_>) -> 
 }
 
 /// See [`Forks::examine`].
-pub(super) fn examine(attempt: Attempt, run: Run<'_>) -> Outcome {
+pub(super) fn examine(attempt: Attempt, run: Run<'_>) -> RunResult {
     in_forks(Seed(attempt.outcome.seed), run, |forks| forks.examine(attempt))
 }
 
 /// Runs a seed that has failed again. Returns the message of its failure.
-fn repeat(outcome: &Outcome, mut on_threads: bool, run: Run<'_>) -> String {
+fn repeat(outcome: &RunResult, mut on_threads: bool, run: Run<'_>) -> String {
     let second = in_forks(Seed(outcome.seed), run, |forks| forks.as_needed(&mut on_threads));
     let mut message = failure_message(outcome);
     if (second.digest, second.verdict) != (outcome.digest, outcome.verdict) {
@@ -92,7 +92,7 @@ fn repeat(outcome: &Outcome, mut on_threads: bool, run: Run<'_>) -> String {
     message
 }
 
-fn in_forks(seed: Seed, run: Run<'_>, f: impl FnOnce(Forks<'_>) -> Outcome) -> Outcome {
-    let lost = |verdict, violation| Outcome::lost("", seed.0, None, verdict, violation);
+fn in_forks(seed: Seed, run: Run<'_>, f: impl FnOnce(Forks<'_>) -> RunResult) -> RunResult {
+    let lost = |verdict, violation| RunResult::lost("", seed.0, None, verdict, violation);
     f(Forks { run: &|mode| run(seed, mode), lost: &lost })
 }

@@ -13,7 +13,7 @@ use stormglass_sim::{Seed, World, guard};
 
 use self::call::Call;
 use crate::campaign::StoryTally;
-use crate::outcome::{Outcome, Verdict, Violation};
+use crate::outcome::{RunResult, Verdict, Violation};
 use crate::report::{headline, witness};
 use crate::run;
 use crate::run::fork;
@@ -106,7 +106,7 @@ fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> Attempt {
     ran.unwrap_or_else(|step| {
         let has_exited = step == guard::EXIT;
         let violation = Violation::new("hang", "every step ends", step);
-        let outcome = Outcome::lost("", seed.0, None, Verdict::Liveness, violation);
+        let outcome = RunResult::lost("", seed.0, None, Verdict::Liveness, violation);
         if has_exited { mode::ask_for_threads(outcome) } else { outcome }.into()
     })
 }
@@ -144,9 +144,10 @@ fn check_all(call: &Call, mut progress: Progress, run: Run<'_>) -> Result<(), St
     if std::env::var_os(VARIABLE).is_some() { rerun::confirm_pass(call, start) } else { Ok(()) }
 }
 
-fn failure_message(outcome: &Outcome) -> String {
+fn failure_message(outcome: &RunResult) -> String {
     let name = std::thread::current().name().map_or_else(String::new, |name| format!(" cargo test {name}"));
-    let witness = printable(&outcome.fall.iter().flat_map(witness).collect::<Vec<_>>().join("\n  "));
+    let witness =
+        printable(&outcome.violation().into_iter().flat_map(witness).collect::<Vec<_>>().join("\n  "));
     let seed = outcome.seed;
     format!(
         "seed {seed}: {}\n  {witness}\n  replay:  {VARIABLE}={seed}{name}    or Seeds::one({seed:#x})",

@@ -19,7 +19,7 @@ use stormglass_sim::guard;
 
 use super::call::Call;
 use super::{Progress, Run, failure_message, forked};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::run::mode::{self, Attempt};
 use crate::testing::tally;
 
@@ -37,7 +37,7 @@ struct Request {
     /// would draw different ones in the child.
     progress: Progress,
     /// The outcome of the first seed that has not held in the parent.
-    first: Option<Outcome>,
+    first: Option<RunResult>,
 }
 
 /// Marks around the child's output during the call. The result follows the end mark.
@@ -132,7 +132,7 @@ pub(super) fn continue_after(
     run: Run<'_>,
 ) -> Result<(), String> {
     let failure = Err(failure_message(&first.outcome));
-    let again = |first: &Outcome| {
+    let again = |first: &RunResult| {
         run_again(&Request { call: call.clone(), progress: progress.clone(), first: Some(first.clone()) })
     };
     if call.test().is_some() {

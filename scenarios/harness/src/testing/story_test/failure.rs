@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::seeds::Kept;
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::page::Page;
 use crate::report::{self, headline};
 use crate::run::mode;
@@ -22,7 +22,7 @@ const BUDGET: u64 = 5000;
 /// A run that has failed.
 pub(super) struct Failure {
     pub(super) unit: Unit,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: RunResult,
     /// The file of the corpus that describes it.
     pub(super) kept: Option<Kept>,
 }
@@ -32,12 +32,13 @@ impl Failure {
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
         let by_seed =
             format!("{VARIABLE}={} {} {}", self.unit.seed, test.program.cargo_test(), test.program.test());
-        let mut lines = Vec::new();
+        let mut lines =
+            Vec::from_iter(report::other_failures(&self.outcome).map(|title| format!("also: {title}")));
         if mode::needs_fork(&self.outcome) && !settings.has_threads() {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         } else if !test.should_panic {
             let is_plain_seed = self.kept.is_none()
-                && self.unit.overrides.is_empty()
+                && self.unit.is_plain()
                 && self.unit.schedule == settings.schedules.of(self.unit.seed);
             let kept = if self.kept.is_none() { self.reduce_and_keep(settings, &mut lines) } else { None };
             let replay = match self.kept.as_ref().filter(|_| !is_plain_seed) {
@@ -57,7 +58,7 @@ impl Failure {
     }
 
     fn message(&self, lines: &[String]) -> String {
-        let witness = self.outcome.fall.as_ref().map(report::witness).unwrap_or_default().join("\n");
+        let witness = self.outcome.violation().map(report::witness).unwrap_or_default().join("\n");
         let text =
             format!("seed {}: {}\n{witness}\n{}", self.unit.seed, headline(&self.outcome), lines.join("\n"));
         printable(&text).replace('\n', "\n  ")

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use super::failure::Failure;
 use super::{Settings, registry, story_name};
 use crate::campaign::{Answer, Attachments, Finding, Pool, SEARCH_TIME, StoryTally, Unit, cores, verify};
-use crate::outcome::Outcome;
+use crate::outcome::RunResult;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_note, printable};
@@ -78,7 +78,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
 fn first_failure(
     pool: &mut Pool,
     units: impl Iterator<Item = Unit>,
-    count: &mut dyn FnMut(&Outcome),
+    count: &mut dyn FnMut(&RunResult),
 ) -> Result<Option<Box<Failure>>, CommandError> {
     let first = RefCell::<Option<Box<Failure>>>::default();
     let mut units = units.enumerate().map(|(tag, unit)| Unit { tag, ..unit });

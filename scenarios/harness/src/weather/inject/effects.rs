@@ -22,7 +22,9 @@ const GRACE_OF_EXECUTABLES: Duration = Duration::from_secs(10);
 
 impl Injector<'_> {
     pub(super) async fn partition(&self, due: &Due) {
-        let cuts = self.cuts_of(due);
+        let mut cuts = self.cuts_of(due);
+        cuts.extend(self.cuts_from_exempt(due));
+        cuts.retain(|cut| !cut.from.is_empty() && !cut.to.is_empty());
         let links: Vec<[NodeId; 2]> = cuts.iter().flat_map(Cut::links).collect();
         if links.is_empty() {
             return;
@@ -37,6 +39,22 @@ impl Injector<'_> {
                 self.world.heal_one_way(from, to);
             }
         }
+    }
+
+    /// Returns the cuts between the targets of a partition and the peers that are exempt from faults.
+    fn cuts_from_exempt(&self, due: &Due) -> Vec<Cut> {
+        let shape = match due.strike.drawn.map(|drawn| drawn.shape) {
+            _ if !due.strike.others.is_empty() => return Vec::new(),
+            // These shapes cut only some links between the servers.
+            Some(Shape::Bridge | Shape::Ring) if due.ranking.len() > 2 => return Vec::new(),
+            Some(Shape::OneWay) => Shape::OneWay,
+            _ => Shape::IsolateOne,
+        };
+        let targets = due.nodes(&due.strike.targets);
+        let mut peers = self.shared.borrow().exempt.clone();
+        peers.retain(|peer| !targets.contains(peer));
+        let cuts = |target| shape.cuts(&[&[target], &peers[..]].concat(), || due.random >> 63 == 0);
+        targets.into_iter().flat_map(cuts).collect()
     }
 
     fn cuts_of(&self, due: &Due) -> Vec<Cut> {
@@ -132,17 +150,24 @@ impl Injector<'_> {
     /// Takes a node down, for the kinds that end with a restart.
     async fn stop(&self, due: &Due, node: NodeId) {
         let (world, kind) = (self.world, due.strike.kind);
+        let mut is_overdue = false;
         if matches!(kind, Kind::Restarts | Kind::Upgrades) {
             world.terminate(node);
             let deadline = world.now() + if world.is_executable(node) { GRACE_OF_EXECUTABLES } else { GRACE };
             while world.is_up(node) && world.now() < deadline {
                 sleep(POLL).await;
             }
+            is_overdue = world.is_up(node) && world.is_executable(node);
+            self.shared.borrow_mut().overdue.extend(is_overdue.then_some(node));
         }
         if matches!(kind, Kind::PowerLosses | Kind::Wipes) {
             world.power_off(node)
         } else {
             world.crash(node)
+        }
+        if is_overdue {
+            // The server has brought this kill about itself.
+            world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
         }
         let hook = match kind {
             Kind::BitRot => return self.damage(due, node, Damage::BitRot),
@@ -231,7 +256,8 @@ impl Injector<'_> {
             &format!("its messages and syncs take {} for {}", span(delay), span(self.left(&due.strike))),
         );
         self.shared.borrow_mut().slow.push(node);
-        let others = self.targets.all.iter().filter(|other| **other != node);
+        let exempt = self.shared.borrow().exempt.clone();
+        let others = self.targets.all.iter().chain(&exempt).filter(|other| **other != node);
         let links: Vec<[NodeId; 2]> = others.flat_map(|other| [[node, *other], [*other, node]]).collect();
         let normal: Vec<LinkConfig> = links.iter().map(|[from, to]| world.link_config(*from, *to)).collect();
         let (latency, sync) = (Latency::Constant(delay), world.disk(node, |disk| disk.config().sync));
@@ -253,6 +279,9 @@ impl Injector<'_> {
             [] => self.targets.clients().to_vec(),
             named => due.nodes(named),
         };
+        if due.strike.others.is_empty() {
+            senders.extend(&self.shared.borrow().exempt);
+        }
         senders.retain(|sender| *sender != node && !self.world.is_held(*sender, node));
         if due.strike.drawn.is_some() {
             senders = Vec::from_iter(due.pick(&senders));

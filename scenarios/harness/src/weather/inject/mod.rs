@@ -4,10 +4,10 @@ mod effects;
 mod events;
 mod roles;
 pub(super) mod script;
-mod sequence;
+pub(super) mod sequence;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -49,8 +49,12 @@ pub(crate) struct Shared {
     pub(crate) damaged: Vec<NodeId>,
     /// A line for each strike that has taken place.
     pub(crate) struck: Vec<String>,
-    /// The injected faults in the syntax of a story file, if the caller requested that list.
-    pub(crate) sequence: Option<Vec<String>>,
+    /// The injected faults, if the run lists them.
+    pub(crate) injected: Option<Vec<sequence::Injected>>,
+    /// The peers of the servers that get no faults of their own.
+    pub(crate) exempt: Vec<NodeId>,
+    /// The servers that were killed because they outlasted a stop signal, until that is recorded.
+    pub(crate) overdue: BTreeSet<NodeId>,
     pub(crate) script: Option<script::Script>,
     pub(crate) has_run_command: bool,
     /// The reasons why faults in a fixed sequence were skipped.

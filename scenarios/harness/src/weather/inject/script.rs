@@ -37,8 +37,8 @@ pub(crate) enum Script {
 }
 
 /// A recorded fault. Servers are identified by their indices in the storm's list of servers.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Entry {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Entry {
     pub(crate) kind: Kind,
     /// Whether a disk operation or a message triggered the fault.
     pub(crate) was_triggered: bool,
@@ -60,7 +60,7 @@ pub(crate) struct Entry {
 }
 
 /// A log line that triggered a fault.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Line {
     text: String,
     printer: usize,

@@ -1,42 +1,82 @@
-//! Formats the injected faults as entries for a story file's `sequence`.
+//! Lists the injected faults, in the terms of a story file's `sequence`.
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stormglass_sim::NodeId;
 
 use super::{Due, Injector};
+use crate::weather::Kind;
 use crate::weather::partition::Cut;
 
-/// The sequence starts waiting for a log line this long before the line's recorded time.
+/// A sequence starts waiting for a log line this long before the line's recorded time.
 const LINE_LEAD: Duration = Duration::from_millis(1);
 
+/// A fault that has struck a node or its links.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Injected {
+    kind: Kind,
+    /// The time since the storm began.
+    at_ns: u64,
+    lasts_ns: u64,
+    /// The targets, by name or by role.
+    nodes: Vec<String>,
+    /// The nodes at the other end of the affected links.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    from: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    command: Option<String>,
+    /// The text of the log line at which the fault struck.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    on: Option<String>,
+}
+
+impl Injected {
+    /// Formats the fault as an entry of a `sequence`.
+    pub(crate) fn to_toml(&self) -> String {
+        let time = |ns: u64| format!("\"{}ms\"", (ns / 1000) as f64 / 1e3);
+        let lead = if self.on.is_some() { LINE_LEAD.as_nanos() as u64 } else { 0 };
+        let mut text =
+            format!("{{ at = {}, kind = {}", time(self.at_ns.saturating_sub(lead)), json!(self.kind));
+        text.extend(self.on.iter().map(|line| format!(", on = {}", json!(line))));
+        text.push_str(&format!(", nodes = {}", json!(self.nodes)));
+        text.extend((!self.from.is_empty()).then(|| format!(", from = {}", json!(self.from))));
+        text.extend(self.command.iter().map(|name| format!(", command = {}", json!(name))));
+        text.extend((!self.kind.is_instant()).then(|| format!(", for = {}", time(self.lasts_ns))));
+        text + " }"
+    }
+}
+
 impl Injector<'_> {
-    /// Adds a `sequence` entry for a fault that affects one node.
+    /// Lists a fault that affects one node.
     pub(super) fn list_fault(&self, due: &Due, node: NodeId, command: Option<&str>) {
-        self.list(due, || {
+        self.list(due, |fault| {
             let name = if self.is_leader(node) { "leader".into() } else { self.world.name(node) };
-            let command = command.map(|command| format!(", command = {}", json!(command)));
-            format!("nodes = [{}]{}", json!(*name), command.unwrap_or_default())
+            Injected { nodes: vec![name], command: command.map(str::to_owned), ..fault }
         });
     }
 
-    /// Adds an entry that suspends the thread that prints `line`. The entry matches the longest
-    /// part of the line without digits, because timestamps and counters differ from run to run.
+    /// Lists a fault that suspends the thread that prints `line`. It matches the longest part of
+    /// the line without digits, because timestamps and counters differ from run to run.
     pub(super) fn list_hold_at(&self, due: &Due, line: &str) {
         let text = line.split(char::is_numeric).max_by_key(|part| part.len()).unwrap_or_default();
-        self.list_before(LINE_LEAD, due, || format!("on = {}, nodes = [\"printer\"]", json!(text)));
+        self.list(due, |fault| Injected { nodes: vec!["printer".into()], on: Some(text.into()), ..fault });
     }
 
-    /// Adds a `sequence` entry that delays the messages from `senders` to `node`.
+    /// Lists a fault that delays the messages from `senders` to `node`.
     pub(super) fn list_delay(&self, due: &Due, node: NodeId, senders: &[String]) {
-        self.list(due, || format!("nodes = [{}], from = {}", json!(self.world.name(node)), json!(senders)));
+        self.list(due, |fault| Injected {
+            nodes: vec![self.world.name(node)],
+            from: senders.to_vec(),
+            ..fault
+        });
     }
 
-    /// Adds a `sequence` entry for a partition. The entry cuts both directions even if `cut` is
-    /// one-way, because a sequence cannot express that.
+    /// Lists a partition. The entry cuts both directions even if `cut` is one-way, because a
+    /// sequence cannot express that.
     pub(super) fn list_cut(&self, due: &Due, cut: &Cut) {
-        let names = |nodes: &[NodeId]| json!(Vec::from_iter(nodes.iter().map(|node| self.world.name(*node))));
+        let names = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| self.world.name(*node)));
         let servers = &self.targets.servers;
         let isolates_leader = |one: &[NodeId], rest: &[NodeId]| {
             matches!(one, [node] if self.is_leader(*node))
@@ -44,10 +84,10 @@ impl Injector<'_> {
                 && rest.iter().all(|node| servers.contains(node))
         };
         if !cut.from.is_empty() && !cut.to.is_empty() {
-            self.list(due, || {
+            self.list(due, |fault| {
                 match isolates_leader(&cut.from, &cut.to) || isolates_leader(&cut.to, &cut.from) {
-                    true => "nodes = [\"leader\"]".to_owned(),
-                    false => format!("nodes = {}, from = {}", names(&cut.from), names(&cut.to)),
+                    true => Injected { nodes: vec!["leader".into()], ..fault },
+                    false => Injected { nodes: names(&cut.from), from: names(&cut.to), ..fault },
                 }
             });
         }
@@ -58,18 +98,16 @@ impl Injector<'_> {
         self.leader.get().is_some_and(|leader| leader.node == node && leader.at == self.world.now())
     }
 
-    fn list(&self, due: &Due, targets: impl FnOnce() -> String) {
-        self.list_before(Duration::ZERO, due, targets);
-    }
-
-    fn list_before(&self, lead: Duration, due: &Due, targets: impl FnOnce() -> String) {
-        let Some(entries) = &mut self.shared.borrow_mut().sequence else { return };
-        let time = |time: Duration| format!("\"{}ms\"", time.as_micros() as f64 / 1e3);
-        let lasts = match due.strike.kind {
-            kind if kind.is_instant() => String::new(),
-            _ => format!(", for = {}", time(self.left(&due.strike))),
-        };
-        let at = time(self.now().saturating_sub(lead));
-        entries.push(format!("{{ at = {at}, kind = {}, {}{lasts} }}", json!(due.strike.kind), targets()));
+    fn list(&self, due: &Due, with_targets: impl FnOnce(Injected) -> Injected) {
+        let Some(injected) = &mut self.shared.borrow_mut().injected else { return };
+        injected.push(with_targets(Injected {
+            kind: due.strike.kind,
+            at_ns: self.now().as_nanos() as u64,
+            lasts_ns: self.left(&due.strike).as_nanos() as u64,
+            nodes: Vec::new(),
+            from: Vec::new(),
+            command: None,
+            on: None,
+        }));
     }
 }

@@ -15,7 +15,7 @@ use stormglass_sim::process::{Exit, Program};
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, task};
 
-pub(super) use self::probes::describe_obstacles;
+pub(super) use self::probes::{describe_obstacles, unready};
 use super::Run;
 use super::process_logs::Logs;
 use super::service::Service;
@@ -52,7 +52,7 @@ pub(super) struct Node {
     /// The monitors of the invariants, which all nodes share.
     pub(super) monitors: Rc<[Monitor]>,
     /// The reason why the node is not ready yet, while the story waits for the node.
-    obstacle: Cell<Option<String>>,
+    obstacle: RefCell<Option<String>>,
     /// For each of its `commands` that has run, whether it has ever exited with 0.
     pub(super) commands: RefCell<std::collections::BTreeMap<&'static str, bool>>,
 }
@@ -107,10 +107,17 @@ impl Node {
 
     fn start(run: &Rc<Run>, position: usize, monitors: &Rc<[Monitor]>) -> Rc<Node> {
         let member = &run.setup.nodes[position];
+        let logs = Logs::new(run, member);
         let node = Rc::new_cyclic(|me| Node {
             id: run.world.exec_later(
                 &member.host.name,
-                main_program(run, position, member.setup.as_ref().unwrap_or(&member.run), me.clone()),
+                main_program(
+                    run,
+                    position,
+                    member.setup.as_ref().unwrap_or(&member.run),
+                    logs.setup.as_ref().unwrap_or(&logs.main),
+                    me.clone(),
+                ),
             ),
             run: run.clone(),
             member,
@@ -120,10 +127,10 @@ impl Node {
             start: Cell::default(),
             has_quit: Cell::default(),
             has_finished: Cell::default(),
-            logs: Logs::new(run, member),
+            logs,
             monitors: monitors.clone(),
             service: Service::default(),
-            obstacle: Cell::default(),
+            obstacle: RefCell::default(),
             commands: RefCell::default(),
         });
         if member.base.as_ref().is_none_or(|base| base.needs.is_empty()) {
@@ -167,9 +174,10 @@ impl Node {
         let command = setup
             .or(self.member.upgrade.as_ref().filter(|_| self.is_upgraded.get()))
             .unwrap_or(&self.member.run);
-        self.run
-            .world
-            .replace_program(self.id, main_program(&self.run, self.position, command, Rc::downgrade(self)));
+        self.run.world.replace_program(
+            self.id,
+            main_program(&self.run, self.position, command, self.log(), Rc::downgrade(self)),
+        );
     }
 
     /// Follows each start: runs `started`, and starts the node again after its setup or if it has `restart`.
@@ -204,14 +212,19 @@ impl Node {
 
     /// Repeats `started` until it exits with 0. Never returns.
     async fn run_started(self: &Rc<Node>) {
-        while let Some(command) = self.member.started.as_ref().filter(|_| self.is_set_up.get()) {
+        while let Some(command) = self.member.started.as_ref().filter(|_| self.is_set_up.get())
+            && let Some(log) = &self.logs.started
+        {
             let me = Rc::downgrade(self);
-            let program =
-                output::on_end(heard_by(me.clone(), self.run.program(self.member, command)), move |end| {
+            let program = output::on_end(
+                heard_by(me.clone(), self.run.program(self.member, command)),
+                log,
+                move |end| {
                     if let Some(node) = me.upgrade().filter(|node| node.logs.is_started_running.take()) {
                         node.logs.started.iter().for_each(|log| log.ended(node.end(end.clone())));
                     }
-                });
+                },
+            );
             self.logs.is_started_running.set(true);
             let job = self.run.world.run_on(self.id, program);
             self.observe();
@@ -287,7 +300,13 @@ impl Node {
 }
 
 /// Returns the first program of a node, with the files of all that may run there.
-fn main_program(run: &Run, position: usize, command: &Command, node: Weak<Node>) -> Program {
+fn main_program(
+    run: &Run,
+    position: usize,
+    command: &Command,
+    log: &ProcessLog,
+    node: Weak<Node>,
+) -> Program {
     let member = &run.setup.nodes[position];
     let guests = run
         .setup
@@ -302,7 +321,7 @@ fn main_program(run: &Run, position: usize, command: &Command, node: Weak<Node>)
     let program = others
         .chain(guests)
         .fold(run.program(member, command), |program, other| program.with_files_of(&other));
-    output::on_end(heard_by(node.clone(), program), move |end| {
+    output::on_end(heard_by(node.clone(), program), log, move |end| {
         _ = node.upgrade().inspect(|node| node.ended(end))
     })
 }

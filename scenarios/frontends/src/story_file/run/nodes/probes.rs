@@ -22,7 +22,7 @@ impl Node {
     /// Waits until the node is set up, has run `started`, and meets `ready`.
     pub(in super::super) async fn ready(&self) {
         self.overcome_obstacles().await;
-        self.obstacle.set(None);
+        self.obstacle.replace(None);
         self.persist_first_start();
         self.service.was_ready.set(!self.service.is_done.get());
         if self.member.ready.is_some() && self.run.world.is_up(self.id) {
@@ -38,7 +38,7 @@ impl Node {
         let limit = self.member.base.as_ref().map_or(READY_TIMEOUT, |base| base.health_timeout);
         while !(self.service.is_done.get() || self.service.was_ready.get() && self.has_finished()) {
             if let Some(obstacle) = self.obstacle_as_service() {
-                self.obstacle.set(Some(obstacle));
+                self.obstacle.replace(Some(obstacle));
                 sleep(POLL).await;
                 continue;
             }
@@ -50,7 +50,7 @@ impl Node {
                 }
                 Some(Condition::Text(text)) if !start.has_printed_ready => {
                     let Some(endpoint) = Endpoint::parse(text, self.name()) else {
-                        self.obstacle.set(Some(format!("has not printed {text:?}; `ready` may also be a port, a URL or a command in a list")));
+                        self.obstacle.replace(Some(format!("has not printed {text:?}; `ready` may also be a port, a URL or a command in a list")));
                         sleep(POLL).await;
                         continue;
                     };
@@ -67,7 +67,7 @@ impl Node {
                 }
                 None | Some(Condition::Text(_)) => return,
                 Some(test) => {
-                    self.obstacle.set(Some(match test {
+                    self.obstacle.replace(Some(match test {
                         Condition::Port(port) => format!("accepts no connection at port {port}"),
                         _ if self.member.is_service => "fails its `healthcheck`".to_owned(),
                         _ => "fails the command of `ready`".to_owned(),
@@ -79,7 +79,7 @@ impl Node {
                     continue;
                 }
             };
-            self.obstacle.set(Some(obstacle));
+            self.obstacle.replace(Some(obstacle));
             sleep(POLL).await;
         }
     }
@@ -122,7 +122,8 @@ impl Node {
 
 /// Describes why the nodes are not ready. Consecutive nodes with the same reason are reported together.
 pub(in super::super) fn describe_obstacles(nodes: &[&Rc<Node>]) -> String {
-    let mut waiting = nodes.iter().filter_map(|node| Some((node.name(), node.obstacle.take()?))).peekable();
+    let mut waiting =
+        nodes.iter().filter_map(|node| Some((node.name(), node.obstacle.borrow().clone()?))).peekable();
     let mut clauses = Vec::new();
     while let Some((name, obstacle)) = waiting.next() {
         let alike = std::iter::from_fn(|| waiting.next_if(|(_, other)| *other == obstacle));
@@ -132,4 +133,11 @@ pub(in super::super) fn describe_obstacles(nodes: &[&Rc<Node>]) -> String {
         });
     }
     clauses.join("; ")
+}
+
+/// Returns the names of the nodes that are not ready, without those that only wait for others to start.
+pub(in super::super) fn unready(nodes: &[&Rc<Node>]) -> Vec<String> {
+    let unready =
+        nodes.iter().filter(|node| node.obstacle.borrow().is_some() && node.run.world.starts(node.id) > 0);
+    unready.map(|node| node.name().to_owned()).collect()
 }

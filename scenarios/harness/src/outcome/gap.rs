@@ -1,13 +1,16 @@
 //! Lists the reasons why a run may have tested too little to pass, with the message for each.
 
-use stormglass_sim::process::Exit;
+use serde::{Deserialize, Serialize};
 
 /// Missing evidence that keeps a run from counting as a full pass.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the comment of each variant covers its fields")]
 pub enum Gap {
     /// The story asks for faults, and none took effect.
     NoFault,
+    /// The only faults were partitions that no message met.
+    NoTrafficBlocked,
     /// The clients had finished before the storm began.
     ClientsEndedBeforeStorm,
     /// The clients had finished before the first fault.
@@ -62,13 +65,17 @@ pub enum Gap {
     /// A fault in a fixed sequence waited for a log line that no node printed.
     TriggerUnmatched { text: String },
     /// A fault in a fixed sequence targeted a role, such as the former leader, that no server had.
-    RoleVacant { role: &'static str },
+    RoleVacant { role: String },
     /// No log line matched an invariant's pattern, so the invariant was never checked.
     InvariantUnmatched { name: String },
-    /// The run ended early without a failure.
+    /// No node printed anything, so an invariant that forbids lines had nothing to read.
+    NoOutput { name: String },
+    /// A client's `stdin-from` was empty, so the client had nothing to audit.
+    EmptyInput { name: String, source: String },
+    /// The run ended before its last checks.
     StoryUnfinished,
     /// A node exited soon after each of its starts.
-    NeverStayedUp { name: String, exit: Exit },
+    NeverStayedUp { name: String, exit: String },
     /// A node was never started, or not started again after a fault.
     NotRunning { name: String },
     /// A node that looked like a server has exited with 0.
@@ -81,7 +88,7 @@ pub enum Gap {
 
 /// How severely missing evidence affects the verdict of a run and of its campaign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Weight {
+pub(crate) enum Weight {
     /// All checks ran, but no fault challenged the system. The run passes, and its campaign counts
     /// it as untested.
     Unchallenged,
@@ -92,18 +99,19 @@ pub(super) enum Weight {
 }
 
 /// The user-facing message that explains which evidence is missing.
-pub(super) struct Text {
+pub(crate) struct Text {
     /// The condition that a run must meet to pass.
-    pub(super) claim: &'static str,
+    pub(crate) claim: &'static str,
     /// What happened in this run that falls short of `claim`.
-    pub(super) what: String,
-    pub(super) advice: String,
+    pub(crate) what: String,
+    pub(crate) advice: String,
 }
 
 impl Gap {
-    pub(super) fn weight(&self) -> Weight {
+    pub(crate) fn weight(&self) -> Weight {
         match self {
             Gap::NoFault
+            | Gap::NoTrafficBlocked
             | Gap::ClientsEndedBeforeStorm
             | Gap::ClientsEndedBeforeFault
             | Gap::CommandFailed { .. }
@@ -128,6 +136,8 @@ impl Gap {
             | Gap::TriggerUnmatched { .. }
             | Gap::RoleVacant { .. }
             | Gap::InvariantUnmatched { .. }
+            | Gap::NoOutput { .. }
+            | Gap::EmptyInput { .. }
             | Gap::StoryUnfinished => Weight::Untested,
             Gap::NeverStayedUp { .. }
             | Gap::NoReplyAfterRecovery
@@ -141,14 +151,43 @@ impl Gap {
         }
     }
 
+    /// If this gap shows that a working system did not recover, returns the role that is stuck.
+    pub(crate) fn stuck_role(&self) -> Option<&str> {
+        match self {
+            Gap::NoWriteAfterRecovery
+            | Gap::NoReplyAfterRecovery
+            | Gap::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
+            Gap::NotServing { name } | Gap::StoppedListening { name } | Gap::SeemsToHaveQuit { name } => {
+                Some(name.trim_end_matches(|c: char| c.is_ascii_digit()))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the first of the gaps that weigh most.
+    pub(crate) fn worst(gaps: &[Gap]) -> Option<&Gap> {
+        gaps.iter().rev().max_by_key(|gap| gap.weight())
+    }
+
+    /// Says in one line what is missing, and what to do about it.
+    pub(crate) fn summary(&self) -> String {
+        let Text { what, advice, .. } = self.text();
+        format!("{what}: {advice}")
+    }
+
     #[expect(clippy::too_many_lines, reason = "it is a table")]
-    pub(super) fn text(&self) -> Text {
+    pub(crate) fn text(&self) -> Text {
         let text = |claim, what: &str, advice: &str| Text { claim, what: what.into(), advice: advice.into() };
         match self {
             Gap::NoFault => text(
                 "a fault strikes",
                 "no fault struck",
                 "name `kinds` that these programs can meet, or make the `storm` longer",
+            ),
+            Gap::NoTrafficBlocked => text(
+                "a fault strikes",
+                "no partition blocked any traffic",
+                "let the nodes and clients talk to each other during the storm",
             ),
             Gap::ClientsEndedBeforeStorm => text(
                 "a fault strikes",
@@ -275,6 +314,16 @@ impl Gap {
                 "each invariant matches a line",
                 &format!("no line matched the invariant {name:?}"),
                 "compare its pattern with the output of --logs, or give it `rare = true`",
+            ),
+            Gap::NoOutput { name } => text(
+                "each invariant reads a line",
+                &format!("no node printed anything for the invariant {name:?} to read"),
+                "programs buffer their stdout when it is a pipe: let them log to stderr, or flush each line",
+            ),
+            Gap::EmptyInput { name, source } => text(
+                "an audit gets input",
+                &format!("{name} had nothing to check, because {source} printed nothing"),
+                "read the clients' errors with --logs, and flush their stdout after each line",
             ),
             Gap::StoryUnfinished => text(
                 "the story reaches its end",

@@ -1,0 +1,115 @@
+//! Tests that a result reports what happened in a run, and not what the story asked for.
+
+use crate::Test;
+use crate::executables::{run, story};
+use crate::shell::call;
+
+pub(crate) const TESTS: &[Test] = &[
+    (
+        "evidence::a_crash_below_a_supervisor_fails_and_other_ends_are_listed",
+        a_crash_below_a_supervisor_fails_and_other_ends_are_listed,
+    ),
+    ("evidence::a_tolerated_end_has_its_message", a_tolerated_end_has_its_message),
+    (
+        "evidence::a_partition_reaches_exempt_peers_and_counts_only_if_it_blocks",
+        a_partition_reaches_exempt_peers_and_counts_only_if_it_blocks,
+    ),
+    ("evidence::a_former_leader_need_not_listen_again", a_former_leader_need_not_listen_again),
+    (
+        "evidence::an_invariant_needs_output_but_an_upper_limit_needs_no_match",
+        an_invariant_needs_output_but_an_upper_limit_needs_no_match,
+    ),
+    ("evidence::an_audit_without_input_has_tested_nothing", an_audit_without_input_has_tested_nothing),
+];
+
+const NODE: &str = "[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'up'\n";
+const PYTHON: &str = "run = ['/usr/bin/python3', '-S', 'c.sh', '{name}']\n";
+
+fn fault(kind: &str, node: &str) -> String {
+    format!("[faults]\nsequence = [{{ at = '4s', kind = '{kind}', nodes = ['{node}'], for = '2s' }}]\n")
+}
+
+fn has_python() -> bool {
+    std::fs::metadata("/usr/bin/python3").inspect_err(|error| println!("SKIPPED: python3: {error}")).is_ok()
+}
+
+fn a_crash_below_a_supervisor_fails_and_other_ends_are_listed() {
+    let supervise = |child: &str| run(NODE, &format!("echo up; while :; do sh -c '{child}'; sleep 4; done"));
+    let Some(ran) = supervise("kill -SEGV $$") else { return };
+    ran.code(1).stdout("sh` of db ended with signal 11");
+    supervise("echo \"fatal: entry $$ is torn\"; exit 3")
+        .unwrap()
+        .code(0)
+        .stdout("sh` of db ended with exit code 3: ")
+        .stdout("entry # is torn (3 times)");
+    let test = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']";
+    run(test, "sh -c 'kill -SEGV $$'; true").unwrap().code(0).stdout("sh` of c ended with signal 11");
+    let wrapped = run(NODE, "sh -c 'kill -SEGV $$'; exit $?").unwrap().code(1).stdout("exit code 139");
+    assert!(!wrapped.out.contains("also:"), "{}", wrapped.out);
+}
+
+fn a_tolerated_end_has_its_message() {
+    let script = "echo up; [ -e seen ] && exec sleep 999; : >seen; echo 'panic: nil map' >&2; exit 2";
+    let Some(ran) = run(&format!("{NODE}restart = '1s'"), script) else { return };
+    ran.code(0).stdout("exit code 2 and was restarted: panic: nil map");
+    let script = "trap 'echo draining; sleep 999' TERM; echo up; sleep 999 & wait";
+    let ran = run(&format!("{NODE}{}", fault("restarts", "db")), script).unwrap();
+    ran.code(0).stdout("after its stop signal: draining").stdout("faults: 1 graceful stop;");
+}
+
+fn a_partition_reaches_exempt_peers_and_counts_only_if_it_blocks() {
+    let script = "import socket, sys, time
+server = socket.create_server(('', 80))
+while sys.argv[1] == 'db': server.accept()[0].close()
+while True:
+    time.sleep(.3)
+    if sys.argv[1] == 'app': socket.create_connection(('db', 80), .2).close()";
+    let toml = |peer: &str| {
+        format!(
+            "[[node]]\nname = 'db'\n{PYTHON}[[node]]\nname = '{peer}'\n{PYTHON}[faults]\nkinds = ['partitions']\nnodes = ['db']"
+        )
+    };
+    for (peer, code, text) in [("app", 1, "TimeoutError"), ("idle", 3, "no partition blocked any traffic")] {
+        let Some(folder) = story(&toml(peer), script).filter(|_| has_python()) else { return };
+        call(folder.path(), "fuzz s.toml --from 1 --seeds 3 --jobs 1").code(code).stdout(text);
+    }
+}
+
+fn a_former_leader_need_not_listen_again() {
+    let script = |seconds: u32| {
+        format!(
+            "import os, socket, sys, time
+if not os.path.exists('seen'):
+    os.mkdir('seen')
+    with socket.create_server(('', 80)): time.sleep({seconds} if sys.argv[1] == 'db2' else 9999)
+time.sleep(9999)"
+        )
+    };
+    let toml = format!("[[node]]\nname = 'db'\ncount = 2\n{PYTHON}{}", fault("crashes", "db2"));
+    let Some(ran) = run(&toml, &script(1)).filter(|_| has_python()) else { return };
+    ran.code(0);
+    let folder = story(&toml, &script(9999)).unwrap();
+    call(folder.path(), "shrink s.toml:1 --budget 2 --jobs 1")
+        .code(3)
+        .stdout("db2 has not listened")
+        .stdout("one crash");
+}
+
+fn an_invariant_needs_output_but_an_upper_limit_needs_no_match() {
+    let invariant = |rule: &str| format!("[[invariant]]\nline = 'corrupt'\n{rule}");
+    let Some(ran) = run(&format!("{NODE}{}", invariant("at-most = 5")), "echo up; sleep 999") else { return };
+    ran.code(0);
+    if has_python() {
+        let toml = format!("[[node]]\nname = 'db'\n{PYTHON}{}", invariant("never = true"));
+        run(&toml, "import time; print('corrupt'); time.sleep(999)").unwrap().code(1);
+        run(&toml, "import time; time.sleep(999)").unwrap().code(3).stdout("no node printed anything");
+    }
+}
+
+fn an_audit_without_input_has_tested_nothing() {
+    let toml = "[[client]]\nname = 'load'\nrun = ['sh', 'c.sh']\n\
+        [[client]]\nname = 'audit'\nphase = 'final'\nstdin-from = 'load'\nrun = ['cat']";
+    let Some(ran) = run(toml, "echo") else { return };
+    ran.code(3).stdout("audit had nothing to check");
+    run(toml, "echo 1").unwrap().code(0);
+}

@@ -1,0 +1,53 @@
+//! Keeps the JSON keys for which [`Outcome`](super::Outcome) has no field in its map of events, so
+//! that a program that loads and saves a finding loses nothing.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value};
+
+use crate::outcome::{EventCounts, Tested};
+
+/// Begins a key that holds one count of [`Tested`].
+const TESTED: &str = "stormglass/tested/";
+
+/// Begins the key that holds all other JSON keys, as an object.
+const OTHERS: &str = "stormglass/others/";
+
+#[derive(Serialize, Deserialize)]
+struct Keys {
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    seen: EventCounts,
+    #[serde(default, skip_serializing_if = "Tested::is_empty")]
+    tested: Tested,
+    #[serde(flatten)]
+    others: Map<String, Value>,
+}
+
+pub(super) fn tested(events: &EventCounts) -> Tested {
+    let mut tested = Tested::default();
+    for (key, count) in events {
+        if let Some((group, name)) = key.strip_prefix(TESTED).and_then(|rest| rest.split_once('/')) {
+            tested.count(group, name, *count);
+        }
+    }
+    tested
+}
+
+pub(super) fn serialize<S: Serializer>(events: &EventCounts, to: S) -> Result<S::Ok, S::Error> {
+    let others = events.keys().find_map(|key| serde_json::from_str(key.strip_prefix(OTHERS)?).ok());
+    let mut seen = events.clone();
+    seen.retain(|key, _| !key.starts_with(TESTED) && !key.starts_with(OTHERS));
+    Keys { seen, tested: tested(events), others: others.unwrap_or_default() }.serialize(to)
+}
+
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventCounts, D::Error> {
+    let Keys { mut seen, tested, mut others } = Keys::deserialize(from)?;
+    tested.for_each(|group, name, count| {
+        seen.extend((count > 0).then(|| (format!("{TESTED}{group}/{name}"), count)))
+    });
+    // `replay --json` prints this key next to those of the run.
+    others.remove("verification");
+    seen.extend((!others.is_empty()).then(|| (format!("{OTHERS}{}", Value::Object(others)), 1)));
+    Ok(seen)
+}

@@ -1,0 +1,109 @@
+//! One failure of a run, and the rule for when two failures are the same.
+
+use super::reworded::is_same_claim;
+use super::{Identified, Identity, Verdict, Violation};
+
+/// One reason why a run does not pass. A violation with several identities, such as the exit of a
+/// test runner, is one failure for each of them.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Failure {
+    /// The verdict that the run would have with this failure alone.
+    pub verdict: Verdict,
+    /// The violated claim and its witness.
+    pub violation: Violation,
+    /// What tells this failure from others.
+    pub identity: Identity,
+    /// The coarser identity that version 0.2.1 gave to this failure. Users' files may refer to it.
+    pub former: Option<Identity>,
+}
+
+/// What may have changed between two runs whose failures are compared.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Tolerance {
+    /// Nothing but the faults and the schedule.
+    SameBuild,
+    /// Lines may have moved, and the earlier failure may be from an earlier version of Stormglass.
+    OtherBuild,
+    /// Also, a program that failed silently may now print why.
+    EditedProgram,
+    /// The later run was on the real kernel, where the stack of a crash is not captured.
+    RealKernel,
+}
+
+impl Failure {
+    /// Creates a failure that is identified by its check and its claim.
+    pub fn new(verdict: Verdict, violation: Violation) -> Failure {
+        let identity = Identity::Check { verdict, violation: violation.clone() };
+        Failure { verdict, violation, identity, former: None }
+    }
+
+    /// Returns the failure with another identity.
+    pub fn identified_as(self, identity: Identity) -> Failure {
+        Failure { identity, ..self }
+    }
+
+    /// Returns the failure with a finer identity, which its present one still covers in users' files.
+    pub fn refined(self, identity: Identity) -> Failure {
+        Failure { former: Some(self.identity), identity, ..self }
+    }
+
+    /// Identifies a stall by the role that is stuck, and by the last error that it printed.
+    pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
+        let claim = self.violation.claim.clone();
+        self.refined(Identity::Stall { claim, role: role.to_owned(), error })
+    }
+
+    /// Returns one failure for each identity, or this one if there is none.
+    pub fn split(self, identities: impl IntoIterator<Item = Identified>) -> Vec<Failure> {
+        let each = |Identified { identity, former }| Failure { identity, former, ..self.clone() };
+        let failures = Vec::from_iter(identities.into_iter().map(each));
+        if failures.is_empty() { vec![self] } else { failures }
+    }
+
+    /// Returns whether this is a misbehaviour of the system under test, rather than a limit or a
+    /// mistake of the test. Only such a failure can be known, or verified as fixed.
+    pub(crate) fn is_of_system(&self) -> bool {
+        matches!(self.verdict, Verdict::Safety | Verdict::Liveness)
+            || matches!(self.identity, Identity::Stall { .. })
+    }
+
+    /// Returns its id, and then its former id.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
+        std::iter::once(&self.identity).chain(&self.former).map(Identity::id)
+    }
+
+    /// Returns the ids by which a file of known failures can accept this failure.
+    pub(crate) fn listable_ids(&self) -> impl Iterator<Item = String> {
+        let is_listable = self.is_of_system() && !matches!(self.identity, Identity::Unexplained { .. });
+        self.ids().filter(move |_| is_listable)
+    }
+
+    /// Returns whether `later` is this failure again.
+    pub(crate) fn recurs_as(&self, later: &Failure, tolerance: Tolerance) -> bool {
+        if self.verdict != later.verdict {
+            return false;
+        }
+        let key = self.identity.key();
+        let mut candidates = std::iter::once(&later.identity).chain(&later.former);
+        match (&self.identity, tolerance) {
+            (_, Tolerance::SameBuild) => key == later.identity.key(),
+            // Findings up to format 3 have no identities, so they also take this branch.
+            (Identity::Check { violation, .. }, _) => is_same_claim(violation, &later.violation),
+            _ if candidates.clone().any(|it| it.key() == key) => true,
+            (_, Tolerance::OtherBuild) => false,
+            (_, Tolerance::EditedProgram) => candidates.any(|it| it.clone().without_message().key() == key),
+            (simulated, Tolerance::RealKernel) => without_crash_stack(simulated.clone())
+                .is_some_and(|it| self.clone().identified_as(it).recurs_as(later, Tolerance::EditedProgram)),
+        }
+    }
+}
+
+/// Returns the identity of a crash without its stack frames, or `None` for any other identity.
+fn without_crash_stack(mut identity: Identity) -> Option<Identity> {
+    // A shell exits with 128 + N if signal N killed its child.
+    let (Identity::Signal { origin, .. } | Identity::Exit { code: 129.., origin, .. }) = &mut identity else {
+        return None;
+    };
+    origin.frames.clear();
+    Some(identity)
+}

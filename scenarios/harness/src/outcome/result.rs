@@ -1,0 +1,162 @@
+//! The result of one run.
+
+use std::time::Duration;
+
+use stormglass_sim::Schedule;
+
+use super::{
+    EventCounts, Failure, Gap, Identity, Profile, Rules, Tested, Tolerance, Verdict, Violation,
+    ViolationKind, is_default,
+};
+use crate::weather::{Entry, Injected};
+
+/// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
+/// from it. The module `compat` defines its JSON.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RunResult {
+    /// The name of the story.
+    pub story: String,
+    /// The seed of the run.
+    pub seed: u64,
+    /// The name of the planted bug.
+    pub bug: Option<String>,
+    /// The schedule of the run.
+    pub schedule: Schedule,
+    /// The switches of the run.
+    pub rules: Rules,
+    /// The kind of the story.
+    pub profile: Profile,
+    /// The verdict, for which known failures count too.
+    pub verdict: Verdict,
+    /// The distinct failures. Known ones come last, and otherwise the most severe comes first.
+    pub failures: Vec<Failure>,
+    /// The missing evidence that no failure explains.
+    pub gaps: Vec<Gap>,
+    /// Why the run is inconclusive, if it is.
+    pub inconclusive: Option<String>,
+    /// The virtual time at the end, in nanoseconds; 0 if the process died.
+    pub at_ns: u64,
+    /// The digest of all events; `None` if the process died.
+    pub digest: Option<u64>,
+    /// The number of events.
+    pub events: u64,
+    /// The number of times that each `sometimes!` and `reachable!` event occurred.
+    pub seen: EventCounts,
+    /// What the run has tested.
+    pub tested: Tested,
+    /// The faults that struck whole nodes and links of a story file. `tested` counts all faults.
+    pub faults: Vec<Injected>,
+    /// What `confirm` needs to repeat the random faults, if the unit asked for it.
+    pub script: Vec<Entry>,
+    /// The faults in words, for people.
+    pub weather: Vec<String>,
+    /// The virtual time from the end of the faults until the recovery, in nanoseconds.
+    pub converged_ns: Option<u64>,
+    /// The finding to replay, if story, seed, bug and schedule do not determine the run.
+    pub file: Option<String>,
+}
+
+impl RunResult {
+    /// Creates the result of a run whose process ended before it answered.
+    pub fn lost(
+        story: &str,
+        seed: u64,
+        bug: Option<&str>,
+        verdict: Verdict,
+        violation: Violation,
+    ) -> RunResult {
+        RunResult {
+            story: story.into(),
+            seed,
+            bug: bug.map(str::to_owned),
+            schedule: Schedule::default(),
+            rules: Rules::default(),
+            profile: Profile::of_stored_name(story),
+            verdict,
+            failures: vec![Failure::new(verdict, violation)],
+            gaps: Vec::new(),
+            inconclusive: None,
+            at_ns: 0,
+            digest: None,
+            events: 0,
+            seen: EventCounts::new(),
+            tested: Tested::default(),
+            faults: Vec::new(),
+            script: Vec::new(),
+            weather: Vec::new(),
+            converged_ns: None,
+            file: None,
+        }
+    }
+
+    /// Returns the violation of the first failure, which reports explain in full.
+    pub fn violation(&self) -> Option<&Violation> {
+        self.failures.first().map(|failure| &failure.violation)
+    }
+
+    /// Returns the kind of that violation.
+    pub fn violation_kind(&self) -> Option<ViolationKind> {
+        self.violation().map(Violation::kind)
+    }
+
+    /// Returns the signature of that violation.
+    pub fn signature(&self) -> Option<String> {
+        self.violation().map(Violation::signature)
+    }
+
+    /// Returns the identities of that violation.
+    pub(crate) fn identities(&self) -> Vec<Identity> {
+        let own = self.failures.iter().filter(|it| Some(&it.violation) == self.violation());
+        own.map(|it| it.identity.clone()).collect()
+    }
+
+    /// Returns the failures that a finding of this run stands for, which shrinking keeps and
+    /// verification looks for: the first one, and the other new ones of its violation.
+    pub(crate) fn main_failures(&self) -> Vec<&Failure> {
+        let Some((first, others)) = self.failures.split_first() else { return Vec::new() };
+        let belongs = |it: &&Failure| {
+            it.violation == first.violation
+                && self.rules.knows(it) == self.rules.knows(first)
+                // The milder symptoms of a history may be those of another bug.
+                && !matches!(it.identity, Identity::History { .. })
+        };
+        std::iter::once(first).chain(others.iter().filter(belongs)).collect()
+    }
+
+    /// Returns whether this run has a failure that an earlier run had.
+    pub(crate) fn has(&self, earlier: &Failure, tolerance: Tolerance) -> bool {
+        self.failures.iter().any(|failure| earlier.recurs_as(failure, tolerance))
+    }
+
+    /// Returns the result with only one of its failures, for a report about that failure.
+    pub fn focused_on(&self, failure: &Failure) -> RunResult {
+        RunResult { verdict: failure.verdict, failures: vec![failure.clone()], ..self.clone() }
+    }
+
+    /// Returns whether the run ended early because it ran out of CPU time or memory.
+    pub(crate) fn is_cut_short(&self) -> bool {
+        let mut kinds = self.failures.iter().map(|it| it.violation.kind());
+        kinds.any(|kind| matches!(kind, ViolationKind::OutOfTime | ViolationKind::OutOfMemory))
+    }
+
+    /// Returns the virtual time at the end of the run.
+    pub fn at(&self) -> Duration {
+        Duration::from_nanos(self.at_ns)
+    }
+
+    /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG] [--schedule NAME]`, or a
+    /// file.
+    pub fn reference(&self) -> String {
+        if let Some(file) = &self.file {
+            return file.clone();
+        }
+        let mut reference = format!("{}:{}", crate::support::shell::shell_word(&self.story), self.seed);
+        if let Some(bug) = &self.bug {
+            reference.push_str(&format!(":{bug}"));
+        }
+        if !is_default(&self.schedule) {
+            reference.push_str(&format!(" --schedule {}", self.schedule));
+        }
+        reference
+    }
+}

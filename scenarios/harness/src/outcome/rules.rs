@@ -1,0 +1,53 @@
+//! The switches that decide a run together with its seed and its overrides.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::Failure;
+
+/// The format of the findings that this version writes. An older finding replays with the behaviour
+/// of its format:
+/// - 1: faults are not grouped into episodes.
+/// - Up to 2: seeds do not share a startup phase.
+/// - 3: the seeds that share a startup phase are consecutive.
+/// - Up to 3: the first fault of a long storm may come late.
+/// - Up to 4: all disks use the POSIX model, and there are no fault strategies.
+/// - Up to 5: network faults spare the links to exempt nodes, and Python buffers its output even
+///   in a story with invariants.
+pub(crate) const FINDING_FORMAT: u32 = 6;
+
+/// The switches of a run. Shrinking and verification keep them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Rules {
+    /// The format of the findings whose behaviour the run has.
+    pub(crate) format: u32,
+    /// Whether all programs get the ext4 model, whatever the story says.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) forces_ext4: bool,
+    /// The ids of the known failures. The run continues after one if the system can.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) known: BTreeSet<String>,
+}
+
+impl Default for Rules {
+    fn default() -> Rules {
+        Rules { format: FINDING_FORMAT, forces_ext4: false, known: BTreeSet::new() }
+    }
+}
+
+impl Rules {
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Rules::default()
+    }
+
+    pub(crate) fn knows(&self, failure: &Failure) -> bool {
+        !self.known.is_empty() && failure.listable_ids().any(|id| self.known.contains(&id))
+    }
+
+    /// Returns whether the run repeats a finding of format 5 or earlier.
+    pub fn is_before_format_6(&self) -> bool {
+        self.format < 6
+    }
+}

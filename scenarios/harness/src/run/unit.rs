@@ -1,0 +1,133 @@
+//! The description of one run, which a worker receives.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::chance::Overrides;
+use stormglass_sim::{Schedule, process};
+
+use crate::outcome::{Rules, RunResult, Verdict, Violation};
+
+/// One run that a worker is to do.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Unit {
+    pub story: String,
+    pub seed: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bug: Option<String>,
+    #[serde(default)]
+    pub schedule: Schedule,
+    #[serde(default)]
+    pub overrides: Overrides,
+    #[serde(default, skip_serializing_if = "Rules::is_default")]
+    pub rules: Rules,
+    /// Virtual time, in nanoseconds, at which the run is cut off. What happened until then is checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_ns: Option<u64>,
+    /// The file for the run's trace. Without it the run has only a digest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace: Option<PathBuf>,
+    /// Whether the trace has the bytes of all packets.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub traces_packets: bool,
+    /// The file for the run's decisions: JSON lines, each written when the decision is made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decisions: Option<PathBuf>,
+    /// The folder for the core files of executables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cores: Option<PathBuf>,
+    /// The number of events after which the run is a liveness violation; `MAX_EVENTS` by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_events: Option<u64>,
+    /// The number of the mutant that is in effect, in a program that `stormglass mutants` has built.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mutant: Option<u32>,
+    /// The file to which the run writes its CPU time, in milliseconds, and the mutants whose code
+    /// it reached. If this is set, no mutant is active.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reached: Option<PathBuf>,
+    /// Whether a run that turns out to need threads ends there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_first_attempt: bool,
+    /// Whether similar units follow, so that a snapshot pays.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_branch: bool,
+    /// The fork that the run needs, if another worker has found that out and passes it on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<Fork>,
+    /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu_limit: Option<u64>,
+    /// The settings from which the front end makes the story, for `stormglass exec`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<serde_json::Value>,
+    /// Whether a story of executables prints their output.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shows_logs: bool,
+    /// Whether to record the script with which `confirm` repeats the faults on a real cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_script: bool,
+    /// The run's maximum CPU time, set by the worker.
+    #[serde(skip)]
+    pub timeout: Option<Duration>,
+    /// The memory limit for each node, set by the worker.
+    #[serde(skip)]
+    pub memory: Option<u64>,
+    /// The endless loops that earlier attempts at this run have found.
+    #[serde(skip)]
+    pub loops: Vec<process::EndlessLoop>,
+    /// Whether this run must capture stack traces, because it will not be rerun to collect them if
+    /// it fails.
+    #[serde(skip)]
+    pub captures_stacks: bool,
+    /// A number by which the sender recognizes the unit. It is not sent.
+    #[serde(skip)]
+    pub tag: usize,
+}
+
+/// Where the tasks of a run in a fork begin.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Fork {
+    Tasks,
+    Threads,
+}
+
+impl Unit {
+    #[doc(hidden)]
+    pub fn new(story: &str, seed: u64, bug: Option<&str>) -> Unit {
+        Unit { story: story.into(), seed, bug: bug.map(str::to_owned), ..Unit::default() }
+    }
+
+    /// Returns the unit with another schedule.
+    pub(crate) fn under(self, schedule: Schedule) -> Unit {
+        Unit { schedule, ..self }
+    }
+
+    /// Returns whether story, seed, bug and schedule determine the run.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.overrides.is_empty() && self.until_ns.is_none() && self.rules.is_default()
+    }
+
+    /// Returns the name for files about this run: story, seed, bug, schedule.
+    pub(crate) fn name(&self) -> String {
+        // The name of a story may be a path.
+        let story =
+            self.story.replace('/', ".").replace(|c: char| !c.is_alphanumeric() && c != '.' && c != '-', "_");
+        let mut name = format!("{}-{}", story.trim_start_matches(['.', '-']), self.seed);
+        if let Some(bug) = &self.bug {
+            name.push_str(&format!("-{bug}"));
+        }
+        if self.schedule != Schedule::default() {
+            name.push_str(&format!("-{}", self.schedule));
+        }
+        name
+    }
+
+    /// Returns the outcome if the worker's process ended before it answered.
+    pub(crate) fn lost(&self, verdict: Verdict, violation: Violation) -> RunResult {
+        let lost = RunResult::lost(&self.story, self.seed, self.bug.as_deref(), verdict, violation);
+        RunResult { schedule: self.schedule, rules: self.rules.clone(), ..lost }
+    }
+}

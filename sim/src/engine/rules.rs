@@ -1,0 +1,14 @@
+//! The switches that change how the simulator behaves for a whole run.
+
+/// Deviations from the simulator's usual behaviour. They are set before a run begins.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SimulatorRules {
+    /// Whether the simulator behaves as it did for findings of format 4 and earlier.
+    pub is_before_format_5: bool,
+    /// Whether all programs get the ext4 model, whatever the test has chosen.
+    pub forces_ext4: bool,
+}
+
+impl SimulatorRules {
+    pub(crate) const USUAL: SimulatorRules = SimulatorRules { is_before_format_5: false, forces_ext4: false };
+}
