@@ -1,20 +1,25 @@
 //! The sabotage matrix checks that a broken store never passes, and that a correct one does. Each
-//! cell combines a test setup (a front end and a workload) with a sabotage (a deliberate bug).
+//! cell combines a test setup (a front end and a workload) with a sabotage (a deliberate bug), and
+//! has its expected verdict.
 //!
 //! By default, only a sample of the cells runs. Set `STORMGLASS_SABOTAGE` to `all` to run every
 //! cell, or to any other text to run the cells whose names contain it.
 
+mod expected;
+mod pairs;
 mod setups;
 
 use std::env;
 
 use stormglass::weather::Kind;
 
+use self::expected::expected_code;
 use self::setups::{Bench, Setup};
 use crate::Test;
 
 pub(crate) const TESTS: &[Test] = &[
     ("sabotage::no_broken_store_passes", no_broken_store_passes),
+    ("sabotage::a_known_sabotage_hides_no_other", pairs::a_known_sabotage_hides_no_other),
     ("sabotage::the_correct_store_passes_in_every_setup", the_correct_store_passes_in_every_setup),
     ("sabotage::the_correct_store_passes_under_every_fault", the_correct_store_passes_under_every_fault),
 ];
@@ -105,11 +110,14 @@ fn no_broken_store_passes() {
                 continue;
             }
             cells += 1;
-            match (1..=SEEDS).map(|seed| bench.run(setup, Some(sabotage), seed)).find(|it| it.code != Some(0))
-            {
-                // 1 to 3 are ordinary verdicts; `maelstrom` exits with 255 if a node has crashed.
-                Some(ran) if matches!(ran.code, Some(1..=3 | 255)) => {}
-                Some(ran) => wrong.push(format!("{name} has no verdict:\n{}{}", ran.out, ran.err)),
+            let expected = expected_code(setup, sabotage);
+            let mut runs = (1..=SEEDS).map(|seed| bench.run(setup, Some(sabotage), seed));
+            match runs.find(|ran| ran.code != Some(0)) {
+                Some(ran) if ran.code == Some(expected) => {}
+                Some(ran) => wrong.push(format!(
+                    "{name} exits with {:?}, not {expected}:\n{}{}",
+                    ran.code, ran.out, ran.err
+                )),
                 None => wrong.push(format!("{name} passes")),
             }
         }

@@ -75,7 +75,7 @@ impl Setup {
         all.into_iter().map(|clients| Setup::Story { nodes, clients }).collect()
     }
 
-    fn workload(&self) -> Option<&GeneratedWorkload> {
+    pub(super) fn workload(&self) -> Option<&GeneratedWorkload> {
         match self {
             Setup::Story { clients: Clients::Adapters { workload, .. }, .. } | Setup::Maelstrom(workload) => {
                 Some(workload)
@@ -229,6 +229,37 @@ impl Bench {
         Some(Bench(project))
     }
 
+    /// Writes `s.toml`, in which the store is restarted in a way that shows these sabotages.
+    fn write_story(&self, store: &Store<'_>, nodes: Nodes, clients: &Clients, sabotages: &[&Sabotage]) {
+        let nodes = match nodes {
+            Nodes::Tables => store.tables(!matches!(clients, Clients::None)),
+            Nodes::Compose => "compose = 'compose.yaml'\n".to_owned(),
+        };
+        let kind = if sabotages.iter().any(|it| it.symptom == Symptom::Shutdown) {
+            "restarts"
+        } else {
+            "power-losses"
+        };
+        let faults =
+            format!("[faults]\nsequence = [{{ at = '4s', kind = '{kind}', nodes = ['db1'], for = '1s' }}]");
+        self.0.write("compose.yaml", store.compose(false));
+        self.0.write("s.toml", format!("deadline = '10s'\n{nodes}{}{faults}", store.clients(clients)));
+    }
+
+    /// Runs a campaign of a story file with all these sabotages, and with this file of known failures.
+    pub(super) fn fuzz(&self, setup: &Setup, sabotages: &[&Sabotage], known: &str, seeds: u64) -> Finished {
+        let Setup::Story { nodes, clients } = setup else { panic!("{setup} has no story file") };
+        let store = Store {
+            workload: setup.workload().map_or("kv", |it| &it.name),
+            sabotage: &Vec::from_iter(sabotages.iter().map(|it| it.name)).join("+"),
+            is_supervised: sabotages.iter().any(|it| it.is_supervised),
+            replicas: 2,
+        };
+        self.write_story(&store, *nodes, clients, sabotages);
+        self.0.write("known", known);
+        self.0.call(&format!("fuzz s.toml --from 1 --seeds {seeds} --jobs 1 --known known"))
+    }
+
     /// Runs `setup` with one seed and an optional sabotage. The store is restarted during the run.
     pub(super) fn run(&self, setup: &Setup, sabotage: Option<&Sabotage>, seed: u64) -> Finished {
         let has = |symptom| sabotage.is_some_and(|it| it.symptom == symptom);
@@ -241,17 +272,7 @@ impl Bench {
         let environment = format!("--env WORKLOAD={} --env SABOTAGE={}", store.workload, store.sabotage);
         let command = match setup {
             Setup::Story { nodes, clients } => {
-                let nodes = match nodes {
-                    Nodes::Tables => store.tables(!matches!(clients, Clients::None)),
-                    Nodes::Compose => "compose = 'compose.yaml'\n".to_owned(),
-                };
-                let kind = if has(Symptom::Shutdown) { "restarts" } else { "power-losses" };
-                let faults = format!(
-                    "[faults]\nsequence = [{{ at = '4s', kind = '{kind}', nodes = ['db1'], for = '1s' }}]"
-                );
-                self.0.write("compose.yaml", store.compose(false));
-                self.0
-                    .write("s.toml", format!("deadline = '10s'\n{nodes}{}{faults}", store.clients(clients)));
+                self.write_story(&store, *nodes, clients, sabotage.as_slice());
                 format!("run s.toml --seed {seed}")
             }
             Setup::ComposeAlone => {

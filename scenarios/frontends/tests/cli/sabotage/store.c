@@ -1,4 +1,4 @@
-// A small store for the sabotage matrix. It is correct unless SABOTAGE names a way to break it.
+// A small store for the sabotage matrix. It is correct unless SABOTAGE names a way to break it, or two as A+B.
 //
 // The state is a list of (key, value) entries, which each WORKLOAD reads in its own way. The first
 // node keeps it on disk, and the other nodes forward their requests to that node.
@@ -21,7 +21,10 @@ static char request[MAX_LINE], answer[MAX_LINE];
 
 #define say(...) sprintf(answer + strlen(answer), __VA_ARGS__)
 
-static int broken(const char *way) { return !strcmp(sabotage, way); }
+static int broken(const char *way) {
+    size_t first = strcspn(sabotage, "+");
+    return (first == strlen(way) && !strncmp(sabotage, way, first)) || (sabotage[first] && !strcmp(sabotage + first + 1, way));
+}
 static int broken_after_restart(const char *way) { return has_restarted && broken(way); }
 static int workload_has(const char *word) { return strstr(workload, word) != NULL; }
 static void die(const char *what) { perror(what); exit(1); }
