@@ -114,12 +114,33 @@ pub fn check_parallel<M>(
 where
     M: Model<Input: Sync, Output: Sync> + Sync,
 {
-    let mut result = check_on(cores, &Modelled::new(model, history), budget);
+    check_announcing(cores, model, history, budget, &|_| {})
+}
+
+/// Like [`check_parallel`], and calls `on_violation` as soon as the history is refuted, which is before its
+/// counterexample is minimized.
+#[doc(hidden)]
+pub fn check_announcing<M>(
+    cores: usize,
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    budget: Budget,
+    on_violation: &dyn Fn(Path),
+) -> CheckResult
+where
+    M: Model<Input: Sync, Output: Sync> + Sync,
+{
+    let mut result = check_on(cores, &Modelled::new(model, history), budget, on_violation);
     with_sentence(model, history, &mut result);
     result
 }
 
-fn check_on(cores: usize, object: &(dyn Object + Sync), budget: Budget) -> CheckResult {
+fn check_on(
+    cores: usize,
+    object: &(dyn Object + Sync),
+    budget: Budget,
+    on_violation: &dyn Fn(Path),
+) -> CheckResult {
     let mut result = CheckResult::nothing();
     let mut workspace = Workspace::default();
     if let Err(operation) = object.split(&mut workspace.parts, Fault::None) {
@@ -131,7 +152,7 @@ fn check_on(cores: usize, object: &(dyn Object + Sync), budget: Budget) -> Check
     let mut rule =
         |place: usize, _: &mut Workspace| rulings[place].take().unwrap_or((Path::Search, Ruling::Unsure));
     let search = |parts: &[Partition<'_>]| round_robin::decide_on(cores, object, parts, budget);
-    combine(&mut workspace, &mut result, object, &mut rule, &search);
+    combine(&mut workspace, &mut result, object, &mut rule, &search, on_violation);
     result
 }
 
@@ -195,7 +216,7 @@ fn check_in(
     }
     let mut rule = |place: usize, workspace: &mut Workspace| workspace.rule(place, object, paths);
     let search = |parts: &[Partition<'_>]| round_robin::decide(object, parts, budget, Fault::None);
-    combine(workspace, result, object, &mut rule, &search);
+    combine(workspace, result, object, &mut rule, &search, &|_| {});
 }
 
 /// Decides the parts that need no search, on several threads.

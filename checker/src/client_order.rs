@@ -135,6 +135,10 @@ impl<'a, M: Model> Model for Ordered<'a, M> {
         own + keys + (2 * state.reached.len()).max(11) * size_of::<(u64, usize)>()
     }
 
+    fn external_steps(&self) -> Option<u64> {
+        self.model.external_steps()
+    }
+
     fn key<'i>(&self, input: &'i Numbered) -> Option<&'i str> {
         input.key.as_deref().filter(|_| self.by_key)
     }

@@ -91,12 +91,14 @@ pub(crate) fn linearization(object: &dyn Object, budget: Budget) -> Option<Vec<u
 
 /// Combines the result of a check. `rule` decides partitions without search, and `search` the rest.
 /// Overwrites the previous result, and reuses its memory. The explanation of a violation is left empty.
+/// `on_violation` is called before a counterexample is minimized.
 pub(crate) fn combine(
     workspace: &mut Workspace,
     result: &mut CheckResult,
     object: &dyn Object,
     rule: &mut dyn FnMut(usize, &mut Workspace) -> (Path, Ruling),
     search: &dyn Fn(&[Partition<'_>]) -> Decision,
+    on_violation: &dyn Fn(Path),
 ) {
     let decided_by = &mut result.decided_by;
     decided_by.values_mut().for_each(|count| *count = 0);
@@ -127,6 +129,7 @@ pub(crate) fn combine(
             Ruling::Wrong(replies) => {
                 *decided_by.entry(path).or_default() += 1;
                 decided_by.retain(|_, count| *count > 0);
+                on_violation(path);
                 let part = part();
                 let views = part.views(object);
                 let core = shrink::shrink_replies(object, &views, &replies);
@@ -152,6 +155,7 @@ pub(crate) fn combine(
     }
     decided_by.retain(|_, count| *count > 0);
     result.refuted_by = matches!(found, Decision::Refuted { .. }).then_some(Path::Search);
+    result.refuted_by.into_iter().for_each(on_violation);
     let witness = match &mut result.verdict {
         Verdict::Linearizable { witness } => std::mem::take(witness),
         _ => Vec::new(),
@@ -209,7 +213,8 @@ fn deepest(
     explored: u64,
 ) -> DeadEnd {
     const LEAST: u64 = 2_000;
-    if !known.foreseen {
+    // An external model is pruned only by the operation that returns next, which hides no later culprit.
+    if !known.foreseen || object.external_steps().is_some() {
         return known;
     }
     let allowance = (explored / 8).saturating_add(LEAST);

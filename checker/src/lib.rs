@@ -70,7 +70,7 @@ pub mod workloads;
 
 pub use check::{Checker, check, check_detailed, check_parallel, holds};
 #[doc(hidden)]
-pub use check::{check_by, decide, decide_directly, holds_by};
+pub use check::{check_announcing, check_by, decide, decide_directly, holds_by};
 pub use client_names::ClientNames;
 pub use client_order::check_client_order;
 pub use explain::{Clock, Explainer, draw, explain};

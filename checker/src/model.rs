@@ -133,6 +133,22 @@ pub trait Model {
         Role::Other
     }
 
+    /// Returns the number of steps that another process has computed for this model so far, or `None` if
+    /// the model computes its own. External steps are slow, so they limit the effort for a counterexample.
+    #[doc(hidden)]
+    fn external_steps(&self) -> Option<u64> {
+        None
+    }
+
+    /// Tells a model with external steps that these operations are about to be tried in `state`.
+    #[doc(hidden)]
+    fn prefetch_steps<'c>(&self, state: &Self::State, operations: &dyn Fn() -> Vec<Seen<'c, Self>>)
+    where
+        Self: Sized,
+    {
+        let _ = (state, operations);
+    }
+
     /// Describes the operation for explanations.
     fn describe(&self, input: &Self::Input, output: Option<&Self::Output>) -> Phrase {
         let rest = match output {

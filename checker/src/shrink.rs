@@ -13,7 +13,7 @@ use crate::direct::{self, Ruling};
 use crate::fault::Fault;
 use crate::object::{Object, View};
 use crate::sort::Sort;
-use crate::wing_gong::{DeadEnd, Status, needed, search_of_all};
+use crate::wing_gong::{DeadEnd, Status, needed, refutation};
 use std::collections::BTreeSet;
 
 /// The operations of a counterexample.
@@ -42,6 +42,11 @@ const FIRST_ALLOWANCE: u64 = 1_000;
 const MIN_WASTE: u64 = 400_000;
 /// The number of states that a search explores between two checks of its budget.
 const SLICE: u64 = 16;
+/// The number of external steps for minimizing, in addition to a tenth of those that the verdict took.
+const MIN_EXTERNAL_STEPS: u64 = 4_000;
+/// The factor by which the budgets of states are smaller for an external model, whose cached steps are
+/// slower than those of a built-in one.
+const EXTERNAL_DISCOUNT: u64 = 8;
 
 /// Delta debugging (Zeller & Hildebrandt 2002) over the replies: large chunks first, single ones last, until
 /// none can be forgotten.
@@ -49,13 +54,19 @@ pub(crate) fn shrink(object: &dyn Object, views: &[View], dead_end: &DeadEnd, ex
     // The search never got past this instant: the replies to later calls make no difference.
     let end = dead_end.end;
     let keep = |view: &View| view.ret.is_some() && view.call <= end;
-    let minimizer = Minimizer {
+    let mut minimizer = Minimizer {
         culprit: dead_end.culprit,
         left: explored.saturating_mul(16).saturating_add(MIN_STATES),
         waste_left: explored.saturating_mul(16).saturating_add(MIN_WASTE),
         most: explored.saturating_mul(2).saturating_add(50_000),
         ..Minimizer::new(object, views, keep)
     };
+    if let Some(steps) = object.external_steps() {
+        minimizer.step_limit = Some(steps + steps / 10 + MIN_EXTERNAL_STEPS);
+        minimizer.left /= EXTERNAL_DISCOUNT;
+        minimizer.waste_left /= EXTERNAL_DISCOUNT;
+        minimizer.forget_other_reads();
+    }
     // The search explained everything before that instant, so no earlier reply makes the history wrong.
     minimizer.minimize()
 }
@@ -139,6 +150,8 @@ struct Minimizer<'a> {
     /// The current and the maximum budget of states for one search.
     each: u64,
     most: u64,
+    /// The number of external steps at which minimizing ends, if the model has such steps.
+    step_limit: Option<u64>,
     room: direct::Room,
 }
 
@@ -155,6 +168,7 @@ impl<'a> Minimizer<'a> {
             waste_left: MIN_WASTE,
             each: FIRST_ALLOWANCE,
             most: 1_000_000,
+            step_limit: None,
             room: direct::Room::default(),
         }
     }
@@ -176,13 +190,30 @@ impl<'a> Minimizer<'a> {
                 }
                 self.each = self.each.saturating_mul(16).min(self.most);
             }
-            if self.left == 0 {
+            if self.left == 0 || self.steps_left() == Some(0) {
                 break false;
             }
             size = (size / 2).max(1);
         };
         let operations = self.kept().into_iter().map(|at| self.operations[at].view.index).collect();
         Core { operations, minimal, culprit: self.culprit }
+    }
+
+    fn steps_left(&self) -> Option<u64> {
+        Some(self.step_limit?.saturating_sub(self.object.external_steps()?))
+    }
+
+    /// Tries to forget all reads but the culprit at once. Unlike a forgotten write, a forgotten read does
+    /// not become an optional operation, so this check mostly repeats steps that are cached.
+    fn forget_other_reads(&mut self) {
+        let mut reads = self.kept();
+        reads.retain(|at| {
+            let view = &self.operations[*at].view;
+            view.index != self.culprit && self.object.never_writes(view)
+        });
+        let before = std::mem::replace(&mut self.each, self.most);
+        self.try_to_forget(&reads);
+        self.each = before;
     }
 
     /// Forgets the replies after the first one that makes the history wrong. That one is then part of every
@@ -247,22 +278,31 @@ impl<'a> Minimizer<'a> {
             if from >= kept.len() {
                 return pass;
             }
-            let chunk = &kept[from..(from + size).min(kept.len())];
-            chunk.iter().for_each(|at| self.operations[*at].kept = false);
-            match self.check() {
-                Finding::Wrong { culprit, by } => {
-                    self.culprit = culprit;
-                    self.forget_all_but(&by);
-                    self.drop_irrelevant();
-                    pass.forgot = true;
-                }
+            if self.steps_left().is_some_and(|steps| steps == 0 || self.left == 0) {
+                return Pass { undecided: true, ..pass };
+            }
+            match self.try_to_forget(&kept[from..(from + size).min(kept.len())]) {
+                Finding::Wrong { .. } => pass.forgot = true,
                 finding => {
-                    chunk.iter().for_each(|at| self.operations[*at].kept = true);
                     pass.undecided |= finding == Finding::Undecided;
                     from += size;
                 }
             }
         }
+    }
+
+    /// Forgets these replies if the others are still contradictory.
+    fn try_to_forget(&mut self, chunk: &[usize]) -> Finding {
+        chunk.iter().for_each(|at| self.operations[*at].kept = false);
+        let finding = self.check();
+        if let Finding::Wrong { culprit, by } = &finding {
+            self.culprit = *culprit;
+            self.forget_all_but(by);
+            self.drop_irrelevant();
+        } else {
+            chunk.iter().for_each(|at| self.operations[*at].kept = true);
+        }
+        finding
     }
 
     /// Returns the last reply that is kept. If all others are needed, it is the first that cannot be
@@ -292,19 +332,23 @@ impl<'a> Minimizer<'a> {
     }
 
     fn search(&mut self, views: &[View]) -> Finding {
-        let Ok(mut search) = search_of_all(self.object, views, Fault::None, usize::MAX) else {
+        let Ok(mut search) = refutation(self.object, views) else {
             return Finding::Undecided;
         };
         // The cost includes memory growth and the model's lookahead, because both take time that the number
         // of explored states does not show.
         let size_at_start = search.remembered();
+        // One hopeless search must leave external steps for the others.
+        let reserve = self.steps_left().unwrap_or(0) / 2;
+        let slice = if self.step_limit.is_some() { 1 } else { SLICE };
         let mut cost = 0;
         let mut status = Status::Paused;
         while status == Status::Paused
             && search.explored() < self.each.min(self.left)
             && cost < self.waste_left
+            && self.steps_left().is_none_or(|left| left > reserve)
         {
-            status = search.run(SLICE, MEMO);
+            status = search.run(slice, MEMO);
             let growth = search.remembered().saturating_sub(size_at_start) as u64;
             cost = search.explored().max(growth) + search.lookahead();
         }

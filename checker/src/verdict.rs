@@ -146,7 +146,7 @@ pub enum Why {
     States,
     /// [`Budget::memo`] ran out.
     Memo,
-    /// More operations of one partition were in flight, or of unknown outcome, than the search can hold.
+    /// More operations of one partition were in flight at once than the search can hold.
     TooWide {
         /// The number of such operations.
         operations: usize,
@@ -170,10 +170,7 @@ impl Display for Why {
             Why::States => write!(f, "the budget of states ran out; allow more states"),
             Why::Memo => write!(f, "the budget of memory ran out; allow more memory"),
             Why::TooWide { operations } => {
-                write!(
-                    f,
-                    "{operations} operations of one key in flight or of unknown outcome at once; at most 1024 can be checked"
-                )
+                write!(f, "{operations} operations of one key in flight at once; at most 1024 can be checked")
             }
             Why::Malformed { operation } => write!(
                 f,

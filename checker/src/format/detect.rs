@@ -53,6 +53,8 @@ impl Format {
                 let is_event = has("\"process\"") && has("\"type\"");
                 let is_operation = has("\"op\"") || has("\"txn\"") || has("\"client\"");
                 let is_operation = is_operation || has("\"Input\"") || has("\"input\"");
+                // The reader of JSON lines turns Porcupine's events into operations.
+                let is_operation = is_operation || has("\"Kind\"") || has("\"kind\"") && !has("\"f\"");
                 let is_list = first.starts_with('[');
                 Some(if is_event || is_list && !is_operation { Format::Json } else { Format::Jsonl })
             }

@@ -7,6 +7,8 @@ pub mod events;
 mod fast_line;
 pub mod fields;
 mod import;
+#[doc(hidden)]
+pub mod join;
 pub mod jsonl;
 mod line_ends;
 mod line_reader;
@@ -14,6 +16,7 @@ mod lines;
 mod object;
 mod objects;
 pub(crate) mod porcupine;
+mod porcupine_events;
 mod stream;
 pub mod value;
 
@@ -21,6 +24,6 @@ pub use detect::Format;
 pub(crate) use detect::begin;
 pub use error::Error;
 pub use import::{FailedCas, Imported, Options, Recorded, read};
-pub(crate) use object::{is_absent, nanoseconds, process_of, unknown_field, whole};
+pub(crate) use object::{is_absent, is_misspelling, nanoseconds, process_of, unknown_field, whole};
 pub(crate) use objects::{Object, Objects};
 pub use stream::{Followed, Step};

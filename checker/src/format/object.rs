@@ -157,6 +157,11 @@ pub(crate) fn unknown_field(name: &str, known: &[&str]) -> Expected {
     })
 }
 
+/// Returns whether `name` differs from `field` only in its case and in up to two letters.
+pub(crate) fn is_misspelling(name: &str, field: &str) -> bool {
+    distance(&name.to_ascii_lowercase(), field) <= 2
+}
+
 /// Returns the number of letters to insert, delete or replace (Levenshtein 1966).
 fn distance(one: &str, other: &str) -> usize {
     let mut row: Vec<usize> = (0..=other.len()).collect();

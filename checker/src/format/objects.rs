@@ -2,7 +2,9 @@
 
 use super::Error;
 use super::edn::{Dialect, Reader, Value};
+use super::fields::Expected;
 use super::line_reader::{LineReader, is_comment};
+use super::porcupine_events::{Paired, Pairing, is_event};
 use std::io::{BufRead, ErrorKind};
 
 /// Reads JSON objects one by one.
@@ -19,6 +21,8 @@ enum Source<R> {
     Unread(R),
     Lines(LineReader<R>),
     Stream(Reader<R>),
+    /// The operations that Porcupine's events were paired into.
+    Paired(std::vec::IntoIter<Paired>),
     Failed,
 }
 
@@ -49,6 +53,10 @@ impl<R: BufRead> Objects<R> {
     pub(crate) fn next(&mut self) -> Result<Option<Object<'_>>, Error> {
         if matches!(self.source, Source::Unread(_)) {
             self.open()?;
+            match self.next_value()? {
+                Some(first) if is_event(&first) => self.pair_events(first)?,
+                first => return Ok(first.map(Object::Value)),
+            }
         }
         match &mut self.source {
             Source::Lines(lines) => {
@@ -67,8 +75,42 @@ impl<R: BufRead> Objects<R> {
                     Ok(Some(Object::Value(value)))
                 }
             },
+            Source::Paired(operations) => Ok(operations.next().map(|Paired { line, fields }| {
+                self.line = line;
+                Object::Value(Value::Map(fields))
+            })),
             Source::Unread(_) | Source::Failed => Ok(None),
         }
+    }
+
+    /// Like `next`, and parses the object.
+    pub(crate) fn next_value(&mut self) -> Result<Option<Value>, Error> {
+        match self.next()? {
+            None => Ok(None),
+            Some(Object::Value(value)) => Ok(Some(value)),
+            Some(Object::Line(text)) => {
+                let text = text.to_owned();
+                self.parse(&text).map(Some)
+            }
+        }
+    }
+
+    /// Returns whether the times of the objects are nanoseconds, and not positions in a list of events.
+    pub(crate) fn is_timed(&self) -> bool {
+        !matches!(self.source, Source::Paired(_))
+    }
+
+    /// Reads the rest of the input as Porcupine's events.
+    #[cold]
+    fn pair_events(&mut self, first: Value) -> Result<(), Error> {
+        let mut pairing = Pairing::default();
+        let mut next = Some(first);
+        while let Some(event) = next {
+            pairing.add(self.line, &event).map_err(|Expected(what)| self.expected(what))?;
+            next = self.next_value()?;
+        }
+        self.source = Source::Paired(pairing.operations.into_iter());
+        Ok(())
     }
 
     /// Parses the text of a line.

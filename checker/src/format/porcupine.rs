@@ -25,15 +25,23 @@ pub(crate) struct Operation<'a> {
     pub(crate) returned: Option<u64>,
 }
 
-/// Returns the name of a field as it is compared: `ClientId` and `client_id` are `clientid`.
-fn folded(name: &Value) -> String {
-    name.spelled().replace('_', "").to_ascii_lowercase()
+/// The fields of an operation that are checked.
+pub(crate) const FIELDS: [&str; 6] = ["clientid", "client", "input", "call", "output", "return"];
+
+/// Returns whether a field has this folded name: `ClientId` and `client_id` are `clientid`.
+pub(crate) fn is_named(field: &Value, folded: &str) -> bool {
+    field
+        .spelled()
+        .bytes()
+        .filter(|byte| *byte != b'_')
+        .map(|byte| byte.to_ascii_lowercase())
+        .eq(folded.bytes())
 }
 
 /// Returns a field of a struct by its folded name; `null` is none.
 pub(crate) fn field<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     let Value::Map(entries) = object else { return None };
-    entries.iter().find(|(key, value)| *value != Value::Nil && folded(key) == name).map(|(_, value)| value)
+    entries.iter().find(|(key, value)| *value != Value::Nil && is_named(key, name)).map(|(_, value)| value)
 }
 
 /// Whether an object is one of Porcupine's operations, and not a line of our own.
@@ -51,7 +59,7 @@ fn only(object: &Value, place: &str, known: &[&str], ignored: &[String]) -> Resu
     let is_unknown = |(name, value): &&(Value, Value)| {
         // `false` may say that the operation failed.
         (!is_zero(value) || *value == Value::Bool(false) && place == "Output")
-            && !known.contains(&&*folded(name))
+            && !known.iter().any(|known| is_named(name, known))
             && !ignored.iter().any(|one| *one == name.spelled())
     };
     let Some((name, _)) = entries.iter().find(is_unknown) else { return Ok(()) };
@@ -64,8 +72,11 @@ fn only(object: &Value, place: &str, known: &[&str], ignored: &[String]) -> Resu
 
 impl<'a> Operation<'a> {
     pub(crate) fn of(object: &'a Value, ignored: &[String]) -> Result<Self, Expected> {
-        let known = ["clientid", "client", "input", "call", "output", "return", "metadata"];
-        only(object, "operation", &known, ignored)?;
+        only(object, "operation", &[&FIELDS[..], &["metadata"]].concat(), ignored)?;
+        Self::with_any_fields(object)
+    }
+
+    pub(crate) fn with_any_fields(object: &'a Value) -> Result<Self, Expected> {
         let client = field(object, "clientid").or_else(|| field(object, "client"));
         let input = field(object, "input").filter(|input| **input != Value::Map(Vec::new()));
         let exported = "a struct; Go writes only the fields whose names begin with a capital";

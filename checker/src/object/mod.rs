@@ -84,6 +84,7 @@ pub(crate) trait Object {
     fn needed(&self, unknown: &[View], others: &[View]) -> Vec<bool>;
     fn likely(&self, unknown: &[View], others: &[View]) -> Option<Vec<bool>>;
     fn bounds(&self, others: &[View]) -> Vec<bool>;
+    fn external_steps(&self) -> Option<u64>;
     /// Returns an empty table of states.
     fn states(&self) -> Box<dyn States + '_>;
     /// Returns a run that begins in the initial state.
@@ -111,6 +112,8 @@ pub(crate) fn following(states: &mut dyn States, from: u32, view: &View) -> Vec<
 pub(crate) trait States {
     /// Returns the states that may follow an operation.
     fn step(&mut self, state: u32, view: &View) -> Next<u32>;
+    /// Announces the operations that are about to be tried in a state.
+    fn prefetch(&self, _state: u32, _views: &dyn Fn() -> Vec<View>) {}
     fn outgrown(&self, state: u32, view: &View) -> bool;
     fn is_reachable(&self, state: u32, view: &View, changes: &dyn Fn() -> [Vec<View>; 2]) -> bool;
     /// Describes a state; `None` if it stands for several.

@@ -130,6 +130,10 @@ impl<M: Model> Object for Modelled<'_, M> {
         self.model.bounds(&self.all_seen(others))
     }
 
+    fn external_steps(&self) -> Option<u64> {
+        self.model.external_steps()
+    }
+
     fn states(&self) -> Box<dyn States + '_> {
         Box::new(Interned::new(self))
     }

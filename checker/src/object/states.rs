@@ -62,6 +62,10 @@ impl<M: Model> States for Interned<'_, M> {
         }
     }
 
+    fn prefetch(&self, state: u32, views: &dyn Fn() -> Vec<View>) {
+        self.of.model.prefetch_steps(self.state(state), &|| self.of.all_seen(&views()));
+    }
+
     fn outgrown(&self, state: u32, view: &View) -> bool {
         let (input, output) = self.of.seen(view);
         output.is_some_and(|output| self.of.model.outgrown(self.state(state), input, output))

@@ -20,7 +20,7 @@ use crate::client_names::{ClientNames, Numbering};
 use crate::format::edn::Value;
 use crate::format::events::Process;
 use crate::format::fields::Expected;
-use crate::format::{Error, Object, Objects, is_absent, nanoseconds, process_of, unknown_field};
+use crate::format::{Error, Objects, is_absent, nanoseconds, process_of, unknown_field};
 use serde::Serialize;
 use std::io::{BufRead, Write};
 
@@ -82,14 +82,7 @@ impl<R: BufRead> Reader<R> {
     }
 
     fn read(&mut self) -> Result<Option<Transaction>, Error> {
-        let object = match self.objects.next()? {
-            None => return Ok(None),
-            Some(Object::Value(value)) => value,
-            Some(Object::Line(text)) => {
-                let text = text.to_owned();
-                self.objects.parse(&text)?
-            }
-        };
+        let Some(object) = self.objects.next_value()? else { return Ok(None) };
         self.transaction(&object).map(Some).map_err(|Expected(what)| self.objects.expected(what))
     }
 

@@ -1,12 +1,13 @@
 //! Reads a history of transactions from a file of any format.
 
 use super::events;
-use super::history::{Op, Saw, Transaction};
+use super::history::{Op, Saw, Status, Transaction};
 use super::jsonl;
 use crate::format::events::{Context, Events, Pairs};
 use crate::format::fields::Expected;
 use crate::format::{Error, Format, Imported, Options, begin};
 use crate::sort::Sort;
+use std::collections::BTreeMap;
 use std::io::BufRead;
 
 /// The kind of the keys of a history.
@@ -71,16 +72,31 @@ impl Options {
             Format::Jsonl => {
                 let mut reader = jsonl::Reader::new(file, input).only(keys).ignoring(&self.ignored_fields);
                 let (mut transactions, mut lines) = (Vec::new(), Vec::new());
-                while let Some(transaction) = reader.next() {
-                    transactions.push(transaction?);
+                // Lines without a return, by client and call. A later line may complete one.
+                let mut announced = BTreeMap::new();
+                while let Some(transaction) = reader.next().transpose()? {
+                    let call = (transaction.client, transaction.call);
+                    if transaction.status == Status::Unknown && transaction.returned.is_none() {
+                        announced.insert(call, transactions.len());
+                    } else if let Some(index) = announced.remove(&call)
+                        && writes(&transactions[index]).eq(writes(&transaction))
+                    {
+                        transactions[index] = transaction;
+                        continue;
+                    }
+                    transactions.push(transaction);
                     lines.push(reader.line());
                 }
                 let recorded = Recorded { transactions, lines, format, timed: true };
                 Ok(Imported { clients: reader.into_clients(), ..Imported::new(recorded) })
             }
-            _ => paired(file, format, keys, Events::new(file, format, input), Context::new(format, self)),
+            _ => paired(file, format, keys, Events::new(file, format, input), self),
         }
     }
+}
+
+fn writes(transaction: &Transaction) -> impl Iterator<Item = &Op> {
+    transaction.ops.iter().filter(|op| !matches!(op, Op::Read { .. }))
 }
 
 fn paired(
@@ -88,9 +104,10 @@ fn paired(
     format: Format,
     keys: Keys,
     mut events: Events<impl BufRead>,
-    mut context: Context,
+    options: &Options,
 ) -> Result<Imported<Recorded>, Error> {
-    let mut pairs = Pairs::new(file, &mut events).without_calls();
+    let mut context = Context::new(format, options);
+    let mut pairs = Pairs::new(file, &mut events).without_calls().ordered_by_time(options.orders_by_time);
     let (mut read, mut times) = (Vec::new(), Vec::new());
     for ended in pairs.by_ref() {
         let mut ended = ended?;

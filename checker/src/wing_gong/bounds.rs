@@ -4,6 +4,7 @@
 //! write sets a prefix of the text that it read.
 
 use super::depth_first::{Configuration, DepthFirst};
+use super::used::Used;
 use super::window::Window;
 use crate::fault::Fault;
 use crate::object::Object;
@@ -59,9 +60,9 @@ impl WrittenTexts {
     }
 }
 
-impl<const N: usize> DepthFirst<'_, N> {
+impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
     /// Returns whether the reply to the first unplaced bound has become impossible.
-    pub(super) fn exceeds_bound(&mut self, at: &Configuration<N>) -> bool {
+    pub(super) fn exceeds_bound(&mut self, at: &Configuration<N, U>) -> bool {
         let place = &at.place;
         let now = self.window.operations[place.base as usize].ret;
         let mut from = place.base;
@@ -87,7 +88,7 @@ impl<const N: usize> DepthFirst<'_, N> {
     }
 
     /// Returns whether the changes that are left may lead to the output of a bound.
-    fn is_reachable(&self, bound: u32, at: &Configuration<N>) -> bool {
+    fn is_reachable(&self, bound: u32, at: &Configuration<N, U>) -> bool {
         let operation = self.window.operations[bound as usize];
         let changes = || {
             let completed = self.window.completed as u32;
@@ -110,7 +111,7 @@ impl<const N: usize> DepthFirst<'_, N> {
     }
 
     /// Returns whether an operation can still be placed.
-    fn is_left(&self, id: u32, Configuration { place, used }: &Configuration<N>) -> bool {
+    fn is_left(&self, id: u32, Configuration { place, used }: &Configuration<N, U>) -> bool {
         let Some(optional) = (id as usize).checked_sub(self.window.completed) else {
             let now = self.window.operations[place.base as usize].ret;
             let called = Some(self.window.operations[id as usize].call) <= now;

@@ -3,6 +3,7 @@
 use super::depth_first::DepthFirst;
 use super::memo::Place;
 use super::states::Step;
+use super::used::Used;
 
 /// The deepest dead end of a search.
 pub(crate) struct DeadEnd {
@@ -34,18 +35,27 @@ pub(super) struct Deepest {
 }
 
 impl Deepest {
+    pub(super) fn is_at_or_after(&self, base: u32) -> bool {
+        self.known && self.base >= base
+    }
+
     /// Returns the number of the state, if there was a dead end.
     pub(super) fn state(&mut self) -> Option<&mut u32> {
         self.known.then_some(&mut self.state)
     }
 }
 
-impl<const N: usize> DepthFirst<'_, N> {
+impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
     /// Records a dead end if it is the deepest so far.
     pub(super) fn note_dead_end(&mut self, place: &Place<N>) {
         let deepest = &mut self.deepest;
         let further = (place.base, self.trail.len()) > (deepest.base, deepest.trail.len());
         if further || !deepest.known {
+            // An external model rules out no optional operation, so each dead end would end with all of them,
+            // and its state would mislead. The configuration before them is recorded later.
+            if self.is_external && self.trail.last().is_some_and(|id| *id as usize >= self.window.completed) {
+                return;
+            }
             deepest.trail.truncate(deepest.shared);
             deepest.trail.extend_from_slice(&self.trail[deepest.shared..]);
             (deepest.base, deepest.state, deepest.known) = (place.base, place.state, true);

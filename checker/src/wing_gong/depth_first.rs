@@ -5,7 +5,9 @@ use super::bounds::WrittenTexts;
 use super::dead_end::Deepest;
 use super::live_values::LiveValues;
 use super::memo::{Memo, Place};
+use super::prefetch::optional_batch;
 use super::states::{States, Step};
+use super::used::Used;
 use super::window::Window;
 use super::{DeadEnd, Search, Status};
 use crate::fault::Fault;
@@ -25,16 +27,16 @@ const fn weight<const N: usize>() -> u64 {
 }
 
 /// The operations that are placed, and the state that follows them.
-#[derive(Clone, Copy)]
-pub(super) struct Configuration<const N: usize> {
+#[derive(Clone)]
+pub(super) struct Configuration<const N: usize, U> {
     pub(super) place: Place<N>,
     /// The optional operations that are placed.
-    pub(super) used: Bits<N>,
+    pub(super) used: U,
 }
 
 /// A configuration that was entered, and how much was tried from there.
-struct Frame<const N: usize> {
-    at: Configuration<N>,
+struct Frame<const N: usize, U> {
+    at: Configuration<N, U>,
     /// The length of the trail before the operation that led here.
     mark: u32,
     /// The next operation to try: the completed ones in flight, then the optional ones.
@@ -44,7 +46,7 @@ struct Frame<const N: usize> {
 }
 
 /// The search, with an explicit stack so that it can be interrupted.
-pub(super) struct DepthFirst<'a, const N: usize> {
+pub(super) struct DepthFirst<'a, const N: usize, U = Bits<N>> {
     pub(super) object: &'a dyn Object,
     pub(super) window: Window,
     /// `None` if not all operations are those of a register.
@@ -52,13 +54,15 @@ pub(super) struct DepthFirst<'a, const N: usize> {
     /// Empty if there are no bounds.
     pub(super) written_texts: WrittenTexts,
     pub(super) states: States<'a>,
-    memo: Memo<N>,
+    memo: Memo<N, U>,
     /// See [`Window::entries`].
     listed: usize,
-    stack: Vec<Frame<N>>,
+    stack: Vec<Frame<N, U>>,
     /// The ids of the placed operations, in order.
     pub(super) trail: Vec<u32>,
     started: bool,
+    /// Whether another process computes the steps of the model.
+    pub(super) is_external: bool,
     explored: u64,
     /// The number of configurations that were pruned.
     pruned: u64,
@@ -76,7 +80,7 @@ enum Entered {
     Pushed,
 }
 
-impl<'a, const N: usize> DepthFirst<'a, N> {
+impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
     pub(super) fn new(
         object: &'a dyn Object,
         window: Window,
@@ -91,6 +95,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
             stack: Vec::new(),
             trail: Vec::with_capacity(window.operations.len()),
             started: false,
+            is_external: object.external_steps().is_some(),
             explored: 0,
             pruned: 0,
             lookahead: Cell::new(0),
@@ -110,7 +115,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     }
 
     /// Moves the base to the first operation that is not placed.
-    fn advance(&mut self, at: &mut Configuration<N>) {
+    fn advance(&mut self, at: &mut Configuration<N, U>) {
         while (at.place.base as usize) < self.window.completed {
             let slot = self.window.slot(at.place.base);
             if !at.place.ahead.has(slot) {
@@ -131,12 +136,15 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     }
 
     /// Places all reads that can be placed; see "greedy reads" in the documentation of the module above.
-    fn place_reads(&mut self, at: &mut Configuration<N>) {
+    fn place_reads(&mut self, at: &mut Configuration<N, U>) {
         loop {
             self.advance(at);
             let base = at.place.base;
             if base as usize == self.window.completed {
                 return;
+            }
+            if self.is_external {
+                self.prefetch(at);
             }
             let state = at.place.state;
             for id in self.window.reads(base) {
@@ -158,7 +166,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     }
 
     /// Places operations that change nothing in this state: a planted fault.
-    fn place_no_ops(&mut self, at: &mut Configuration<N>) {
+    fn place_no_ops(&mut self, at: &mut Configuration<N, U>) {
         let state = at.place.state;
         for id in self.window.writes(at.place.base) {
             let slot = self.window.slot(*id);
@@ -175,7 +183,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     }
 
     /// Enters a configuration, unless it is pruned.
-    fn enter(&mut self, mut at: Configuration<N>, mark: u32) -> Entered {
+    fn enter(&mut self, mut at: Configuration<N, U>, mark: u32) -> Entered {
         self.place_reads(&mut at);
         if at.place.base as usize == self.window.completed {
             self.explored += weight::<N>();
@@ -187,7 +195,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
             return Entered::Pruned;
         }
         let before = self.memo.compared();
-        let new = self.memo.enter(at.place, at.used);
+        let new = self.memo.enter(at.place, &at.used);
         // Count the comparisons too; otherwise many sets at one place could make a budget of states last for
         // hours.
         self.explored += weight::<N>() * (1 + (self.memo.compared() - before) / COMPARISONS);
@@ -204,7 +212,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     }
 
     /// Returns the next configuration to enter from the top of the stack, and the operation that leads there.
-    fn next_child(&mut self) -> Option<(u32, Configuration<N>)> {
+    fn next_child(&mut self) -> Option<(u32, Configuration<N, U>)> {
         while let Some((from, id, child)) = self.next_step() {
             if !self.loses_value(from, id, &child) && !self.spoils_in_vain(id, &child) {
                 return Some((id, child));
@@ -216,7 +224,7 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
 
     /// Returns the next legal operation from the top of the stack: the state before it, its id and the new
     /// configuration.
-    fn next_step(&mut self) -> Option<(u32, u32, Configuration<N>)> {
+    fn next_step(&mut self) -> Option<(u32, u32, Configuration<N, U>)> {
         let frame = self.stack.last_mut()?;
         let place = frame.at.place;
         let writes = self.window.writes(place.base);
@@ -229,42 +237,54 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
         let end = writes.len() + optional.len();
         while (frame.next as usize) < end {
             let trial = frame.next as usize;
-            let mut child = frame.at;
             let id = if let Some(id) = writes.get(trial) {
                 let slot = self.window.slot(*id);
                 if place.ahead.has(slot) || self.window.is_preceded(*id, &frame.at, self.fault) {
                     frame.next += 1;
                     continue;
                 }
-                child.place.ahead.insert(slot);
                 *id
             } else {
                 let which = optional.start + trial - writes.len();
                 let id = (self.window.completed + which) as u32;
-                if child.used.has(which) || self.window.is_preceded(id, &frame.at, self.fault) {
+                if self.is_external {
+                    let unused =
+                        optional_batch(which, optional.end).filter(|which| !frame.at.used.has(*which));
+                    let ids = unused.map(|which| (self.window.completed + which) as u32);
+                    self.states.prefetch(place.state, ids, &self.window.operations);
+                }
+                if frame.at.used.has(which) || self.window.is_preceded(id, &frame.at, self.fault) {
                     frame.next += 1;
                     continue;
                 }
-                child.used.insert(which);
                 id
             };
-            match self.states.step(place.state, id, &self.window.operations[id as usize]) {
-                Step::Nowhere => frame.next += 1,
+            let state = match self.states.step(place.state, id, &self.window.operations[id as usize]) {
+                Step::Nowhere => {
+                    frame.next += 1;
+                    continue;
+                }
                 Step::One(state) => {
                     frame.next += 1;
-                    child.place.state = state;
-                    return Some((place.state, id, child));
+                    state
                 }
                 Step::Any(list) => {
-                    if let Some(state) = self.states.any(list).get(frame.branch as usize) {
-                        frame.branch += 1;
-                        child.place.state = *state;
-                        return Some((place.state, id, child));
-                    }
-                    frame.branch = 0;
-                    frame.next += 1;
+                    let Some(state) = self.states.any(list).get(frame.branch as usize) else {
+                        frame.branch = 0;
+                        frame.next += 1;
+                        continue;
+                    };
+                    frame.branch += 1;
+                    *state
                 }
+            };
+            let mut child = frame.at.clone();
+            child.place.state = state;
+            match (id as usize).checked_sub(self.window.completed) {
+                Some(which) => child.used.insert(which),
+                None => child.place.ahead.insert(self.window.slot(id)),
             }
+            return Some((place.state, id, child));
         }
         None
     }
@@ -272,6 +292,10 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     /// Backtracks, since everything was tried from the current configuration.
     fn backtrack(&mut self) {
         let Some(frame) = self.stack.pop() else { return };
+        if U::IS_UNBOUNDED {
+            // All optional operations were tried here. Without a bound on their number, that work must count.
+            self.explored += self.window.optional(frame.at.place.base) as u64 / COMPARISONS;
+        }
         self.note_dead_end(&frame.at.place);
         self.truncate(frame.mark);
     }
@@ -282,13 +306,13 @@ impl<'a, const N: usize> DepthFirst<'a, N> {
     }
 }
 
-impl<const N: usize> Search for DepthFirst<'_, N> {
+impl<const N: usize, U: Used> Search for DepthFirst<'_, N, U> {
     fn run(&mut self, states: u64, memo: usize) -> Status {
         let until = self.explored.saturating_add(states);
         if !self.started {
             self.started = true;
             let place = Place { base: 0, state: States::INIT, ahead: Bits::EMPTY };
-            if let Entered::Done = self.enter(Configuration { place, used: Bits::EMPTY }, 0) {
+            if let Entered::Done = self.enter(Configuration { place, used: U::none() }, 0) {
                 return Status::Found;
             }
         }

@@ -8,6 +8,7 @@
 //! the others.
 
 use super::depth_first::{Configuration, DepthFirst};
+use super::used::Used;
 use crate::fault::Fault;
 use crate::grouped::Grouped;
 use crate::object::{Object, View};
@@ -68,10 +69,10 @@ impl LiveValues {
     }
 }
 
-impl<const N: usize> DepthFirst<'_, N> {
+impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
     /// Returns whether the operation `id`, placed last in `to`, overwrites a live value of `state`
     /// irrecoverably.
-    pub(super) fn loses_value(&mut self, state: u32, id: u32, to: &Configuration<N>) -> bool {
+    pub(super) fn loses_value(&mut self, state: u32, id: u32, to: &Configuration<N, U>) -> bool {
         let Some(values) = &mut self.values else { return false };
         if values.written[id as usize] == NONE {
             return false;

@@ -1,6 +1,7 @@
 //! The configurations that the search has entered (memoization as in Lowe 2017, §4, with domination).
 
 use super::bits::Bits;
+use super::used::Used;
 use crate::fault::Fault;
 use rustc_hash::FxHashMap;
 use std::hash::{Hash, Hasher};
@@ -27,10 +28,10 @@ impl<const N: usize> Hash for Place<N> {
 const END: u32 = u32::MAX;
 
 /// The entered configurations: for each place, a chain of the sets of optional operations that were used.
-pub(super) struct Memo<const N: usize> {
+pub(super) struct Memo<const N: usize, U> {
     heads: FxHashMap<Place<N>, u32>,
     /// Sets with the next element of their chain. Empty if no operation is optional.
-    chains: Vec<(Bits<N>, u32)>,
+    chains: Vec<(U, u32)>,
     /// Whether an operation of this search is optional.
     optional: bool,
     fault: Fault,
@@ -38,7 +39,7 @@ pub(super) struct Memo<const N: usize> {
     compared: u64,
 }
 
-impl<const N: usize> Memo<N> {
+impl<const N: usize, U: Used> Memo<N, U> {
     pub(super) fn new(optional: bool, fault: Fault) -> Self {
         Self { heads: FxHashMap::default(), chains: Vec::new(), optional, fault, compared: 0 }
     }
@@ -66,7 +67,7 @@ impl<const N: usize> Memo<N> {
         for head in self.heads.values_mut().filter(|head| **head != END) {
             let mut at = std::mem::replace(head, END);
             while at != END {
-                let (set, next) = chains[at as usize];
+                let (set, next) = chains[at as usize].clone();
                 self.chains.push((set, *head));
                 *head = (self.chains.len() - 1) as u32;
                 at = next;
@@ -87,7 +88,7 @@ impl<const N: usize> Memo<N> {
     /// success although some entered configuration can be completed. Take the one with the shortest
     /// completion, and the configuration after the first step of that completion. It was entered, or an
     /// entered one dominates it; and both have a shorter completion than the shortest.
-    pub(super) fn enter(&mut self, mut place: Place<N>, used: Bits<N>) -> bool {
+    pub(super) fn enter(&mut self, mut place: Place<N>, used: &U) -> bool {
         if self.fault == Fault::MemoWithoutState {
             place.state = 0;
         }
@@ -98,17 +99,17 @@ impl<const N: usize> Memo<N> {
         let mut at = *head;
         while at != END {
             self.compared += 1;
-            let (seen, next) = self.chains[at as usize];
+            let (ref seen, next) = self.chains[at as usize];
             let dominated = match self.fault {
-                Fault::DominationReversed => used.is_subset(&seen),
-                _ => seen.is_subset(&used),
+                Fault::DominationReversed => used.is_subset(seen),
+                _ => seen.is_subset(used),
             };
             if dominated {
                 return false;
             }
             at = next;
         }
-        self.chains.push((used, *head));
+        self.chains.push((used.clone(), *head));
         *head = (self.chains.len() - 1) as u32;
         true
     }

@@ -38,9 +38,11 @@ mod depth_first;
 mod live_values;
 mod memo;
 mod optimistic;
+mod prefetch;
 mod states;
 mod symmetry;
 mod texts;
+mod used;
 mod window;
 
 pub(crate) use dead_end::DeadEnd;
@@ -52,6 +54,7 @@ use bits::Bits;
 use depth_first::DepthFirst;
 use live_values::LiveValues;
 use optimistic::Optimistic;
+use used::Unbounded;
 use window::Window;
 
 /// The result of running a search for a while.
@@ -113,25 +116,34 @@ pub(crate) fn search<'a>(
     fault: Fault,
     memo: usize,
 ) -> Result<Box<dyn Search + 'a>, Unfit> {
-    let all = search_of_all(object, views, fault, memo)?;
+    let all = search_of_all(object, views, fault, memo, usize::MAX)?;
     match optimistic::likely(object, views).filter(|_| matches!(fault, Fault::None | Fault::OptimismBelieved))
     {
-        Some(likely) => {
-            Ok(Box::new(Optimistic::new(search_of_all(object, &likely, fault, memo)?, all, fault)))
-        }
+        Some(likely) => Ok(Box::new(Optimistic::new(
+            search_of_all(object, &likely, fault, memo, usize::MAX)?,
+            all,
+            fault,
+        ))),
         None => Ok(all),
     }
 }
 
-/// Creates a search that does not leave out unlikely operations first, for histories that are probably wrong.
-pub(crate) fn search_of_all<'a>(
+/// Creates a search that is only useful if it refutes the history. A refutation tries the subsets of the
+/// optional operations, so it is not attempted if there are very many.
+pub(crate) fn refutation<'a>(object: &'a dyn Object, views: &[View]) -> Result<Box<dyn Search + 'a>, Unfit> {
+    search_of_all(object, views, Fault::None, usize::MAX, WIDEST)
+}
+
+/// Creates a search that does not leave out unlikely operations first.
+fn search_of_all<'a>(
     object: &'a dyn Object,
     views: &[View],
     fault: Fault,
     memo: usize,
+    max_optional: usize,
 ) -> Result<Box<dyn Search + 'a>, Unfit> {
     let room = (LISTED * views.len()).saturating_add(memo.saturating_mul(IDS_OF_ENTRY));
-    let window = Window::new(object, views, fault, room)?;
+    let window = Window::new(object, views, fault, room, max_optional)?;
     let values = LiveValues::of(object, &window.operations);
     Ok(depth_first(object, window, values, fault))
 }
@@ -141,7 +153,7 @@ pub(crate) fn plain_search<'a>(
     object: &'a dyn Object,
     views: &[View],
 ) -> Result<Box<dyn Search + 'a>, Unfit> {
-    let mut window = Window::new(object, views, Fault::None, usize::MAX)?;
+    let mut window = Window::new(object, views, Fault::None, usize::MAX, usize::MAX)?;
     window.forget_bounds();
     Ok(depth_first(object, window, None, Fault::None))
 }
@@ -152,9 +164,10 @@ fn depth_first<'a>(
     values: Option<LiveValues>,
     fault: Fault,
 ) -> Box<dyn Search + 'a> {
-    match window.width <= Bits::<1>::WIDTH {
-        true => Box::new(DepthFirst::<1>::new(object, window, values, fault)),
-        false => Box::new(DepthFirst::<16>::new(object, window, values, fault)),
+    match window.width.max(window.operations.len() - window.completed) {
+        width if width <= Bits::<1>::WIDTH => Box::new(DepthFirst::<1>::new(object, window, values, fault)),
+        width if width <= WIDEST => Box::new(DepthFirst::<16>::new(object, window, values, fault)),
+        _ => Box::new(DepthFirst::<16, Unbounded>::new(object, window, values, fault)),
     }
 }
 

@@ -135,6 +135,17 @@ impl<'a> States<'a> {
         step
     }
 
+    /// Tells the model that the operations with these `ids` are about to be tried in `state`.
+    #[cold]
+    pub(super) fn prefetch(&self, state: u32, ids: impl Iterator<Item = u32> + Clone, operations: &[View]) {
+        let is_uncached = |id: &u32| {
+            let key = u64::from(state) << 32 | u64::from(*id);
+            self.cache[self.slot(key)].0 != key
+        };
+        self.states
+            .prefetch(state, &|| ids.clone().filter(is_uncached).map(|id| operations[id as usize]).collect());
+    }
+
     /// Returns whether `state` has grown past the completed `operation`.
     pub(super) fn outgrown(&mut self, state: u32, id: u32, operation: &View) -> bool {
         if !operation.has_reply {

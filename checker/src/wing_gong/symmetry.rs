@@ -12,6 +12,7 @@
 //! try, and not `2^50`.
 
 use super::depth_first::Configuration;
+use super::used::Used;
 use super::window::Window;
 use crate::fault::Fault;
 use crate::object::{Object, View};
@@ -63,7 +64,12 @@ impl Equivalents {
 
 impl Window {
     /// Returns whether an equivalent of `id` can be placed and comes first.
-    pub(super) fn is_preceded<const N: usize>(&self, id: u32, at: &Configuration<N>, fault: Fault) -> bool {
+    pub(super) fn is_preceded<const N: usize, U: Used>(
+        &self,
+        id: u32,
+        at: &Configuration<N, U>,
+        fault: Fault,
+    ) -> bool {
         let equivalents = &self.equivalents;
         let Some(class) = equivalents.classes.get(id as usize) else { return false };
         let unplaced = |id: u32| !at.place.ahead.has(self.slot(id));

@@ -12,6 +12,7 @@
 //! That suffices for the later ones, too, if none of them expects a text that contains what it writes.
 
 use super::depth_first::{Configuration, DepthFirst};
+use super::used::Used;
 use crate::fault::Fault;
 use crate::model::Next;
 use crate::object::{Object, States, View};
@@ -118,9 +119,9 @@ impl<'a> Texts<'a> {
     }
 }
 
-impl<const N: usize> DepthFirst<'_, N> {
+impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
     /// Returns whether the operation `id`, placed last in `to`, makes the text unseen to no purpose.
-    pub(super) fn spoils_in_vain(&self, id: u32, to: &Configuration<N>) -> bool {
+    pub(super) fn spoils_in_vain(&self, id: u32, to: &Configuration<N, U>) -> bool {
         // The reads that are legal were placed before.
         let is_waiting = |read: &u32| {
             !to.place.ahead.has(self.window.slot(*read))

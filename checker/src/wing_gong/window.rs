@@ -63,8 +63,7 @@ pub(super) struct Window {
     pub(super) completed: usize,
     /// By completed operation, its slot.
     slots: Vec<u16>,
-    /// The number of slots: the most operations in flight at one return, and at least the number of optional
-    /// operations.
+    /// The number of slots: the most operations in flight at one return.
     pub(super) width: usize,
     /// By completed operation, the read-only ones in flight at its return, and the others.
     reads: Lists,
@@ -79,8 +78,15 @@ pub(super) struct Window {
 }
 
 impl Window {
-    /// Lays out the operations of a partition. `room` is the number of ids that the lists may hold.
-    pub(super) fn new(object: &dyn Object, views: &[View], fault: Fault, room: usize) -> Result<Self, Unfit> {
+    /// Lays out the operations of a partition. `room` is the number of ids that the lists may hold, and
+    /// `max_optional` the number of optional operations that are accepted.
+    pub(super) fn new(
+        object: &dyn Object,
+        views: &[View],
+        fault: Fault,
+        room: usize,
+        max_optional: usize,
+    ) -> Result<Self, Unfit> {
         let mut operations: Vec<_> = views.iter().filter(|view| view.ret.is_some()).copied().collect();
         if fault == Fault::UnknownTakenAsDone {
             let unknown = views.iter().filter(|view| view.ret.is_none());
@@ -96,6 +102,9 @@ impl Window {
                 optional.map(|(view, _)| *view).collect()
             }
         };
+        if optional.len() > max_optional {
+            return Err(Unfit::TooWide(optional.len()));
+        }
         optional.order_by_key(|view| (view.call, view.index));
         operations.append(&mut optional);
 
@@ -113,7 +122,6 @@ impl Window {
             equivalents,
         };
         window.assign_slots(&by_call);
-        window.width = window.width.max(window.operations.len() - completed);
         if window.width > WIDEST {
             return Err(Unfit::TooWide(window.width));
         }
@@ -165,6 +173,7 @@ impl Window {
             .map(|view| view.has_reply && object.read_only(view))
             .collect();
         let (mut reads, mut writes): (Vec<u32>, Vec<u32>) = (Vec::new(), Vec::new());
+        let is_external = object.external_steps().is_some();
         let mut called = 0;
         let mut optional = self.completed;
         for base in 0..self.completed as u32 {
@@ -189,6 +198,11 @@ impl Window {
             let in_flight = reads.len() + writes.len();
             if self.reads.items.len() + self.writes.items.len() + in_flight > room {
                 return false;
+            }
+            if is_external {
+                // Each wrong guess costs a question, and the middle of an interval predicts the order best.
+                let middle = |view: View| view.ret.map(|ret| ret.midpoint(view.call));
+                writes.order_by_key(|id| middle(self.operations[*id as usize]));
             }
             self.reads.add(&reads);
             self.writes.add(&writes);
@@ -241,7 +255,7 @@ impl Window {
         self.reads.get(base as usize)
     }
 
-    /// Returns the other completed operations in flight at the return of `base`, in the order of their calls.
+    /// Returns the other completed operations in flight at the return of `base`, in the order to try them.
     pub(super) fn writes(&self, base: u32) -> &[u32] {
         self.writes.get(base as usize)
     }

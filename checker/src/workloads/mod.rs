@@ -22,6 +22,7 @@
 
 mod bank;
 mod counters;
+mod details;
 mod kafka;
 mod kind;
 mod long_fork;
@@ -35,6 +36,7 @@ mod run;
 mod sets;
 mod workload;
 
+pub use details::Details;
 pub use kind::Kind;
 pub use operation::{Operation, Outcome};
 pub use read::Recorded;

@@ -1,5 +1,6 @@
 //! Operations whose meaning a workload gives them: a name, a value, and an answer.
 
+use super::Details;
 use crate::explain::escaped;
 use crate::format::edn::Value;
 use crate::format::events::Refusal;
@@ -27,6 +28,8 @@ pub struct Operation {
     pub is_final: bool,
     /// The line of the file on which it begins, from 1; 0 if there is no file.
     pub line: u64,
+    /// Set if it was read with [`Options::keeps_details`](crate::format::Options::keeps_details).
+    pub details: Option<Box<Details>>,
 }
 
 /// How an operation ended.
@@ -61,6 +64,7 @@ impl Operation {
             error: None,
             is_final: false,
             line: 0,
+            details: None,
         }
     }
 

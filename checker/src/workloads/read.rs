@@ -1,12 +1,13 @@
 //! Reads operations of any names and values from a file of any format.
 
+use super::Details;
 use super::operation::{Operation, Outcome};
 use crate::client_names::Numbering;
 use crate::format::edn::Value;
-use crate::format::events::{Ended, Events, Kind, Pairs, Process};
+use crate::format::events::{Ended, Event, Events, Kind, Pairs, Process};
 use crate::format::fields::Expected;
-use crate::format::{Error, Format, Imported, Object, Objects, Options};
-use crate::format::{begin, is_absent, nanoseconds, porcupine, process_of, unknown_field};
+use crate::format::{Error, Format, Imported, Objects, Options};
+use crate::format::{begin, is_absent, is_misspelling, nanoseconds, porcupine, process_of, unknown_field};
 use crate::sort::Sort;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
@@ -28,6 +29,9 @@ const ARGUMENTS: [&str; 6] = ["value", "from", "to", "amount", "priority", "vers
 const REPLY: [&str; 3] = ["output", "ok", "result"];
 const OTHERS: [&str; 6] = ["client", "op", "key", "call", "return", "final"];
 
+/// The fields of an event that are not among the details of its operation.
+const OF_EVENT: [&str; 6] = ["process", "type", "f", "value", "time", "index"];
+
 impl Options {
     /// Reads a whole history without a model. `file` is the name that errors show.
     ///
@@ -38,7 +42,7 @@ impl Options {
         let (format, input) = begin(file, self.format, input)?;
         let mut imported = match format {
             Format::Jsonl => self.operation_lines(file, input)?,
-            _ => paired(file, format, Events::new(file, format, input))?,
+            _ => paired(file, format, Events::new(file, format, input), self)?,
         };
         let operations = &mut imported.history.operations;
         for operation in operations.iter_mut() {
@@ -52,7 +56,7 @@ impl Options {
                 }
             }
         }
-        if format != Format::Jsonl && !self.pairs_are_values && has_pairs(operations) {
+        if format != Format::Jsonl && !self.pairs_are_values && has_pairs(operations, self.expects_keys) {
             operations.iter_mut().for_each(take_key);
         }
         Ok(imported)
@@ -63,17 +67,9 @@ impl Options {
         let (mut operations, mut clients) = (Vec::<Operation>::new(), Numbering::default());
         // Lines without a return, by client and call. A later line may complete one.
         let mut announced = BTreeMap::new();
-        while let Some(object) = objects.next()? {
-            let object = match object {
-                Object::Value(value) => value,
-                Object::Line(text) => {
-                    let text = text.to_owned();
-                    objects.parse(&text)?
-                }
-            };
+        while let Some(object) = objects.next_value()? {
             let read = if porcupine::is_operation(&object) { of_porcupine } else { of_line };
-            let (client, operation) =
-                read(&object, &self.ignored_fields).map_err(|Expected(what)| objects.expected(what))?;
+            let (client, operation) = read(&object, self).map_err(|Expected(what)| objects.expected(what))?;
             if operation.returned_at().is_some_and(|at| at < operation.call) {
                 return Err(objects.expected("\"return\" not before \"call\""));
             }
@@ -91,40 +87,53 @@ impl Options {
                 announced.insert((client, operation.call), operations.len());
             } else if let Some(index) = announced.remove(&(client, operation.call)).filter(is_same) {
                 operations[index].outcome = operation.outcome;
+                if let Some((call, end)) = operations[index].details.as_mut().zip(operation.details) {
+                    call.fields.retain(|(name, _)| end.fields.iter().all(|(other, _)| other != name));
+                    call.fields.extend(end.fields);
+                }
                 continue;
             }
             operations.push(operation);
         }
-        let recorded = Recorded { operations, format: Format::Jsonl, timed: true };
+        let recorded = Recorded { operations, format: Format::Jsonl, timed: objects.is_timed() };
         Ok(Imported { clients: clients.into_names(), ..Imported::new(recorded) })
     }
 }
 
 /// Returns the client and the operation of a JSON line.
-fn of_line(object: &Value, ignored: &[String]) -> Result<(Process, Operation), Expected> {
+fn of_line(object: &Value, options: &Options) -> Result<(Process, Operation), Expected> {
     let Value::Map(entries) = object else {
         return Err(Expected(format!("a JSON object with one operation; it is {}", object.shown())));
     };
     let known = [&OTHERS[..], &ARGUMENTS, &REPLY].concat();
     let given = entries.iter().filter(|(name, value)| !is_absent(&name.spelled(), value));
+    let ignored = &options.ignored_fields;
     let is_unknown = |name: &str| !known.contains(&name) && !ignored.iter().any(|one| one == name);
-    if let Some((name, _)) = given.clone().find(|(name, _)| is_unknown(&name.spelled())) {
+    let is_refused = |name: &str, value| {
+        is_unknown(name) && (!options.keeps_details || is_misspelt_return(object, name, value))
+    };
+    if let Some((name, _)) = given.clone().find(|(name, value)| is_refused(&name.spelled(), value)) {
         return Err(unknown_field(&name.spelled(), &known));
     }
     let gathered = |names: &[&str]| {
-        let fields: Vec<_> =
-            given.clone().filter(|(name, _)| names.contains(&&*name.spelled())).cloned().collect();
+        let fields: Vec<_> = given.clone().filter(|(name, _)| names.contains(&&*name.spelled())).collect();
         match &fields[..] {
             [] => Value::Nil,
             [(name, value)] if matches!(name.name(), Some("value" | "output" | "ok")) => value.clone(),
-            _ => Value::Map(fields),
+            _ => Value::Map(fields.into_iter().cloned().collect()),
         }
     };
     let optional = |name| object.get(name).filter(|value| **value != Value::Nil);
     let field = |name, kind| optional(name).ok_or_else(|| Expected::field(name, kind));
-    let f = field("op", "a string")?.spelled().to_ascii_lowercase();
-    let mut operation =
-        Operation::new(0, f, gathered(&ARGUMENTS), nanoseconds("call", field("call", "nanoseconds")?)?);
+    let f = field("op", "a string")?.spelled();
+    let mut operation = Operation::new(
+        0,
+        f.to_ascii_lowercase(),
+        gathered(&ARGUMENTS),
+        nanoseconds("call", field("call", "nanoseconds")?)?,
+    );
+    let is_known = |name: &Value| name.name().is_some_and(|name| name != "final" && known.contains(&name));
+    operation.details = options.keeps_details.then(|| Details::of(&f, object, is_known, ignored));
     operation.key = optional("key").cloned();
     operation.is_final = optional("final") == Some(&Value::Bool(true));
     match (optional("return"), gathered(&REPLY)) {
@@ -135,34 +144,63 @@ fn of_line(object: &Value, ignored: &[String]) -> Result<(Process, Operation), E
     Ok((process_of("client", field("client", "a number or a name")?)?, operation))
 }
 
+/// Returns whether a field seems to be meant as the time of the return. As a mere detail, it would leave the
+/// outcome unknown, which can hide a violation.
+fn is_misspelt_return(object: &Value, name: &str, value: &Value) -> bool {
+    object.get("return").is_none()
+        && is_misspelling(name, "return")
+        && value.whole() > object.get("call").and_then(Value::whole)
+}
+
 /// Returns one of Porcupine's operations, whose value is its whole input.
-fn of_porcupine(object: &Value, ignored: &[String]) -> Result<(Process, Operation), Expected> {
-    let porcupine::Operation { client, input, output, call, returned } =
-        porcupine::Operation::of(object, ignored)?;
-    let f = porcupine::field(input, "op").map_or_else(String::new, |op| op.spelled().to_ascii_lowercase());
-    let mut operation = Operation::new(0, f, input.clone(), call);
+fn of_porcupine(object: &Value, options: &Options) -> Result<(Process, Operation), Expected> {
+    let porcupine::Operation { client, input, output, call, returned } = match options.keeps_details {
+        true => porcupine::Operation::with_any_fields(object)?,
+        false => porcupine::Operation::of(object, &options.ignored_fields)?,
+    };
+    let f = porcupine::field(input, "op").map(Value::spelled).unwrap_or_default();
+    let mut operation = Operation::new(0, f.to_ascii_lowercase(), input.clone(), call);
+    let is_known = |field: &Value| porcupine::FIELDS.iter().any(|name| porcupine::is_named(field, name));
+    operation.details =
+        options.keeps_details.then(|| Details::of(&f, object, is_known, &options.ignored_fields));
     operation.key = porcupine::field(input, "key").cloned();
     operation.outcome = returned.map_or(Outcome::Unknown, |at| Outcome::Ok { at, answer: output.clone() });
     Ok((client, operation))
 }
 
-fn paired(file: &str, format: Format, mut events: Events<impl BufRead>) -> Result<Imported<Recorded>, Error> {
-    let mut pairs = Pairs::new(file, std::iter::empty());
+fn paired(
+    file: &str,
+    format: Format,
+    mut events: Events<impl BufRead>,
+    options: &Options,
+) -> Result<Imported<Recorded>, Error> {
+    let mut pairs = Pairs::new(file, std::iter::empty()).ordered_by_time(options.orders_by_time);
+    // The details of the open operations, by process.
+    let mut open = BTreeMap::new();
     // The processes whose open operation is final.
     let (mut all, mut finals) = (Vec::new(), BTreeSet::new());
     while let Some(event) = events.next().transpose()? {
         if events.is_final() {
             finals.insert(event.process.to_string());
         }
+        if options.keeps_details && event.kind == Kind::Invoke {
+            open.insert(event.process.to_string(), details_of_event(&events, &event, options));
+        }
         if let Some(ended) = pairs.accept(event)? {
+            let mut details =
+                options.keeps_details.then(|| open.remove(&ended.invoke.process.to_string())).flatten();
+            if let Some(details) = &mut details {
+                details.output_fields = details_of_event(&events, &ended.invoke, options).fields;
+            }
             let is_final = !finals.is_empty() && finals.remove(&ended.invoke.process.to_string());
-            all.push((ended.times, of_events(ended, is_final)));
+            all.push((ended.times, of_events(ended, is_final, details)));
         }
     }
     for ended in pairs.by_ref() {
         let ended = ended?;
+        let details = open.remove(&ended.invoke.process.to_string());
         let is_final = finals.contains(&ended.invoke.process.to_string());
-        all.push((ended.times, of_events(ended, is_final)));
+        all.push((ended.times, of_events(ended, is_final, details)));
     }
     let is_sorted_by_time = pairs.needs_sorting()?.is_some();
     let timed = |((call, end), mut operation): ((Option<u64>, Option<u64>), Operation)| {
@@ -187,7 +225,18 @@ fn paired(file: &str, format: Format, mut events: Events<impl BufRead>) -> Resul
     })
 }
 
-fn of_events(ended: Ended, is_final: bool) -> Operation {
+/// Returns the details of the last event, which belongs to the operation that `call` began.
+fn details_of_event(events: &Events<impl BufRead>, call: &Event, options: &Options) -> Box<Details> {
+    let map = events.last_map();
+    let is_known = |field: &Value| {
+        field.name().is_some_and(|name| {
+            OF_EVENT.contains(&name) || name == "key" && map.get(name) == call.key.as_ref()
+        })
+    };
+    Details::of(events.last_name().unwrap_or(&call.f), map, is_known, &options.ignored_fields)
+}
+
+fn of_events(ended: Ended, is_final: bool, details: Option<Box<Details>>) -> Operation {
     let Ended { invoke, client, call, end, answer, error, .. } = ended;
     let outcome = match end {
         Some((Kind::Ok, at)) => Outcome::Ok { at, answer },
@@ -204,6 +253,7 @@ fn of_events(ended: Ended, is_final: bool) -> Operation {
         error,
         is_final,
         line: invoke.line,
+        details,
     }
 }
 
@@ -213,7 +263,7 @@ fn pair(value: &Value) -> Option<&[Value; 2]> {
 }
 
 /// Whether the values are pairs of a key and a value.
-fn has_pairs(operations: &[Operation]) -> bool {
+fn has_pairs(operations: &[Operation], expects_keys: bool) -> bool {
     let is_keyed = |operation: &Operation| {
         let Some([key, _]) = pair(&operation.value).filter(|_| operation.key.is_none()) else { return false };
         operation
@@ -224,7 +274,7 @@ fn has_pairs(operations: &[Operation]) -> bool {
         matches!(operation.value, Value::Tagged(..))
             || matches!(pair(&operation.value), Some([_, Value::Nil]))
     };
-    operations.iter().all(is_keyed) && operations.iter().any(has_only_a_key)
+    operations.iter().all(is_keyed) && (expects_keys || operations.iter().any(has_only_a_key))
 }
 
 fn take_key(operation: &mut Operation) {

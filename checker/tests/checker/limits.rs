@@ -349,3 +349,16 @@ fn a_panic_of_the_model_ends_the_check() {
     // A single thread refutes the second history before it comes to the key that panics.
     assert_eq!([next(), next()], [None, Some(true)]);
 }
+
+/// Each read needs another write of unknown outcome.
+#[test]
+fn thousands_of_unknown_outcomes_are_decided() {
+    let mut history: Vec<Op> = Vec::new();
+    for round in 0..2500 {
+        history.push(Op { returned: None, ..write(round % 2, 10 * round, 10 * round) });
+        history.push(read(round % 2, 10 * round + 1, 10 * round + 2));
+    }
+    assert!(check(&Register, &history, Budget::default()).is_linearizable());
+    history.push(read(0, 30_000, 30_001));
+    assert!(check(&Register, &history, Budget::default()).is_violation());
+}

@@ -18,7 +18,7 @@ use super::program::Program;
 
 /// A model that is a variant of [`AnyModel`]. The methods unwrap states and operations into the
 /// model's own types. Passing a value that belongs to another variant is a bug.
-trait Member: Lines + Sized {
+pub(crate) trait Member: Lines + Sized {
     fn state<'a>(&self, state: &'a State) -> &'a Self::State;
     fn input<'a>(&self, input: &'a Input) -> &'a Self::Input;
     fn output<'a>(&self, output: &'a Output) -> &'a Self::Output;
@@ -190,6 +190,14 @@ impl Model for AnyModel {
 
     fn role<'a>(&self, input: &'a Input, output: Option<&'a Output>) -> Role<'a> {
         with!(self, it => it.role(it.input(input), it.reply(output)))
+    }
+
+    fn external_steps(&self) -> Option<u64> {
+        with!(self, it => it.external_steps())
+    }
+
+    fn prefetch_steps<'c>(&self, state: &State, operations: &dyn Fn() -> Vec<Seen<'c, Self>>) {
+        with!(self, it => it.prefetch_steps(it.state(state), &|| it.seen(&operations())));
     }
 
     fn describe(&self, input: &Input, output: Option<&Output>) -> Phrase {

@@ -1,6 +1,8 @@
 //! Values in other forms: one spelling for equal values, and JSON.
 
 use super::Value;
+use std::borrow::Cow;
+use std::fmt::Write;
 
 impl Value {
     /// Returns the value with its maps and sets in order, so that equal values are spelled alike.
@@ -56,23 +58,24 @@ impl Value {
     /// Returns the value as one line of JSON, the same for equal values. Keywords become strings without their
     /// colon, sets become arrays, and tags are left out.
     pub fn to_json(&self) -> String {
-        let mut text = String::new();
-        self.sorted().write_json(&mut text);
+        let mut text = String::with_capacity(64);
+        self.write_json(&mut text);
         text
     }
 
     fn write_json(&self, to: &mut String) {
-        let quoted = |text: &str| serde_json::Value::from(text).to_string();
         match self {
             Value::Nil => to.push_str("null"),
-            Value::Bool(_) | Value::Int(_) => to.push_str(&self.to_string()),
+            Value::Bool(flag) => _ = write!(to, "{flag}"),
+            Value::Int(number) => _ = write!(to, "{number}"),
             Value::Number(text) => {
                 let digits = text.trim_end_matches(['M', 'N']);
                 let is_json = serde_json::from_str::<serde_json::Number>(digits).is_ok();
-                to.push_str(&if is_json { digits.to_owned() } else { quoted(text) });
+                if is_json { to.push_str(digits) } else { write_string(text, to) }
             }
-            Value::Text(text) | Value::Keyword(text) | Value::Symbol(text) => to.push_str(&quoted(text)),
-            Value::List(items) | Value::Set(items) => {
+            Value::Text(text) | Value::Keyword(text) | Value::Symbol(text) => write_string(text, to),
+            Value::Set(_) => Value::List(self.sorted().items().unwrap_or_default().to_vec()).write_json(to),
+            Value::List(items) => {
                 to.push('[');
                 for (at, item) in items.iter().enumerate() {
                     to.push_str(if at == 0 { "" } else { "," });
@@ -81,10 +84,15 @@ impl Value {
                 to.push(']');
             }
             Value::Map(entries) => {
+                let mut entries = Vec::from_iter(entries.iter().map(|(key, value)| match key.name() {
+                    Some(name) => (Cow::Borrowed(name), value),
+                    None => (Cow::Owned(key.sorted().spelled().into_owned()), value),
+                }));
+                entries.sort_unstable_by(|one, other| one.0.cmp(&other.0));
                 to.push('{');
                 for (at, (key, value)) in entries.iter().enumerate() {
                     to.push_str(if at == 0 { "" } else { "," });
-                    to.push_str(&quoted(&key.spelled()));
+                    write_string(key, to);
                     to.push(':');
                     value.write_json(to);
                 }
@@ -92,6 +100,14 @@ impl Value {
             }
             Value::Tagged(_, value) => value.write_json(to),
         }
+    }
+}
+
+fn write_string(text: &str, to: &mut String) {
+    if text.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
+        _ = write!(to, "{}", serde_json::Value::from(text));
+    } else {
+        to.extend(["\"", text, "\""]);
     }
 }
 

@@ -116,6 +116,13 @@ impl Value {
 
 /// Returns a key that a map has twice. `:a` and `"a"` are the same key, and so are `1` and `"1"`.
 fn duplicate_key(pairs: &[(Value, Value)]) -> Option<String> {
+    // Most maps have a few names, which are quicker to compare than to sort.
+    let is_new = |at: usize| {
+        pairs[at].0.name().is_some_and(|name| pairs[..at].iter().all(|(key, _)| key.name() != Some(name)))
+    };
+    if pairs.len() <= 8 && (0..pairs.len()).all(is_new) {
+        return None;
+    }
     let mut keys: Vec<Cow<'_, str>> = pairs.iter().map(|(key, _)| key.spelled()).collect();
     keys.order();
     keys.windows(2).find(|keys| keys[0] == keys[1]).map(|keys| keys[0].to_string())

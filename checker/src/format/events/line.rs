@@ -119,6 +119,15 @@ impl Event {
         }))
     }
 
+    /// Like `of`. `is_damaged` tells whether the map had bytes that are not UTF-8.
+    pub(crate) fn of_lossy(line: u64, value: &Value, is_damaged: bool) -> Result<Option<Self>, Expected> {
+        let event = Self::of(line, value);
+        if is_damaged && matches!(&event, Ok(Some(event)) if event.is_damaged()) {
+            return Err(Expected("UTF-8 in the strings of an operation".to_owned()));
+        }
+        event
+    }
+
     /// Whether the part that is checked has a character that stands for bytes that are not UTF-8.
     pub(super) fn is_damaged(&self) -> bool {
         let value = if self.kind == Kind::Info { &Value::Nil } else { &self.value };

@@ -21,6 +21,8 @@ pub struct Log<R> {
     /// The words of all values so far.
     words: BTreeSet<String>,
     is_after_recovery: bool,
+    /// The name of the last event's operation in its original case.
+    pub(super) last_name: String,
     pub(super) nemesis: Nemesis,
 }
 
@@ -161,6 +163,7 @@ impl<R: BufRead> Log<R> {
             latest: None,
             words: BTreeSet::new(),
             is_after_recovery: false,
+            last_name: String::new(),
             nemesis: Nemesis::default(),
         }
     }
@@ -191,7 +194,7 @@ impl<R: BufRead> Log<R> {
                     _ => self.latest = Some((date.to_owned(), second)),
                 }
             }
-            let event = match event(number, line) {
+            let mut event = match event(number, line) {
                 Ok(Some(event)) => event,
                 Ok(None) => {
                     self.nemesis.add_columns(number, &columns(line));
@@ -199,6 +202,8 @@ impl<R: BufRead> Log<R> {
                 }
                 Err(Expected(what)) => return Err(self.lines.expected(what)),
             };
+            self.last_name.clone_from(&event.f);
+            event.f.make_ascii_lowercase();
             if matches!(text, Cow::Owned(_)) && event.is_damaged() {
                 self.lines.text()?;
             }
@@ -252,7 +257,7 @@ fn event(line: u64, text: &str) -> Result<Option<Event>, Expected> {
     let error =
         rest.first().filter(|error| kind == Kind::Fail && !matches!(**error, "" | "\"\"" | "nil" | "false"));
     let error = error.map(|error| Value::Text((*error).to_owned()));
-    Ok(Some(Event { line, process, kind, f: name.to_ascii_lowercase(), key: None, value, error, time: None }))
+    Ok(Some(Event { line, process, kind, f: name.to_owned(), key: None, value, error, time: None }))
 }
 
 /// Parses the one value of a column.

@@ -87,6 +87,8 @@ struct Clock {
     back: (u64, u64),
     /// The first line without a time.
     untimed: Option<u64>,
+    /// Whether the times decide the order, however little they go back.
+    is_decisive: bool,
 }
 
 impl Clock {
@@ -106,7 +108,7 @@ impl Clock {
     /// Whether times go back by more than jitter, which is short in itself and compared with the whole recording.
     fn is_out_of_order(&self) -> bool {
         let whole = self.latest - self.earliest.unwrap_or(self.latest);
-        self.back.0 > Self::JITTER.min(whole / 100)
+        self.is_decisive || self.back.0 > Self::JITTER.min(whole / 100)
     }
 }
 
@@ -133,6 +135,12 @@ impl<E: Iterator<Item = Result<Event, Error>>> Pairs<E> {
     /// before of the same process, or at the very beginning. No call was earlier, so no order is invented.
     pub fn without_calls(self) -> Self {
         Self { last_ends: Some(BTreeMap::new()), ..self }
+    }
+
+    /// Sets whether the events are ordered by their times alone.
+    pub(crate) fn ordered_by_time(mut self, is_decisive: bool) -> Self {
+        self.clock.is_decisive = is_decisive;
+        self
     }
 
     /// Whether any event so far had a time.
@@ -169,7 +177,7 @@ impl<E: Iterator<Item = Result<Event, Error>>> Pairs<E> {
     pub(crate) fn remarks(&self) -> Result<Vec<String>, Error> {
         let alone = (self.has_processes == Some(false))
             .then(|| "the events have no :process, and were taken for those of one client".to_owned());
-        Ok(self.needs_sorting()?.into_iter().chain(alone).collect())
+        Ok(self.needs_sorting()?.filter(|_| !self.clock.is_decisive).into_iter().chain(alone).collect())
     }
 
     /// After the last operation: whether the order of the file is not the order of time. The remark says

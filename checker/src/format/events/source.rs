@@ -60,6 +60,22 @@ impl<R: BufRead> Events<R> {
         matches!(self, Events::Maps(maps) if maps.last.is_some())
     }
 
+    /// Returns the map of the last event, which is `nil` in a text log.
+    pub(crate) fn last_map(&self) -> &Value {
+        match self {
+            Events::Maps(Maps { last: Some(map), .. }) => map,
+            _ => &Value::Nil,
+        }
+    }
+
+    /// Returns the name of the last event's operation in its original case.
+    pub(crate) fn last_name(&self) -> Option<&str> {
+        match self {
+            Events::Log(log) => Some(&log.last_name),
+            Events::Maps(_) => self.last_map().get("f")?.name(),
+        }
+    }
+
     /// Whether the last event is of an operation after the system had time to recover.
     pub(crate) fn is_final(&self) -> bool {
         match self {
@@ -100,14 +116,10 @@ impl<R: BufRead> Maps<R> {
     }
 
     fn event(&mut self, line: u64, map: &Value) -> Result<Option<Event>, Expected> {
-        let is_damaged = self.reader.take_damage();
-        let Some(event) = Event::of(line, map)? else {
+        let Some(event) = Event::of_lossy(line, map, self.reader.take_damage())? else {
             self.nemesis.add_map(line, map);
             return Ok(None);
         };
-        if is_damaged && event.is_damaged() {
-            return Err(Expected("UTF-8 in the strings of an operation".to_owned()));
-        }
         if event.time.is_none()
             && let Some(index) = map.get("index").and_then(Value::whole)
             && let Some(before) = self.index.replace(index).filter(|before| *before > index)

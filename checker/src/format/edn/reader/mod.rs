@@ -32,6 +32,8 @@ pub struct Reader<R> {
     /// Bytes that were read; those from `at` on are not parsed yet.
     buffer: Vec<u8>,
     at: usize,
+    /// Whether `buffer` has had the whole input from the start.
+    is_in_memory: bool,
     dialect: Dialect,
     line: u64,
     /// Bytes of the current item parsed so far.
@@ -47,8 +49,13 @@ pub struct Reader<R> {
 
 impl Reader<Empty> {
     /// Reads a text that is in memory.
-    pub(crate) fn of_text(text: &str, dialect: Dialect) -> Self {
-        Self { buffer: text.as_bytes().to_vec(), ..Self::new("", std::io::empty(), dialect) }
+    #[doc(hidden)]
+    pub fn of_text(text: &str, dialect: Dialect) -> Self {
+        Self {
+            buffer: text.as_bytes().to_vec(),
+            is_in_memory: true,
+            ..Self::new("", std::io::empty(), dialect)
+        }
     }
 }
 
@@ -67,6 +74,7 @@ impl<R: Read> Reader<R> {
             input,
             buffer: Vec::new(),
             at: 0,
+            is_in_memory: false,
             dialect,
             line: 1,
             taken: 0,
@@ -106,6 +114,9 @@ impl<R: Read> Reader<R> {
 
     #[cold]
     fn fill(&mut self) -> Result<Option<u8>, Error> {
+        if self.is_in_memory {
+            return Ok(None);
+        }
         let size = (self.buffer.len() * 2).clamp(BUFFER.0, BUFFER.1);
         self.buffer.resize(size, 0);
         self.at = 0;

@@ -57,7 +57,12 @@ impl<R: Read> Reader<R> {
     pub(super) fn string(&mut self) -> Result<Value, Error> {
         let from = self.line;
         self.bump(b'"')?;
-        let mut bytes = Vec::new();
+        // Most strings have no escape, and are copied at once.
+        let rest = &self.buffer[self.at..];
+        let plain = rest.iter().take_while(|byte| !matches!(byte, b'"' | b'\\' | b'\n')).count();
+        let mut bytes = rest[..plain].to_vec();
+        self.at += plain;
+        self.taken += plain as u64;
         loop {
             let Some(byte) = self.peek()? else {
                 return Err(self.expected(format!(
