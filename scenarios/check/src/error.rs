@@ -121,7 +121,7 @@ pub enum CheckError {
         line: u64,
         why: String,
     },
-    /// The history has no successful operation to check. The text begins the error message.
+    /// The history has no operation at all. The text begins the error message.
     Empty(String),
     /// The initial state does not fit the model or the history.
     Initial(String),

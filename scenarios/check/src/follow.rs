@@ -125,11 +125,13 @@ impl<M: Lines<Input: Clone, Output: Clone>> Stream<M> {
     }
 
     fn into_file(self, followed: Followed) -> File<M> {
+        let has_events = !self.entries.is_empty();
         let entries = self.entries.into_iter().filter_map(|entry| Some((entry.line, entry.operation?)));
         let (lines, operations) = entries.unzip();
         let recorded = Recorded { operations, lines, format: followed.format, timed: followed.timed };
         let mut imported = Imported::new(recorded);
         imported.clients = followed.clients;
+        imported.has_events = has_events;
         imported.remarks = followed.remarks;
         imported
     }

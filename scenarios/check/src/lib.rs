@@ -6,12 +6,13 @@
 //! `workloads` has Maelstrom's and Jepsen's checks, `program` queries an external model program,
 //! and `follow` checks a history that is still being written.
 //!
-//! For the command, `store` finds the history files and `result` formats the output. For a
+//! For the command, `store` finds the history files, `join` merges them, and `result` formats the output. For a
 //! simulated run, `report` builds the result and `read_back` checks that the final reads include
 //! every acknowledged write.
 
 #![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
 
+mod announcement;
 mod any_model;
 mod class;
 mod convergence;
@@ -23,7 +24,9 @@ mod help;
 mod hints;
 mod initial;
 mod initial_reads;
+mod join;
 mod level;
+mod line_process;
 mod models;
 mod objects;
 mod page;
@@ -54,6 +57,7 @@ use self::any_model::AnyModel;
 pub use self::class::AnomalyClass;
 pub use self::error::{CheckError, SpecError, Spelling};
 pub use self::level::Level;
+pub use self::line_process::{Deadline, LineProcess};
 pub use self::models::Against;
 pub use self::read_back::{Coverage, Ledger, READ_BACK_CLAIM, Replicas, changes, is_refusal, observes};
 pub use self::report::{Conclusion, Report, edn};
@@ -74,6 +78,9 @@ pub struct Check {
     files: Vec<String>,
     #[command(flatten)]
     spec: CheckSpec,
+    /// Check the files as parts of one history, such as one file for each client. Their times must be of one clock
+    #[arg(long, conflicts_with = "follow")]
+    join: bool,
     /// Check standard input while it grows, and stop at the first violation
     #[arg(long)]
     follow: bool,
@@ -90,14 +97,15 @@ impl Check {
         self.validate()?;
         let histories = self.files.iter().flat_map(|file| store::histories(file, self.spec.subject.workload));
         let histories: Vec<History> = histories.collect();
-        if self.html.is_some() && histories.len() > 1 {
+        let are_separate = !self.join && histories.len() > 1;
+        if self.html.is_some() && are_separate {
             return Err(CommandError::usage(
-                "--html shows one history; give one FILE, or one run of a store",
+                "--html shows one history; give one FILE, or one run of a store, or add --join",
             ));
         }
         let mut results = Vec::new();
-        for history in &histories {
-            let result = self.history(history);
+        for files in histories.chunks(if self.join { usize::MAX } else { 1 }) {
+            let result = self.history(files);
             if result.outcome == Outcome::Unreadable {
                 // Escape line breaks, so that text quoted from the file cannot pose as a line of output.
                 print_note(result::safe(
@@ -107,6 +115,12 @@ impl Check {
                 print_line(&result.text())?;
             }
             results.push(result);
+        }
+        if are_separate && self.spec.look_like_parts(&histories) {
+            print_note(
+                "these files were checked separately, but their clients suggest that they are parts of one history; \
+                 if so, the verdicts mean nothing: add --join",
+            );
         }
         if self.json {
             print_json(&results)?;
@@ -121,17 +135,23 @@ impl Check {
 
     /// Checks one history. A history that does not fit the arguments is reported as unreadable, so
     /// that the other histories are still checked.
-    fn history(&self, History { file, error, test }: &History) -> FileResult {
+    fn history(&self, files: &[History]) -> FileResult {
+        let History { file, error, test } = &files[0];
         let unreadable = |error| FileResult::unreadable(file, self.spec.level(), error);
         let spec = match (error, self.spec_for(test)) {
             (Some(error), _) => return unreadable(error.clone()),
             (None, Err(error)) => return unreadable(format!("{file}: {}", error.message(Spelling::Flags))),
             (None, Ok(spec)) => spec,
         };
-        let source = if file == STDIN { Source::Stdin } else { Source::File(file) };
-        let mut result = spec.check_source(source, test).unwrap_or_else(|error| {
-            FileResult::unreadable(source.name(), spec.level(), error.in_file(source.name()))
-        });
+        let source = Source::of_argument(file);
+        let mut result = if files.len() > 1 {
+            spec.check_joined(files)
+                .unwrap_or_else(|error| FileResult::unreadable(&join::name(files), spec.level(), error))
+        } else {
+            spec.check_source(source, test).unwrap_or_else(|error| {
+                FileResult::unreadable(source.name(), spec.level(), error.in_file(source.name()))
+            })
+        };
         if let Some(workload) = spec.own_workload() {
             result.level = workload.to_string();
         }
@@ -147,7 +167,12 @@ impl Check {
     /// Returns the check options for one history. Missing options are filled in from `test`, the
     /// settings of the Jepsen or Maelstrom run that produced the history.
     fn spec_for(&self, test: &Test) -> Result<CheckSpec, SpecError> {
-        let spec = CheckSpec { follow: self.follow, wants_page: self.html.is_some(), ..self.spec.clone() };
+        let spec = CheckSpec {
+            follow: self.follow,
+            wants_page: self.html.is_some(),
+            announces: !self.json,
+            ..self.spec.clone()
+        };
         spec.completed(test)
     }
 

@@ -11,9 +11,10 @@ use stormglass_checker::{
     self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Refined, Why,
 };
 
+use super::announcement::{Announced, announcing};
 use super::any_model::Output;
 use super::level::Level;
-use super::result::{FileResult, Outcome, count, none_of};
+use super::result::{FileResult, Outcome, count};
 use super::source::with_line;
 use super::{
     Against, AnyModel, CheckError, CheckSpec, FailedCas, Source, Verdict, convergence, earlier_state, hints,
@@ -21,7 +22,7 @@ use super::{
 };
 
 /// Columns of a drawn counterexample.
-const WIDTH: usize = 100;
+pub(super) const WIDTH: usize = 100;
 
 /// The most operations that a sentence names.
 pub(super) const NAMED: usize = 12;
@@ -67,13 +68,15 @@ impl CheckSpec {
         let unknown = recorded.operations.iter().filter(|operation| operation.returned.is_none()).count();
         let is_unknown =
             |output| matches!(output, None | Some(&Output::VersionedKv(versioned_kv::Output::Maybe)));
-        if recorded.operations.iter().all(|operation| is_unknown(operation.output())) {
-            return Err(CheckError::Empty(nothing(recorded.format, number)));
+        if number == 0 && !imported.has_events {
+            return Err(CheckError::Empty(nothing(recorded.format)));
         }
-        let model = self.opened(model, &recorded.operations)?;
+        let has_success = !recorded.operations.iter().all(|operation| is_unknown(operation.output()));
+        let size = count("operation", number, unknown);
+        let model = if has_success { self.opened(model, &recorded.operations)? } else { model };
         let warning =
             super::weakness::warning(&model, &recorded.operations).filter(|_| level.asks_for_time());
-        if let Some(state) = self.initial.as_ref().filter(|_| !self.model.has_own_state()) {
+        if let Some(state) = self.initial.as_ref().filter(|_| has_success && !self.model.has_own_state()) {
             initial::add(state, &model, self.model, &mut recorded.operations, &mut imported.clients)
                 .map_err(CheckError::Initial)?;
             recorded.lines.resize(recorded.operations.len(), 0);
@@ -83,17 +86,21 @@ impl CheckSpec {
         let refined = checker::refine(&mut imported.history.operations);
         let coarse = refined.coarse;
         let mut result = match level {
+            _ if !has_success => FileResult::without_success(file, level, "operation"),
             Level::Sequential => sequential(&model, file, &imported, self.budget(), self.memory),
             Level::Convergence => convergence::check(file, &imported),
             Level::ForkLinearizable => sessions::forks(&model, file, &imported, self.budget()),
             _ if !level.guarantees().is_empty() => sessions::check(&model, file, level, &imported),
-            _ => self.linearizable(&model, source, &mut imported, refined),
+            _ => self.linearizable(&model, source, &mut imported, refined, &size),
         };
         if let Some(operations) = &mut drawn {
             page::add_states(operations, &model, &imported, &result.order);
             operations.truncate(number);
         }
         let is_violation = result.outcome == Outcome::Checked(Verdict::Safety);
+        if is_violation && let AnyModel::Program(program) = &model {
+            program.explain(&mut result, &imported);
+        }
         if is_violation && self.model == Against::Bank && self.initial.is_none() && result.remarks.is_empty()
         {
             result.remarks.extend(earlier_state::money::<AnyModel>(&imported.history.operations));
@@ -105,7 +112,7 @@ impl CheckSpec {
         result.order.retain(|index| *index < number);
         result.contradiction.retain(|index| *index < number);
         result.lines.retain(|line| *line > 0);
-        result.remark = format!("{}{}", count("operation", number, unknown), result.remark);
+        result.remark = format!("{size}{}", result.remark);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
         if result.outcome == Outcome::Checked(Verdict::Holds) {
@@ -118,6 +125,32 @@ impl CheckSpec {
         Ok(result)
     }
 
+    /// Runs the linearizability checker. `size` describes the history in the headline of a violation.
+    fn decide(
+        &self,
+        model: &AnyModel,
+        source: Source<'_>,
+        history: &[OperationOf<AnyModel>],
+        size: &str,
+    ) -> Announced<CheckResult> {
+        let program = if let AnyModel::Program(program) = model { Some(program) } else { None };
+        // A program answers one question at a time. The number of its answers limits the effort for a
+        // counterexample, so it must not depend on a race between threads.
+        let threads = if program.is_some() { 1 } else { source.threads() };
+        let check = |announce: &dyn Fn(String)| {
+            checker::check_announcing(threads, model, history, self.budget(), &|path| {
+                if program.is_none_or(|program| program.failure().is_none()) {
+                    let violated = FileResult::violated(source.name(), Level::Linearizable, String::new());
+                    announce(FileResult { remark: format!("{size}, refuted by {path}"), ..violated }.text());
+                }
+            })
+        };
+        match self.announces && program.is_some() {
+            true => announcing(check),
+            false => Announced { value: check(&drop), is_printed: false },
+        }
+    }
+
     /// Checks with the refined times, and explains with those of the file.
     fn linearizable(
         &self,
@@ -125,10 +158,11 @@ impl CheckSpec {
         source: Source<'_>,
         imported: &mut File<AnyModel>,
         refined: Refined,
+        size: &str,
     ) -> FileResult {
         let file = source.name();
-        let found =
-            checker::check_parallel(source.threads(), model, &imported.history.operations, self.budget());
+        let Announced { value: found, is_printed } =
+            self.decide(model, source, &imported.history.operations, size);
         let in_client_order = match &found.verdict {
             checker::Verdict::Linearizable { witness } if refined.coarse > 0 => {
                 Some(checker::check_client_order(
@@ -183,7 +217,7 @@ impl CheckSpec {
                 FileResult::undecided(file, Level::Linearizable, why)
             }
         };
-        FileResult { remark, decided_by, ..result }
+        FileResult { remark, decided_by, is_announced: is_printed, ..result }
     }
 
     /// Names what else might explain a violation.
@@ -235,14 +269,10 @@ fn against_client_order<M: Lines>(
 }
 
 /// Explains why there is nothing to check: a verdict would hide that nothing was recorded.
-fn nothing(format: Format, operations: usize) -> String {
-    if operations > 0 {
-        let none = none_of("operation", operations);
-        return format!("expected operations that returned; {none}");
-    }
+fn nothing(format: Format) -> String {
     let what = match format {
         Format::Jsonl => "one operation per line",
-        _ => "the events of operations; those that did not take place do not count",
+        _ => "the events of operations",
     };
     format!("expected {what}; there is no operation in it")
 }

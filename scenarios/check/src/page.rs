@@ -121,6 +121,7 @@ impl CheckSpec {
         let edges = cycle.into_iter().flat_map(|anomaly| &anomaly.cycle);
         let contradiction: Vec<usize> = match result.anomalies.first() {
             Some(anomaly) => anomaly.transactions.clone(),
+            None if result.minimal == Some(false) && !result.focus.is_empty() => result.focus.clone(),
             None => result.contradiction.clone(),
         };
         let subject = match self.own_workload() {

@@ -13,6 +13,12 @@ use super::{AnomalyClass, USAGE, Verdict, printable};
 #[derive(Serialize)]
 pub(super) struct FileResult {
     pub(super) file: String,
+    /// The files of a joined history.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) joined: Vec<super::join::JoinedFile>,
+    /// Whether the headline has been printed already.
+    #[serde(skip)]
+    pub(super) is_announced: bool,
     /// `linearizable` or `not_linearizable`, at another level `holds` or `violated`; or `undecided`,
     /// `unreadable`.
     pub(super) verdict: &'static str,
@@ -66,7 +72,7 @@ pub(super) struct FileResult {
     /// An order that explains the history, or the longest prefix that can be explained.
     pub(super) order: Vec<usize>,
     /// The operations that the HTML report shows first if there is no set of conflicting
-    /// operations.
+    /// operations, or in place of a large one that is not minimal.
     #[serde(skip)]
     pub(super) focus: Vec<usize>,
     /// The classes of the violations found, most serious first. Only some checks classify
@@ -155,6 +161,11 @@ impl FileResult {
         Self { sentence: Some(why), ..Self::new(file, level, "undecided", outcome) }
     }
 
+    /// Returns the result of a history in which no `unit`, such as an operation, has succeeded.
+    pub(super) fn without_success(file: &str, level: Level, unit: &str) -> Self {
+        Self::undecided(file, level, format!("no {unit} succeeded, so there is nothing to check"))
+    }
+
     pub(super) fn unreadable(file: &str, level: Level, error: String) -> Self {
         Self { sentence: Some(error), ..Self::new(file, level, "unreadable", Outcome::Unreadable) }
     }
@@ -162,6 +173,8 @@ impl FileResult {
     fn new(file: &str, level: Level, verdict: &'static str, outcome: Outcome) -> Self {
         Self {
             file: file.to_owned(),
+            joined: Vec::new(),
+            is_announced: false,
             verdict,
             level: level.name(),
             format: None,
@@ -218,13 +231,12 @@ impl FileResult {
             true => format!("{:?}", self.file),
             false => safe(&self.file),
         };
-        let mut text = format!("{file}  {verdict}  ({})", safe(&self.remark));
+        let headline = format!("{file}  {verdict}  ({})", safe(&self.remark));
+        let mut lines = Vec::from_iter((!self.is_announced).then_some(headline));
         for part in self.sentence.iter().chain(&self.lost_writes).chain(&self.drawing).chain(&self.remarks) {
-            for line in safe(part).lines() {
-                text.push_str(&format!("\n  {line}"));
-            }
+            lines.extend(safe(part).lines().map(|line| format!("  {line}")));
         }
-        text
+        lines.join("\n")
     }
 }
 
@@ -232,14 +244,6 @@ impl FileResult {
 /// line.
 pub(super) fn safe(text: &str) -> String {
     printable(text).replace("##[", "#\\u{23}[")
-}
-
-/// Says that none of these did: "none of the 3 operations did".
-pub(super) fn none_of(unit: &str, count: usize) -> String {
-    match count {
-        1 => format!("the only {unit} did not"),
-        _ => format!("none of the {count} {unit}s did"),
-    }
 }
 
 /// Returns a number of things with its unit: "1 operation", "7 transactions, 2 of unknown outcome".

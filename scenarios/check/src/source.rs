@@ -13,15 +13,24 @@ pub(super) const NO_LINE: u64 = 0;
 pub(super) enum Source<'a> {
     File(&'a str),
     Stdin,
+    /// The content of several files.
+    Joined {
+        name: &'a str,
+        text: &'a str,
+    },
     /// The JSON lines that a simulated run has recorded in memory.
     Run(&'a str),
 }
 
 impl<'a> Source<'a> {
+    pub(super) fn of_argument(file: &'a str) -> Self {
+        if file == super::STDIN { Source::Stdin } else { Source::File(file) }
+    }
+
     /// Returns the name that results and errors show.
     pub(super) fn name(self) -> &'a str {
         match self {
-            Source::File(path) => path,
+            Source::File(name) | Source::Joined { name, .. } => name,
             Source::Stdin => "stdin",
             Source::Run(_) => "history",
         }
@@ -33,7 +42,7 @@ impl<'a> Source<'a> {
                 Box::new(BufReader::with_capacity(1 << 18, File::open(path).map_err(CheckError::Open)?))
             }
             Source::Stdin => Box::new(std::io::stdin().lock()),
-            Source::Run(lines) => Box::new(lines.as_bytes()),
+            Source::Run(text) | Source::Joined { text, .. } => Box::new(text.as_bytes()),
         })
     }
 
@@ -42,7 +51,7 @@ impl<'a> Source<'a> {
     pub(super) fn threads(self) -> usize {
         match self {
             Source::Run(_) => 1,
-            Source::File(_) | Source::Stdin => std::thread::available_parallelism().map_or(1, NonZero::get),
+            _ => std::thread::available_parallelism().map_or(1, NonZero::get),
         }
     }
 

@@ -49,7 +49,7 @@ pub struct CheckSpec {
     /// Time that a model program has for one answer
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
     pub(super) model_timeout: Duration,
-    /// Skip these fields of JSON lines. Any other unknown field is an error
+    /// Skip these fields of JSON lines. Any other unknown field is an error, or is passed to a model program
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(super) ignore_fields: Vec<String>,
     /// Maximum number of states to explore before the result is "undecided"
@@ -65,6 +65,12 @@ pub struct CheckSpec {
     /// Whether the result includes an HTML report
     #[arg(skip)]
     pub(super) wants_page: bool,
+    /// Whether the first line of a violation may be printed before the check returns
+    #[arg(skip)]
+    pub(super) announces: bool,
+    /// The format of the history, if it was joined from several files
+    #[arg(skip)]
+    pub(super) joined_format: Option<Format>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -124,6 +130,8 @@ impl CheckSpec {
             memory: None,
             follow: false,
             wants_page: false,
+            announces: false,
+            joined_format: None,
         }
     }
 
@@ -188,7 +196,8 @@ impl CheckSpec {
 
     pub(super) fn options(&self) -> Options {
         let mut options = Options::default();
-        options.format = self.format.format();
+        options.format = self.joined_format.or(self.format.format());
+        options.orders_by_time = self.joined_format.is_some();
         options.ignored_fields.clone_from(&self.ignore_fields);
         options.pairs_are_values = self.pairs_are_values;
         options.loose_types = self.loose_types;

@@ -8,7 +8,7 @@ use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status,
 
 use super::initial_reads::Problem;
 use super::level::Level;
-use super::result::{Anomaly, Edge, FileResult, count, none_of};
+use super::result::{Anomaly, Edge, FileResult, count};
 use super::source::NO_LINE;
 use super::{AnomalyClass, CheckError, CheckSpec, Source, earlier_values, initial_reads, page};
 
@@ -24,21 +24,21 @@ impl CheckSpec {
         source.hide_lines(&mut imported.history.lines);
         let history = &mut imported.history.transactions;
         let number = history.len();
-        if !history.iter().any(|transaction| transaction.status == Status::Ok && !transaction.ops.is_empty())
-        {
-            let what = match number {
-                0 => "there is none in it".to_owned(),
-                _ if history.iter().any(|it| it.status == Status::Ok) => "only empty ones did".to_owned(),
-                _ => none_of("transaction", number),
-            };
-            return Err(CheckError::Empty(format!("expected transactions that committed; {what}")));
+        if history.is_empty() {
+            return Err(CheckError::Empty(
+                "expected transactions that committed; there is none in it".to_owned(),
+            ));
         }
+        let has_commit = history.iter().any(|it| it.status == Status::Ok && !it.ops.is_empty());
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
         // Collect the transactions for the HTML report before the initial state is removed from the
         // reads, so that the report matches the file.
         let drawn = self.wants_page.then(|| page::transactions(&imported));
         let apply = |initial| initial_reads::apply(initial, keys, &mut imported.history);
         let mut result = match self.initial.as_ref().map(apply).transpose().map(Option::unwrap_or_default) {
+            _ if !has_commit => {
+                FileResult::without_success(file, level, "transaction with a read or a write")
+            }
             Err(Problem::Violated(sentence)) => FileResult::violated(file, level, sentence),
             Err(Problem::Unusable(expected)) => return Err(CheckError::Initial(expected)),
             Ok(initial) => {

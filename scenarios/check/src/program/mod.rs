@@ -9,13 +9,24 @@
 
 mod model;
 mod process;
+mod protocol;
+mod refusal;
+mod spelling;
+mod wording;
 
-use stormglass_checker::format::edn::Value;
+use std::collections::BTreeSet;
+use std::process::Stdio;
+
+use rustc_hash::FxHashMap;
 use stormglass_checker::format::{Imported, Recorded};
 use stormglass_checker::workloads;
 use stormglass_checker::{Operation, Returned};
 
+use self::model::Call;
 pub(crate) use self::model::Program;
+use self::process::Process;
+use self::protocol::{Class, Declaration};
+use self::spelling::{Probe, as_spelt};
 use super::any_model::{AnyModel, Input, Output};
 use super::level::Level;
 use super::objects::File;
@@ -36,47 +47,93 @@ impl CheckSpec {
 
     /// Checks a file against the model that a shell command is.
     pub(super) fn program(&self, command: &str, source: Source<'_>) -> Result<FileResult, CheckError> {
-        let imported = self.options().read_operations(source.name(), source.open()?)?;
-        let program = Program::start(command, self.model_timeout).map_err(CheckError::Program)?;
-        let history = calls(&program, imported).map_err(CheckError::Program)?;
+        let input = source.open()?;
+        let mut process =
+            Process::start(command, self.model_timeout, Stdio::inherit()).map_err(CheckError::Program)?;
+        let declared = process.init().map_err(CheckError::Program)?;
+        let mut options = self.options();
+        options.keeps_details = true;
+        options.expects_keys = declared.is_independent;
+        let mut imported = options.read_operations(source.name(), input)?;
+        let history = &mut imported.history.operations;
+        history.retain(|operation| !operation.has_failed());
+        if Probe::new(command, self.model_timeout).needs_lower_case(&declared, history, &imported.clients) {
+            history.iter_mut().flat_map(|it| &mut it.details).for_each(|it| it.name.make_ascii_lowercase());
+            imported.remarks.push(
+                "the model program knows the names of operations only in lower case, so it got those"
+                    .to_owned(),
+            );
+        }
+        if !declared.is_current {
+            imported.remarks.extend(additional_fields(history));
+        }
+        let history = calls(&mut process, &declared, imported).map_err(CheckError::Program)?;
+        let program = Program::new(process, declared);
         let result = self.imported(source, history, AnyModel::Program(program.clone()));
         // After a failure, every step was taken for illegal, so the result means nothing.
-        program.failure().map_or(result, |why| Err(CheckError::Program(why)))
+        match program.failure() {
+            None => result,
+            Some(why) if result.is_ok_and(|result| result.is_announced) => {
+                Err(CheckError::Program(format!("{why}; disregard the verdict above")))
+            }
+            Some(why) => Err(CheckError::Program(why)),
+        }
     }
 }
 
-/// Returns the operations that took place, or may have, as the program is asked about them.
-fn calls(program: &Program, imported: Imported<workloads::Recorded>) -> Result<File<AnyModel>, String> {
-    let workloads::Recorded { mut operations, format, timed, .. } = imported.history;
-    operations.retain(|operation| !operation.has_failed());
-    let without_key = operations.iter().find(|operation| operation.key.is_none());
-    if let Some(without) = without_key.filter(|_| program.is_independent())
-        && operations.iter().any(|operation| operation.key.is_some())
-    {
-        return Err(format!(
-            "says that keys are independent, but line {} has no key, and others do",
-            without.line
-        ));
+/// Returns a remark that names the additional fields of completed operations, which a program may overlook.
+fn additional_fields(history: &[workloads::Operation]) -> Option<String> {
+    let details = history.iter().filter(|it| it.answer().is_some()).flat_map(|it| &it.details);
+    let fields = details.flat_map(|details| details.fields.iter().chain(&details.output_fields));
+    let names = BTreeSet::from_iter(fields.map(|(name, _)| name.to_json()));
+    let list = wording::shorten(&Vec::from_iter(names).join(", "), wording::LONG);
+    (!list.is_empty())
+        .then(|| format!("checked only if the model program reads \"fields\" or \"output_fields\": {list}"))
+}
+
+/// Encodes the operations for the program, and has it classify them if it offers that.
+fn calls(
+    process: &mut Process,
+    declared: &Declaration,
+    imported: Imported<workloads::Recorded>,
+) -> Result<File<AnyModel>, String> {
+    let workloads::Recorded { operations, format, timed, .. } = imported.history;
+    let mut recorded = Recorded { operations: Vec::new(), lines: Vec::new(), format, timed };
+    let mut classes = FxHashMap::default();
+    let mut has_partitions = false;
+    let mut first_without_partition = None;
+    for operation in operations {
+        let encoded = declared.encode(&operation, as_spelt(&operation), &imported.clients);
+        if declared.classifies && !classes.contains_key(&encoded) {
+            classes.insert(encoded.clone(), process.classify(&encoded)?);
+        }
+        let Class { partition, is_read, is_unknown } = classes.get(&encoded).cloned().unwrap_or_default();
+        let key = operation.key.as_ref().filter(|_| declared.is_independent);
+        let partition = partition.or_else(|| key.map(|key| key.to_json().into()));
+        match partition {
+            Some(_) => has_partitions = true,
+            None => _ = first_without_partition.get_or_insert(operation.line),
+        }
+        let is_read = is_read || declared.reads.contains(&operation.f);
+        let returned = operation.returned_at().zip(encoded.reply).filter(|_| !is_unknown);
+        recorded.lines.push(operation.line);
+        recorded.operations.push(Operation {
+            client: operation.client,
+            input: Input::Program(Box::new(Call { encoded: encoded.call, partition, is_read })),
+            call: operation.call,
+            returned: returned.map(|(at, reply)| Returned { at, output: Output::Program(reply) }),
+        });
     }
-    let convert = |operation: &workloads::Operation| {
-        let client = imported
-            .clients
-            .get(operation.client)
-            .map_or_else(|| operation.client.to_string(), |name| Value::Text(name.to_owned()).to_json());
-        let input = Input::Program(Box::new(program.call(operation, &client)));
-        let returned = operation.returned_at().zip(operation.answer());
-        let returned =
-            returned.map(|(at, answer)| Returned { at, output: Output::Program(answer.to_json().into()) });
-        Operation { client: operation.client, input, call: operation.call, returned }
-    };
-    let lines = operations.iter().map(|operation| operation.line).collect();
-    let mut file = Imported::new(Recorded {
-        operations: operations.iter().map(convert).collect(),
-        lines,
-        format,
-        timed,
-    });
-    (file.clients, file.remarks) = (imported.clients, imported.remarks);
+    if let Some(line) = first_without_partition.filter(|_| has_partitions) {
+        return Err(match declared.classifies {
+            true => format!("gave no \"partition\" for line {line}, although it did for others"),
+            false => format!("says that keys are independent, but line {line} has no key, and others do"),
+        });
+    }
+    let mut file = Imported::new(recorded);
+    file.clients = imported.clients;
+    file.remarks = imported.remarks;
+    file.has_events = imported.has_events;
     file.nemesis = imported.nemesis;
     Ok(file)
 }

@@ -1,16 +1,15 @@
-//! The model whose steps a program takes. States are JSON, and answers are cached.
+//! The model whose steps a program computes. States are JSON, and answers are cached.
 
-use std::sync::{Arc, PoisonError};
-use std::time::Duration;
+use std::sync::{Arc, MutexGuard, PoisonError};
 
 use rustc_hash::FxHashMap;
-use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::fields::{Expected, Fields, Lines};
 use stormglass_checker::models::Text;
-use stormglass_checker::workloads::Operation;
-use stormglass_checker::{Model, Next, Phrase, Sort};
+use stormglass_checker::{Model, Next, Phrase, Seen};
 
 use super::process::Process;
+use super::protocol::{Declaration, Encoded, Step};
+use super::wording::{self, LONG, shorten};
 
 #[expect(
     clippy::disallowed_types,
@@ -24,163 +23,169 @@ const CACHE: usize = 128 << 20;
 /// A running program, and what it has said of its model.
 #[derive(Clone)]
 pub(crate) struct Program {
-    initial: Text,
-    /// Whether each key is an object of its own.
-    is_independent: bool,
-    /// Whether steps depend on the client.
-    needs_clients: bool,
-    /// The operations that never change the state.
-    reads: Vec<String>,
+    declared: Arc<Declaration>,
     dialogue: Arc<Lock<Dialogue>>,
 }
 
 struct Dialogue {
     process: Process,
-    answers: FxHashMap<Question, Next<Text>>,
+    answers: FxHashMap<Question, Answer>,
     /// The bytes of `answers`, roughly.
     cached: usize,
+    /// The number of steps that the program has computed.
+    steps: u64,
     failure: Option<String>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
 struct Question {
     state: Text,
-    call: Text,
-    output: Option<Text>,
+    operation: Encoded,
+    is_read: bool,
+}
+
+#[derive(Clone)]
+struct Answer {
+    next: Next<Text>,
+    is_permanent: bool,
 }
 
 /// The call of an operation.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
-    /// Its fields in a question, as JSON.
-    fields: Text,
-    /// The key, if keys are independent.
-    key: Option<Text>,
-    is_read: bool,
-    /// The name and the arguments, and the value alone, for sentences.
-    words: String,
-    value: String,
+    /// See [`Encoded::call`].
+    pub(super) encoded: Text,
+    pub(super) partition: Option<Text>,
+    pub(super) is_read: bool,
+}
+
+impl Call {
+    fn with(&self, reply: Option<&Text>) -> Encoded {
+        Encoded { call: self.encoded.clone(), reply: reply.cloned() }
+    }
+
+    fn question(&self, state: &Text, reply: Option<&Text>) -> Question {
+        Question { state: state.clone(), operation: self.with(reply), is_read: self.is_read }
+    }
 }
 
 impl Program {
-    /// Starts a shell command, and asks it for the initial state. An error continues "the model program …".
-    pub(super) fn start(command: &str, timeout: Duration) -> Result<Self, String> {
-        const QUESTION: &str = r#"{"type":"init"}"#;
-        let mut process = Process::start(command, timeout)?;
-        let answer = process.ask(QUESTION, &["state", "independent", "clients", "reads"])?;
-        let wrong =
-            |what: &str| format!("answered {QUESTION} with {:.200}; expected {what}", answer.to_json());
-        let flag = |name| match answer.get(name) {
-            None => Ok(false),
-            Some(Value::Bool(flag)) => Ok(*flag),
-            Some(_) => Err(wrong(&format!("true or false as {name:?}"))),
-        };
-        let names = |reads: &Value| {
-            reads.items()?.iter().map(|name| Some(name.name()?.to_ascii_lowercase())).collect()
-        };
-        let dialogue = Dialogue { process, answers: FxHashMap::default(), cached: 0, failure: None };
-        Ok(Self {
-            initial: answer.get("state").ok_or_else(|| wrong("a \"state\""))?.to_json().into(),
-            is_independent: flag("independent")?,
-            needs_clients: flag("clients")?,
-            reads: answer
-                .get("reads")
-                .map_or(Some(Vec::new()), names)
-                .ok_or_else(|| wrong("names as \"reads\""))?,
-            dialogue: Arc::new(Lock::new(dialogue)),
-        })
+    pub(super) fn new(process: Process, declared: Declaration) -> Self {
+        let dialogue =
+            Dialogue { process, answers: FxHashMap::default(), cached: 0, steps: 0, failure: None };
+        Self { declared: Arc::new(declared), dialogue: Arc::new(Lock::new(dialogue)) }
     }
 
-    pub(super) fn is_independent(&self) -> bool {
-        self.is_independent
+    /// Returns why the program's answers so far cannot be trusted, if they cannot.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.converse(|dialogue| dialogue.process.expect_no_surplus());
+        self.dialogue().failure.clone()
     }
 
-    /// Returns why the program could not answer, if it could not.
-    pub(super) fn failure(&self) -> Option<String> {
-        self.dialogue.lock().unwrap_or_else(PoisonError::into_inner).failure.clone()
+    /// Returns the program's reason for refusing an operation in `state`, if it refuses it and gives one.
+    pub(super) fn reason(&self, state: &Text, (call, reply): Seen<'_, Self>) -> Option<String> {
+        let step = self.converse(|dialogue| dialogue.process.step(state, &call.with(reply)))?;
+        step.reason.filter(|_| step.states.is_empty()).map(|reason| shorten(&reason, LONG))
     }
 
-    /// Returns the call of an operation. `client` is JSON.
-    pub(super) fn call(&self, operation: &Operation, client: &str) -> Call {
-        let (key, value) = (operation.key.as_ref().map(Value::to_json), operation.value.to_json());
-        let mut fields = format!("\"op\":{},\"value\":{value}", Value::Text(operation.f.clone()).to_json());
-        if let Some(key) = key.as_ref().filter(|_| !self.is_independent) {
-            fields.push_str(&format!(",\"key\":{key}"));
+    fn dialogue(&self) -> MutexGuard<'_, Dialogue> {
+        self.dialogue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs `exchange` unless the program has failed, and records its failure.
+    fn converse<T>(&self, exchange: impl FnOnce(&mut Dialogue) -> Result<T, String>) -> Option<T> {
+        let mut dialogue = self.dialogue();
+        if dialogue.failure.is_some() {
+            return None;
         }
-        if self.needs_clients {
-            fields.push_str(&format!(",\"client\":{client}"));
-        }
-        let arguments = key.iter().chain((operation.value != Value::Nil).then_some(&value));
-        Call {
-            fields: fields.into(),
-            words: arguments
-                .fold(format!("{:.40}", operation.f), |words, argument| format!("{words} {}", cut(argument))),
-            key: key.filter(|_| self.is_independent).map(Into::into),
-            is_read: self.reads.contains(&operation.f),
-            value,
-        }
+        exchange(&mut dialogue).map_err(|failure| dialogue.failure = Some(failure)).ok()
     }
-}
-
-fn cut(text: &str) -> String {
-    const LONGEST: usize = 80;
-    text.char_indices().nth(LONGEST).map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
 }
 
 impl Dialogue {
-    fn step(&mut self, question: Question, is_read: bool) -> Result<Next<Text>, String> {
+    fn step(&mut self, question: Question) -> Result<Answer, String> {
+        if let Some(answer) = self.answers.get(&question) {
+            return Ok(answer.clone());
+        }
+        let step = self.process.step(&question.state, &question.operation)?;
+        self.remember(question, step)
+    }
+
+    /// Fills the cache with the answers to questions about one state.
+    fn batch(&mut self, questions: impl Iterator<Item = Question>) -> Result<(), String> {
+        let mut new = Vec::new();
+        for question in questions {
+            if !self.answers.contains_key(&question) && !new.contains(&question) {
+                new.push(question);
+            }
+        }
+        // A single question can wait until it is certain to be needed.
+        let [first, _, ..] = &new[..] else { return Ok(()) };
+        let steps = self.process.batch(&first.state, new.iter().map(|question| &question.operation))?;
+        new.into_iter().zip(steps).try_for_each(|(question, step)| self.remember(question, step).map(drop))
+    }
+
+    fn remember(
+        &mut self,
+        question: Question,
+        Step { states, is_permanent, .. }: Step,
+    ) -> Result<Answer, String> {
         const ENTRY: usize = 200;
-        if let Some(next) = self.answers.get(&question) {
-            return Ok(next.clone());
+        if question.is_read && states.iter().any(|next| *next != question.state) {
+            return Err(self.process.expected("no other state, since the operation is among its \"reads\""));
         }
-        let Question { state, call, output } = &question;
-        let output = output.as_ref().map_or_else(String::new, |output| format!(",\"output\":{output}"));
-        let line = format!("{{\"type\":\"step\",\"state\":{state},{call}{output}}}");
-        let answer = self.process.ask(&line, &["states"])?;
-        let wrong =
-            |what: &str| format!("answered {line:.400} with {:.200}; expected {what}", answer.to_json());
-        let states =
-            answer.get("states").and_then(Value::items).ok_or_else(|| wrong("a list as \"states\""))?;
-        let mut states: Vec<Text> = states.iter().map(|state| state.to_json().into()).collect();
-        states.order();
-        states.dedup();
-        if is_read && states.iter().any(|next| next != state) {
-            return Err(wrong("no other state, since the operation is among its \"reads\""));
-        }
-        self.cached += ENTRY + state.len() + states.iter().map(Text::len).sum::<usize>();
+        self.steps += 1;
+        self.cached += ENTRY + question.state.len() + states.iter().map(Text::len).sum::<usize>();
         if self.cached > CACHE {
-            (self.answers, self.cached) = (FxHashMap::default(), 0);
+            self.answers.clear();
+            self.cached = 0;
         }
         let next = match &states[..] {
             [] => Next::Nowhere,
+            // Share the memory of an unchanged state.
+            [state] if *state == question.state => Next::One(question.state.clone()),
             [state] => Next::One(state.clone()),
             _ => Next::Any(states),
         };
-        self.answers.insert(question, next.clone());
-        Ok(next)
+        let answer = Answer { next, is_permanent };
+        self.answers.insert(question, answer.clone());
+        Ok(answer)
     }
 }
 
 impl Model for Program {
     type State = Text;
     type Input = Box<Call>;
-    /// JSON.
+    /// See [`Encoded::reply`].
     type Output = Text;
 
     fn init(&self) -> Text {
-        self.initial.clone()
+        self.declared.initial.clone()
     }
 
     fn step(&self, state: &Text, input: &Self::Input, output: Option<&Text>) -> Next<Text> {
-        let mut dialogue = self.dialogue.lock().unwrap_or_else(PoisonError::into_inner);
-        if dialogue.failure.is_some() {
-            return Next::Nowhere;
+        self.converse(|dialogue| dialogue.step(input.question(state, output)))
+            .map_or(Next::Nowhere, |answer| answer.next)
+    }
+
+    fn bounds(&self, others: &[Seen<'_, Self>]) -> Vec<bool> {
+        vec![self.declared.is_monotonic; others.len()]
+    }
+
+    fn outgrown(&self, state: &Text, input: &Self::Input, output: &Text) -> bool {
+        self.converse(|dialogue| dialogue.step(input.question(state, Some(output))))
+            .is_some_and(|answer| answer.is_permanent)
+    }
+
+    fn external_steps(&self) -> Option<u64> {
+        Some(self.dialogue().steps)
+    }
+
+    fn prefetch_steps<'c>(&self, state: &Text, operations: &dyn Fn() -> Vec<Seen<'c, Self>>) {
+        if self.declared.batches {
+            let questions = operations().into_iter().map(|(call, reply)| call.question(state, reply));
+            self.converse(|dialogue| dialogue.batch(questions));
         }
-        let question = Question { state: state.clone(), call: input.fields.clone(), output: output.cloned() };
-        dialogue.step(question, input.is_read).unwrap_or_else(|failure| {
-            dialogue.failure = Some(failure);
-            Next::Nowhere
-        })
     }
 
     fn weight(&self, state: &Text) -> usize {
@@ -188,7 +193,7 @@ impl Model for Program {
     }
 
     fn key<'a>(&self, input: &'a Self::Input) -> Option<&'a str> {
-        input.key.as_deref()
+        input.partition.as_deref()
     }
 
     fn read_only(&self, input: &Self::Input, _: Option<&Text>) -> bool {
@@ -196,17 +201,20 @@ impl Model for Program {
     }
 
     fn describe(&self, input: &Self::Input, output: Option<&Text>) -> Phrase {
-        let says_more = |output: &&Text| match input.value == "null" {
-            true => true,
-            false => **output != "null" && **output != input.value,
+        let operation = input.with(output);
+        let ask = || self.converse(|dialogue| dialogue.process.describe(&operation)).flatten();
+        let rest = match self.declared.describes.then(ask).flatten() {
+            Some(description) => shorten(&description, LONG),
+            None => wording::describe(
+                &operation,
+                input.partition.as_deref().filter(|_| !self.declared.classifies),
+            ),
         };
-        let output =
-            output.filter(says_more).map_or_else(String::new, |output| format!(" = {}", cut(output)));
-        Phrase { verb: "operation", past: "ran", rest: format!("{}{output}", input.words) }
+        Phrase { verb: "operation", past: "ran", rest }
     }
 
     fn show(&self, key: Option<&str>, state: &Text) -> String {
-        format!("{} = {}", key.map_or_else(|| "the state".to_owned(), cut), cut(state))
+        format!("{} = {}", shorten(key.unwrap_or("the state"), LONG), shorten(state, LONG))
     }
 }
 

@@ -1,87 +1,105 @@
-//! A program that answers each line with one.
+//! Asks a model program questions, and validates the form of its answers. All errors continue the sentence
+//! "the model program …", and quote the question.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::io::ErrorKind;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
 use stormglass_checker::format::edn::{Dialect, Reader, Value};
 use stormglass_harness::internal::span;
 
-/// The most bytes of an answer.
-const LONGEST: u64 = 64 << 20;
+use super::wording::shorten;
+use crate::{Deadline, LineProcess};
 
-/// A running program. It and all that it started are killed when this is dropped. Errors continue "the model
-/// program …".
+/// The maximum number of characters of a question and of an answer in an error.
+const QUOTED_QUESTION: usize = 2000;
+const QUOTED_ANSWER: usize = 200;
+
+/// How long to wait for a surplus line after the last answer.
+const SURPLUS_WAIT: Duration = Duration::from_millis(5);
+
 pub(super) struct Process {
-    child: Child,
-    questions: Sender<String>,
-    answers: Receiver<io::Result<String>>,
+    lines: LineProcess,
     timeout: Duration,
+    /// The latest question, and its answer.
+    question: String,
+    answer: Vec<u8>,
 }
 
 impl Process {
-    pub(super) fn start(command: &str, timeout: Duration) -> Result<Self, String> {
-        let failed = |error: io::Error| format!("could not be started: {error}");
-        let mut shell = Command::new("sh");
-        shell.args(["-c", command]).stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
-        // Python would keep its answers in a buffer.
-        let mut child = shell.env("PYTHONUNBUFFERED", "1").spawn().map_err(failed)?;
-        let pipes = child.stdin.take().zip(child.stdout.take());
-        let ((questions, asked), (answered, answers)) = (channel::<String>(), channel());
-        let process = Self { child, questions, answers, timeout };
-        let (mut input, output) = pipes.ok_or("has no pipes")?;
-        // Writing can block as well as reading, so both are in the thread that the timeout waits for.
-        let mut output = BufReader::new(output);
-        let converse = move || {
-            for question in asked {
-                let mut answer = String::new();
-                let read = input
-                    .write_all(question.as_bytes())
-                    .and_then(|()| (&mut output).take(LONGEST).read_line(&mut answer));
-                _ = answered.send(read.map(|_| answer));
-            }
-        };
-        std::thread::Builder::new().spawn(converse).map_err(failed)?;
-        Ok(process)
+    pub(super) fn start(command: &str, timeout: Duration, stderr: Stdio) -> Result<Self, String> {
+        let lines = LineProcess::start(Command::new("sh").args(["-c", command]).stderr(stderr));
+        let lines = lines.map_err(|error| format!("could not be started: {error}"))?;
+        Ok(Self { lines, timeout, question: String::new(), answer: Vec::new() })
     }
 
     /// Returns the answer to a question: an object with no other fields than `known`.
-    pub(super) fn ask(&mut self, question: &str, known: &[&str]) -> Result<Value, String> {
-        _ = self.questions.send(format!("{question}\n"));
-        let line = match self.answers.recv_timeout(self.timeout) {
-            Ok(Ok(line)) if !line.is_empty() => line,
-            Ok(Err(error)) if error.kind() != io::ErrorKind::BrokenPipe => {
-                return Err(format!("could not be asked {question:.400}: {error}"));
-            }
-            Err(RecvTimeoutError::Timeout) => {
-                return Err(format!(
-                    "did not answer {question:.400} within {}; does it flush its output after each line? \
-                     --model-timeout allows more",
-                    span(self.timeout)
-                ));
-            }
-            _ => return Err(format!("ended before it answered {question:.400}")),
+    pub(super) fn ask(&mut self, question: String, known: &[&str]) -> Result<Value, String> {
+        self.question = question;
+        let deadline = Deadline::after(self.timeout);
+        let answer = self.lines.send(&self.question, deadline).and_then(|()| self.lines.receive(deadline));
+        self.answer = answer.map_err(|error| match error.kind() {
+            ErrorKind::BrokenPipe => format!("ended before it answered {}", self.quoted()),
+            ErrorKind::TimedOut => format!(
+                "did not answer {} within {}; does it flush its output after each line? --model-timeout allows more",
+                self.quoted(),
+                span(self.timeout)
+            ),
+            _ => format!("could not be asked {}: {error}", self.quoted()),
+        })?;
+        let mut values = Reader::of_text(str::from_utf8(&self.answer).unwrap_or_default(), Dialect::Json);
+        let answer = match [values.next(), values.next()] {
+            [Some(Ok((_, answer))), None] => answer,
+            _ => Value::Nil,
         };
-        let values: Result<Vec<_>, _> = Reader::new("", line.as_bytes(), Dialect::Json).collect();
+        self.expect_object(&answer, known).map(|()| answer)
+    }
+
+    /// Fails unless a part of the latest answer is an object with no other fields than `known`.
+    pub(super) fn expect_object(&self, part: &Value, known: &[&str]) -> Result<(), String> {
         let is_known = |(name, _): &(Value, Value)| name.name().is_some_and(|name| known.contains(&name));
-        match values.as_deref() {
-            Ok([(_, answer @ Value::Map(fields))]) if fields.iter().all(is_known) => Ok(answer.clone()),
-            _ => Err(format!(
-                "answered {question:.400} with {:.200}; expected one JSON object, with no fields but {}",
-                line.trim_end(),
-                known.join(", ")
-            )),
+        match part {
+            Value::Map(fields) if fields.iter().all(is_known) => Ok(()),
+            _ => Err(self.expected(&format!("one JSON object, with no fields but {}", known.join(", ")))),
         }
     }
-}
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        // The group exists until its leader is waited for, so the id cannot be another's.
-        _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
-        _ = self.child.wait();
+    /// Returns an optional Boolean field of the latest answer.
+    pub(super) fn flag(&self, answer: &Value, name: &str) -> Result<bool, String> {
+        match answer.get(name) {
+            None => Ok(false),
+            Some(Value::Bool(flag)) => Ok(*flag),
+            Some(_) => Err(self.expected(&format!("true or false as {name:?}"))),
+        }
+    }
+
+    /// Returns an optional string field of the latest answer. An empty string counts as absent.
+    pub(super) fn text<'a>(&self, answer: &'a Value, name: &str) -> Result<Option<&'a str>, String> {
+        match answer.get(name) {
+            None | Some(Value::Nil) => Ok(None),
+            Some(Value::Text(text)) => Ok(Some(text.as_str()).filter(|text| !text.is_empty())),
+            Some(_) => Err(self.expected(&format!("a string as {name:?}"))),
+        }
+    }
+
+    /// Fails if the program has printed more answers than it got questions, because some answers were then
+    /// taken for those of later questions.
+    pub(super) fn expect_no_surplus(&mut self) -> Result<(), String> {
+        match self.lines.receive(Deadline::after(SURPLUS_WAIT)) {
+            Ok(line) if !line.trim_ascii().is_empty() => {
+                Err(format!("printed more than one line for {} or an earlier question", self.quoted()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the error that the latest answer is not `what` was expected.
+    pub(super) fn expected(&self, what: &str) -> String {
+        let answer = shorten(String::from_utf8_lossy(&self.answer).trim_end(), QUOTED_ANSWER);
+        format!("answered {} with {answer}; expected {what}", self.quoted())
+    }
+
+    fn quoted(&self) -> String {
+        shorten(&self.question, QUOTED_QUESTION)
     }
 }

@@ -9,6 +9,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("check_asks_a_program_each_question_once", verdicts),
     ("check_tells_a_program_what_it_asks_for", fields),
     ("check_reports_a_program_that_fails", failures),
+    ("check_spells_names_as_a_program_knows_them", spelling),
+    ("check_prints_a_verdict_before_it_minimizes", early_verdict),
 ];
 
 /// A lock that can be taken while it is free. It writes down each question.
@@ -67,6 +69,36 @@ fn fields() {
     check(LOCK, independent, &[keys[0], TAKE], "").0.code(64).stderr("line 2 has no key");
 }
 
+fn spelling() {
+    let take = r#""op":"Take""#;
+    let as_spelt = LOCK.replace("take", "Take");
+    let (said, questions) = check(&as_spelt, FREE, &[take, DROP], "");
+    said.code(0);
+    assert!(!questions.concat().contains(TAKE), "{questions:?}");
+    // These programs know only lower case. They refuse other names, accept them, or crash.
+    let refusal = r#"*) echo '{"states":[]}';;"#;
+    for otherwise in [refusal, r#"*) echo '{"states":["free"]}';;"#, "*) exit 1;;"] {
+        let program = LOCK.replace(refusal, &format!("*take{refusal} {otherwise}"));
+        check(&program, FREE, &[take, DROP], "").0.code(0).stdout("only in lower case");
+        check(&program, FREE, &[take, take], "").0.code(1);
+    }
+    check(LOCK, r#"{"state":"free","protocol":2}"#, &[take], "").0.code(1);
+}
+
+/// Only minimizing asks about an unknown outcome here, and the program then waits for the verdict.
+fn early_verdict() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = |at| format!("{{\"client\":0,{TAKE},\"call\":{at}0,\"return\":{at}5}}\n");
+    fs::write(folder.path().join("h"), line(1) + &line(2)).unwrap();
+    let wait =
+        r#"case $question in *'"value":null}') until grep -q NOT out; do sleep 0.05; done;; esac; case $"#;
+    let mut command = command(folder.path(), "check h --model-program");
+    command.arg(LOCK.replace("case $", wait)).env("INIT", FREE);
+    finish(command.stdout(fs::File::create(folder.path().join("out")).unwrap())).code(1);
+    let out = fs::read_to_string(folder.path().join("out")).unwrap();
+    assert!(out.starts_with("h  NOT LINEARIZABLE  (2 operations, refuted by search)\n  c0 ran take"), "{out}");
+}
+
 fn failures() {
     let init = r#"read -r question; echo "$INIT"; read -r question"#;
     for (program, state, words) in [
@@ -74,11 +106,20 @@ fn failures() {
         (init, FREE, "ended before it answered {\"type\":\"step\""),
         (&format!("{init}; echo maybe"), FREE, "with maybe; expected one JSON object"),
         (&format!("{init}; echo '{{\"states\":1}}'"), FREE, "expected a list as \"states\""),
+        (LOCK, r#"{"state":0,"protocol":3}"#, "from 1 to 2"),
+        (LOCK, r#"{"state":0,"classify":true}"#, r#"answered {"type":"classify","op":"take""#),
+        (LOCK, r#"{"state":0,"describe":true}"#, r#"answered {"type":"describe","op":"take""#),
+        (&format!(r#"{init}; echo '{{"states":[1],"never":true}}'"#), FREE, "no state together with"),
+        (
+            &format!(r#"{init}; printf '{{"states":[1]}}\n{{"states":[]}}\n'"#),
+            FREE,
+            "more than one line for {",
+        ),
         (LOCK, "{}", "expected a \"state\""),
         (LOCK, r#"{"state":"free","independant":true}"#, "no fields but state, independent"),
         (LOCK, r#"{"state":"free","reads":["take"]}"#, "since the operation is among its \"reads\""),
     ] {
-        check(program, state, &[TAKE], "").0.code(64).stderr(words);
+        assert_eq!(check(program, state, &[TAKE], "").0.code(64).stderr(words).out, "");
     }
     check("sleep 600", FREE, &[TAKE], "--model-timeout 50ms").0.code(64).stderr("did not answer");
     check(LOCK, FREE, &[TAKE], "--initial 0").0.code(64).stderr("leave out --initial");

@@ -131,29 +131,29 @@ fn nothing() {
     }
     let failed =
         "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :fail, :f :write, :value 1}";
-    check(failed, "--model register").code(64).stderr("nothing to check");
+    check(failed, "--model register").code(3).stdout("nothing to check");
     let log = "0\t:invoke\t:write\t1\n0\t:fail\t:write\t1\n";
-    check(log, "--model register").code(64).stderr("nothing to check");
+    check(log, "--model register").code(3).stdout("nothing to check");
     for end in ["fail", "info"] {
-        for (f, value, flags, code) in [
-            ("write", "1", "--model kv --level sequential", 64),
-            ("write", "1", "--model register --level causal", 64),
-            ("write", "1", "--workload lin-kv --level fork-linearizable", 64),
-            ("add", "1", "--model set --level convergence", 64),
-            ("txn", "[[:w 1 1]]", "--workload txn-rw-register", 64),
-            ("add", "1", "--workload counter", 3),
+        for (f, value, flags) in [
+            ("write", "1", "--model kv --level sequential"),
+            ("write", "1", "--model register --level causal"),
+            ("write", "1", "--workload lin-kv --level fork-linearizable"),
+            ("add", "1", "--model set --level convergence"),
+            ("txn", "[[:w 1 1]]", "--workload txn-rw-register"),
+            ("add", "1", "--workload counter"),
         ] {
             let events =
                 ["invoke", end].map(|kind| format!("{{:process 0 :type :{kind} :f :{f} :value {value}}}\n"));
-            check(&events.concat(), flags).code(code);
+            check(&events.concat(), flags).code(3);
         }
     }
-    for (fields, flags, code) in [
-        (r#""op":"put","value":1,"version":0,"result":"maybe""#, "--model versioned-kv", 64),
-        (r#""txn":[],"type":"ok""#, "--workload txn-list-append", 64),
-        (r#""op":"assign","value":["a"]"#, "--workload kafka", 3),
+    for (fields, flags) in [
+        (r#""op":"put","value":1,"version":0,"result":"maybe""#, "--model versioned-kv"),
+        (r#""txn":[],"type":"ok""#, "--workload txn-list-append"),
+        (r#""op":"assign","value":["a"]"#, "--workload kafka"),
     ] {
-        check(&format!(r#"{{"client":0,"call":1,"return":2,{fields}}}"#), flags).code(code);
+        check(&format!(r#"{{"client":0,"call":1,"return":2,{fields}}}"#), flags).code(3);
     }
     check("prose\n", "--model register --format log").code(64).stderr("h: expected the events of operations");
 }

@@ -185,8 +185,8 @@ fn unknown() {
         .code(0)
         .stdout("(3 operations, 1 of unknown outcome, decided");
     check(&[("h", lost)], "--model kv")
-        .code(64)
-        .stderr("expected operations that returned; the only operation did not");
+        .code(3)
+        .stdout("no operation succeeded");
     let misspelt = GOOD.replace("return", "end");
     check(&[("h", &misspelt)], "--model kv").code(64).stderr("did you mean \"return\"?");
     let noted = GOOD.replace("\"client\"", "\"host\":\"n1\",\"client\"");
