@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 CLIENTS = 5
-RUNS = 3
+RUNS = 5
 
 
 class Case(NamedTuple):

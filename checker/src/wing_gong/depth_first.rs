@@ -5,7 +5,6 @@ use super::bounds::WrittenTexts;
 use super::dead_end::Deepest;
 use super::live_values::LiveValues;
 use super::memo::{Memo, Place};
-use super::prefetch::optional_batch;
 use super::states::{States, Step};
 use super::used::Used;
 use super::window::Window;
@@ -247,12 +246,6 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
             } else {
                 let which = optional.start + trial - writes.len();
                 let id = (self.window.completed + which) as u32;
-                if self.is_external {
-                    let unused =
-                        optional_batch(which, optional.end).filter(|which| !frame.at.used.has(*which));
-                    let ids = unused.map(|which| (self.window.completed + which) as u32);
-                    self.states.prefetch(place.state, ids, &self.window.operations);
-                }
                 if frame.at.used.has(which) || self.window.is_preceded(id, &frame.at, self.fault) {
                     frame.next += 1;
                     continue;
@@ -298,6 +291,11 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
         }
         self.note_dead_end(&frame.at.place);
         self.truncate(frame.mark);
+        if self.is_external
+            && let Some(parent) = self.stack.last()
+        {
+            self.prefetch(&parent.at);
+        }
     }
 
     /// Returns the indices of operations in the history.

@@ -17,14 +17,8 @@ impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
         // Optional operations are tried last. That is likely only while the search backs out of a dead end.
         let count =
             if self.deepest.is_at_or_after(place.base) { self.window.optional(place.base) } else { 0 };
-        let unused = optional_batch(0, count).filter(|which| !at.used.has(*which));
+        let unused = (0..count).filter(|which| !at.used.has(*which)).take(OPTIONAL_BATCH);
         let optional = unused.map(|which| (self.window.completed + which) as u32);
         self.states.prefetch(place.state, unplaced.chain(optional), &self.window.operations);
     }
-}
-
-/// Returns the batch of optional operations that begins with the one numbered `first`, of `count`
-/// that were called. It is empty if `first` belongs to an earlier batch.
-pub(super) fn optional_batch(first: usize, count: usize) -> std::ops::Range<usize> {
-    if first.is_multiple_of(OPTIONAL_BATCH) { first..count.min(first + OPTIONAL_BATCH) } else { first..first }
 }

@@ -11,7 +11,7 @@ use super::store::History;
 use super::{CheckError, CheckSpec, FileResult, Outcome, STDIN, Source, Verdict};
 
 /// The number of entries of each file from which [`CheckSpec::look_like_parts`] decides.
-const SAMPLE: usize = 200;
+const SAMPLE: usize = 32;
 
 /// One of the files of a joined history.
 #[derive(Serialize)]
