@@ -2,7 +2,7 @@ import json, sys
 for line in sys.stdin:
     q = json.loads(line)
     if q["type"] == "init":
-        answer = {"state": 0}
+        answer = {"protocol": 2, "state": 0}
     elif q["op"] == "raise":
         answer = {"states": [max(q["state"], q["value"])]}
     else:  # A read. It has no "output" if its outcome is unknown.

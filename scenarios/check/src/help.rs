@@ -30,7 +30,7 @@ Events, as Jepsen, Maelstrom and Porcupine write them, in EDN, JSON or text logs
   {:process 0, :type :invoke, :f :write, :value 1}
   {:process 0, :type :ok, :f :write, :value 1}
 
-Porcupine's operations on a map, as Go writes them to JSON:
+Porcupine's operations on a map, or its list of events, as Go writes them to JSON:
   {"ClientId":0,"Input":{"Op":1,"Key":"x","Value":"a"},"Call":10,"Output":{"Value":""},"Return":20}
 
 Workloads, with the verdicts of Maelstrom's and Jepsen's checkers. A store folder needs no --workload.
@@ -49,8 +49,9 @@ Workloads, with the verdicts of Maelstrom's and Jepsen's checkers. A store folde
   long-fork               no two reads see two writes in opposite orders
 
 A --model-program answers each line of its input with one line. No "output" is an unknown outcome.
-  {"type":"init"}                                                {"state":0}
+  {"type":"init"}                                                {"protocol":2,"state":0}
   {"type":"step","state":0,"op":"add","value":2,"output":null}   {"states":[2]}, or {"states":[]} if impossible
+Other fields of an operation arrive in "fields" and "output_fields". A refusal may have a "reason".
 
 With --follow, JSON lines have each operation twice: when it is called, without "return", and when it returned.
 

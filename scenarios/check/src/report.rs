@@ -96,7 +96,7 @@ impl CheckSpec {
         Ok(Report { remarks: found.remarks, ..self.report(result) })
     }
 
-    fn report(&self, result: FileResult) -> Report {
+    pub(super) fn report(&self, result: FileResult) -> Report {
         let sentence = result.sentence.unwrap_or_default();
         let conclusion = match result.outcome {
             Outcome::Checked(Verdict::Holds) => Conclusion::NoViolation,

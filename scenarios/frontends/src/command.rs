@@ -24,6 +24,8 @@ enum Command {
     Exec(Box<exec::Exec>),
     /// Check recorded histories, for linearizability or other consistency levels
     Check(Box<stormglass_check::Check>),
+    /// Run a story's workload against a real cluster, write the history and check it
+    Record(Box<story_file::Record>),
     /// Stop a run of executables at a given time, and run a command on a node or copy its files
     Inspect(Box<inspect::Inspect>),
     /// Run a finding on the real kernel, in private namespaces, and count how often it fails in the same way
@@ -112,6 +114,7 @@ fn dispatch(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
         Command::ConfirmRun => confirm::serve(),
         Command::Bundle(bundle) => bundle.execute(stories),
         Command::Check(check) => check.execute(),
+        Command::Record(record) => record.execute(),
         Command::Compose { file } => {
             print_json(
                 &story_file::describe_compose(&file).map_err(|why| CommandError::usage(printable(&why)))?,

@@ -5,7 +5,8 @@
 //! {"type":"step","state":0,"op":"add","value":2,"output":null}   {"states":[2]}
 //! ```
 //!
-//! `docs/reference/history-formats.md` has all fields.
+//! `docs/reference/model-programs.md` has all fields. `process` exchanges the lines, `protocol` gives them their
+//! meaning, `model` caches the answers for the checker, and `refusal` explains a violation.
 
 mod model;
 mod process;

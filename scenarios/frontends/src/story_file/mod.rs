@@ -11,6 +11,7 @@ mod invariants;
 mod member;
 mod operations;
 mod placeholders;
+mod record;
 mod run;
 mod schema;
 mod services;
@@ -26,6 +27,7 @@ use stormglass_harness::Story;
 use stormglass_harness::internal::{Hashes, Unit, printable, recording};
 use stormglass_sim::{inputs, process};
 
+pub(crate) use record::Record;
 pub(crate) use services::describe_compose;
 use setup::Setup;
 

@@ -133,7 +133,7 @@ impl Setup {
     }
 }
 
-const PROGRESS: &str = "progress";
+pub(super) const PROGRESS: &str = "progress";
 
 /// Returns a value as it is written on a command line.
 pub(super) fn text_of(value: &toml::Value) -> String {
@@ -152,7 +152,7 @@ pub(super) fn text_of(value: &toml::Value) -> String {
 }
 
 /// Reads `[check]`, whose keys are the options of `stormglass check`.
-fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
+pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
     let adapter = file.client.iter().find_map(|client| client.adapter.as_ref());
     let Some(table) = &file.check else {
         return forbid(
@@ -200,7 +200,7 @@ fn refuse_host_command(file: &File, text: &[u8], folder: &Path) -> Result<(), Mi
 }
 
 /// Returns the copies of a table.
-fn hosts(group: &Group) -> impl Iterator<Item = Host> {
+pub(super) fn hosts(group: &Group) -> impl Iterator<Item = Host> {
     let (name, count) = (group.name.get_ref(), value(&group.count));
     (1..=count.unwrap_or(1)).map(move |index| Host {
         name: count.map_or_else(|| name.clone(), |_| format!("{name}{index}")),
@@ -210,7 +210,7 @@ fn hosts(group: &Group) -> impl Iterator<Item = Host> {
     })
 }
 
-fn validate(group: &Group) -> Result<(), Mistake> {
+pub(super) fn validate(group: &Group) -> Result<(), Mistake> {
     let name = group.name.get_ref();
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let is_valid = name.starts_with(|c: char| c.is_ascii_alphabetic())
@@ -244,7 +244,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     validate_pace(node)
 }
 
-fn validate_client(client: &Group) -> Result<(), Mistake> {
+pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {
     forbid(client.stop_code.as_ref(), "`stop-code` is a key of [[node]]")?;
     forbid(client.job.as_ref(), "`job` is a key of [[node]]: every client must finish")?;
     forbid(client.restart.as_ref(), "`restart` is a key of [[node]]: a client runs once")?;

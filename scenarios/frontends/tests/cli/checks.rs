@@ -184,9 +184,7 @@ fn unknown() {
     check(&[("h", &format!("{GOOD}{lost}"))], "--model kv")
         .code(0)
         .stdout("(3 operations, 1 of unknown outcome, decided");
-    check(&[("h", lost)], "--model kv")
-        .code(3)
-        .stdout("no operation succeeded");
+    check(&[("h", lost)], "--model kv").code(3).stdout("no operation succeeded");
     let misspelt = GOOD.replace("return", "end");
     check(&[("h", &misspelt)], "--model kv").code(64).stderr("did you mean \"return\"?");
     let noted = GOOD.replace("\"client\"", "\"host\":\"n1\",\"client\"");

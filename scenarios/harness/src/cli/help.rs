@@ -7,7 +7,7 @@ use clap::Command;
 /// The groups with their commands. Any other command is one of the built-in systems.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Get started", &["demo", "init", "compose", "generate"]),
-    ("Run stories", &["run", "fuzz", "list", "explore", "merge"]),
+    ("Run stories", &["run", "fuzz", "list", "explore", "merge", "record"]),
     ("Test without a story", &["exec", "check", "maelstrom", "cargo"]),
     ("Understand a failure", &["replay", "shrink", "confirm", "explain", "debug", "inspect", "bundle"]),
     ("Test the tests", &["determinism", "bugs", "mutants"]),

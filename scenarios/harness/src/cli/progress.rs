@@ -49,6 +49,13 @@ impl Progress {
         Progress::with(None, "{elapsed} {spinner} {msg}")
     }
 
+    /// Creates a progress that only shows messages, at most `interval` apart.
+    pub fn of_messages(interval: Duration) -> Progress {
+        let mut progress = Progress::searching();
+        progress.interval = progress.interval.min(interval);
+        progress
+    }
+
     fn with(total: Option<u64>, template: &str) -> Progress {
         let bar = io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::stderr());
@@ -72,7 +79,7 @@ impl Progress {
     }
 
     /// Describes the progress.
-    pub(crate) fn message(&self, text: String) {
+    pub fn message(&self, text: String) {
         match &self.bar {
             Some(bar) => bar.set_message(text),
             None if self.is_due() => print_note(text),

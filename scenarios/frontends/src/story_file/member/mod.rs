@@ -73,6 +73,15 @@ pub(super) struct Pace {
     pub(super) timeout: Duration,
 }
 
+impl Pace {
+    pub(super) fn of(group: &Group) -> Pace {
+        Pace {
+            pause: Duration::from_secs_f64(1.0 / value(&group.rate).unwrap_or(RATE)),
+            timeout: value(&group.timeout).map_or(TIMEOUT, |time| time.0),
+        }
+    }
+}
+
 /// A program with its arguments.
 pub(super) struct Command {
     /// The program as the story names it.
@@ -222,10 +231,7 @@ impl Member {
             restart: value(&group.restart).map(|time| time.0),
             processors: value(&group.processors).unwrap_or(1),
             phase: value(&group.phase).unwrap_or(Phase::Storm),
-            adapter: group.adapter.as_ref().map(|_| Pace {
-                pause: Duration::from_secs_f64(1.0 / value(&group.rate).unwrap_or(RATE)),
-                timeout: value(&group.timeout).map_or(TIMEOUT, |time| time.0),
-            }),
+            adapter: group.adapter.as_ref().map(|_| Pace::of(group)),
             files: reader.files,
             environment,
             host,
@@ -294,7 +300,7 @@ fn on_node(base: Option<&Base>, path: &Path) -> PathBuf {
     Path::new(base.map_or(WORKING_DIRECTORY, |base| &base.folder)).join(path)
 }
 
-fn find_program(command: &str, folder: &Path) -> Result<PathBuf, String> {
+pub(super) fn find_program(command: &str, folder: &Path) -> Result<PathBuf, String> {
     Program::new(command).current_dir(folder).find().map_err(|why| match command.contains(' ') {
         true => format!("{why}. Each argument is an element of `run`"),
         false => why,

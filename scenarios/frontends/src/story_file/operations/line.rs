@@ -53,6 +53,20 @@ impl Line {
         }
         Ok(Line { client, role, fields })
     }
+
+    /// Parses the line with which an adapter has ended `operation`.
+    pub(crate) fn answer(node: &str, line: &[u8], operation: &Value) -> Result<Line, String> {
+        let line = Line::parse(node, line, Role::Answer)?;
+        let lacks_reads = operation["op"] == "txn"
+            && !["txn", "output", "value"].iter().any(|name| line.fields.contains_key(*name));
+        match line.role {
+            Role::Call => Err("expected an answer".to_owned()),
+            Role::Answer if lacks_reads => {
+                Err("expected \"txn\", the transaction with what it has read".to_owned())
+            }
+            _ => Ok(line),
+        }
+    }
 }
 
 fn role(fields: &Fields, usual: Role) -> Result<Role, String> {
@@ -85,7 +99,7 @@ fn role(fields: &Fields, usual: Role) -> Result<Role, String> {
 }
 
 /// Returns whether a field is missing or has the zero value of its type, as Go prints a field that is not set.
-pub(super) fn is_empty(field: Option<&Value>) -> bool {
+pub(crate) fn is_empty(field: Option<&Value>) -> bool {
     field.is_none_or(|value| match value {
         Value::Null => true,
         Value::Bool(flag) => !flag,
@@ -131,7 +145,7 @@ pub(super) fn looks_like_answer(call: &Fields, open: &Fields) -> bool {
 }
 
 /// Gives the fields the names of `stormglass check`. In Jepsen's events, `value` is also the output of a read, and a transaction.
-pub(super) fn as_checked(fields: &Fields) -> Fields {
+pub(crate) fn as_checked(fields: &Fields) -> Fields {
     let mut fields = fields.clone();
     if name_of(&fields) == "txn" {
         let steps = ["output", "txn", "value"]
@@ -153,4 +167,22 @@ pub(super) fn without_answer(fields: &Fields) -> Fields {
     let mut asked = fields.clone();
     asked.retain(|name, _| !["output", "ok", "result"].contains(&name.as_str()));
     asked
+}
+
+/// Adds the fields of an answer to those of its call. Fails if they contradict each other.
+pub(crate) fn with_answer(mut fields: Fields, answer: Fields) -> Result<Fields, String> {
+    let is_transaction = name_of(&fields) == "txn";
+    for (name, value) in answer {
+        // The answer to a transaction repeats it with what it has read.
+        let differs =
+            |other: &&Value| !other.is_null() && **other != value && !(is_transaction && value.is_array());
+        if let Some(other) = fields.get(&name).filter(differs) {
+            return Err(format!(
+                "the answer is not of the client's latest call, whose {name:?} is {other}: give each thread a \
+                     \"client\" of its own"
+            ));
+        }
+        fields.insert(name, value);
+    }
+    Ok(fields)
 }

@@ -13,9 +13,9 @@
 
 mod ending;
 mod generator;
-mod line;
+pub(super) mod line;
 pub(super) mod phases;
-mod recorded;
+pub(super) mod recorded;
 pub(super) mod weights;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -23,7 +23,6 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde_json::Value;
 use stormglass_harness::internal::{printable, verdict};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
@@ -32,7 +31,7 @@ use stormglass_sim::process::{Program, Stream};
 
 pub(super) use generator::Generator;
 pub(super) use line::{Fields, Line, Role, object_of};
-use line::{as_checked, name_of};
+use line::{as_checked, with_answer};
 use recorded::Recorded;
 
 use crate::output::shown;
@@ -234,26 +233,8 @@ impl Log {
     }
 
     /// Records the end of a call.
-    pub(super) fn end(
-        &self,
-        Open { call, mut fields }: Open,
-        role: Role,
-        answer: Fields,
-    ) -> Result<(), String> {
-        let is_transaction = name_of(&fields) == "txn";
-        for (name, value) in answer {
-            // The answer to a transaction repeats it with what it has read.
-            let differs = |other: &&Value| {
-                !other.is_null() && **other != value && !(is_transaction && value.is_array())
-            };
-            if let Some(other) = fields.get(&name).filter(differs) {
-                return Err(format!(
-                    "the answer is not of the client's latest call, whose {name:?} is {other}: give each thread a \
-                     \"client\" of its own"
-                ));
-            }
-            fields.insert(name, value);
-        }
+    pub(super) fn end(&self, Open { call, fields }: Open, role: Role, answer: Fields) -> Result<(), String> {
+        let fields = with_answer(fields, answer)?;
         let mut history = self.history.borrow_mut();
         if role == Role::Failure {
             history.fail(call);

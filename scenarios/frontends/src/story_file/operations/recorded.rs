@@ -11,22 +11,38 @@ use stormglass_sim::World;
 use super::line::{Fields, is_empty, is_read, name_of, without_answer};
 use stormglass_check::{CheckSpec, edn};
 
-pub(super) struct Recorded {
-    world: World,
+/// The clock and the trace of a history.
+pub(crate) trait Timeline {
+    fn now(&self) -> Duration;
+    fn client_event(&self, client: u64, kind: &'static str, text: &str);
+}
+
+impl Timeline for World {
+    fn now(&self) -> Duration {
+        World::now(*self)
+    }
+
+    fn client_event(&self, client: u64, kind: &'static str, text: &str) {
+        World::client_event(*self, client, kind, text);
+    }
+}
+
+pub(crate) struct Recorded<T = World> {
+    timeline: T,
     pub(super) check: &'static CheckSpec,
-    pub(super) operations: Vec<Operation>,
+    pub(crate) operations: Vec<Operation>,
     /// The fields of each operation as its client has printed them.
     printed: Vec<Fields>,
-    pub(super) clients: ClientNames,
+    pub(crate) clients: ClientNames,
     /// The latest timestamp. Each event gets a distinct timestamp, because the checker treats equal
     /// timestamps as concurrent.
     latest: u64,
 }
 
-impl Recorded {
-    pub(super) fn new(world: World, check: &'static CheckSpec) -> Recorded {
+impl<T: Timeline> Recorded<T> {
+    pub(crate) fn new(timeline: T, check: &'static CheckSpec) -> Self {
         Recorded {
-            world,
+            timeline,
             check,
             operations: Vec::new(),
             printed: Vec::new(),
@@ -37,24 +53,24 @@ impl Recorded {
 
     /// Returns a timestamp for the current time that is greater than all earlier timestamps.
     pub(super) fn timestamp(&mut self) -> u64 {
-        self.latest = (self.world.now().as_nanos() as u64).max(self.latest + 1);
+        self.latest = (self.timeline.now().as_nanos() as u64).max(self.latest + 1);
         self.latest
     }
 
     /// Records a call and returns its index. The call time is `since` if given, and otherwise now.
-    pub(super) fn call(&mut self, client: &str, fields: &Fields, since: Option<u64>) -> usize {
+    pub(crate) fn call(&mut self, client: &str, fields: &Fields, since: Option<u64>) -> usize {
         let index = self.operations.len();
         let call = since.unwrap_or_else(|| self.timestamp());
         let client = self.number(client);
         self.operations.push(operation(client, fields, call));
         self.printed.push(without_answer(fields));
-        self.world.client_event(client, "call", &self.describe(index));
+        self.timeline.client_event(client, "call", &self.describe(index));
         index
     }
 
     /// Records an answer if it is valid. `fields` describes the whole operation, including the
     /// call.
-    pub(super) fn answer(&mut self, index: usize, fields: Fields) -> Result<(), String> {
+    pub(crate) fn answer(&mut self, index: usize, fields: Fields) -> Result<(), String> {
         let Operation { client, call, .. } = self.operations[index];
         let answered = operation(client, &fields, call).ok(self.timestamp(), edn(&answer_of(&fields)));
         let described =
@@ -62,15 +78,15 @@ impl Recorded {
         if answered.f == "read" && !fields.contains_key("output") {
             return Err("expected \"output\", what the read has returned".to_owned());
         }
-        self.world.client_event(client, "return", &described.unwrap_or_else(|| describe(&fields)));
+        self.timeline.client_event(client, "return", &described.unwrap_or_else(|| describe(&fields)));
         self.operations[index] = answered;
         self.printed[index] = fields;
         Ok(())
     }
 
     /// Records that a call has certainly had no effect.
-    pub(super) fn fail(&mut self, index: usize) {
-        self.world.client_event(self.operations[index].client, "fail", &self.describe(index));
+    pub(crate) fn fail(&mut self, index: usize) {
+        self.timeline.client_event(self.operations[index].client, "fail", &self.describe(index));
         self.operations[index].outcome = Outcome::Failed { at: self.timestamp() };
     }
 
@@ -84,16 +100,20 @@ impl Recorded {
     pub(super) fn describe_wait(&self, client: &str) -> Option<String> {
         let index =
             self.latest_of(client).filter(|index| self.operations[*index].outcome == Outcome::Unknown)?;
-        let waited = self.world.now().saturating_sub(Duration::from_nanos(self.operations[index].call));
+        let waited = self.timeline.now().saturating_sub(Duration::from_nanos(self.operations[index].call));
         Some(format!("{client} has waited {} for its {}", span(waited), self.describe(index)))
     }
 
-    /// Returns the history as JSON lines. Failed operations are left out, unless they are
-    /// transactions.
+    /// Returns the history as JSON lines.
     pub(super) fn lines(&self) -> String {
-        let all = self.operations.iter().zip(&self.printed);
-        let checked = all.filter(|(operation, fields)| !operation.has_failed() || fields.contains_key("txn"));
-        checked.map(|(operation, fields)| self.line(operation, fields) + "\n").collect()
+        (0..self.operations.len()).filter_map(|index| self.line_of(index)).map(|line| line + "\n").collect()
+    }
+
+    /// Returns the line of an operation. A failed operation has none, unless it is a transaction.
+    pub(crate) fn line_of(&self, index: usize) -> Option<String> {
+        let operation = &self.operations[index];
+        let fields = &self.printed[index];
+        (!operation.has_failed() || fields.contains_key("txn")).then(|| self.line(operation, fields))
     }
 
     fn line(&self, operation: &Operation, fields: &Fields) -> String {

@@ -25,11 +25,11 @@ use crate::story_file::operations::{Generator, Line, Log, Role, object_of};
 use crate::story_file::setup::Setup;
 
 /// The least time for a final read, which may return much, and the pause before it is tried again.
-const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
-const RETRY: Duration = Duration::from_secs(1);
+pub(crate) const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const RETRY: Duration = Duration::from_secs(1);
 
 /// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
-const RESTART: Duration = Duration::from_millis(300);
+pub(crate) const RESTART: Duration = Duration::from_millis(300);
 
 /// How long to retry an unanswered final read under `Damage::HalfOrMore`. Servers with damaged data
 /// may refuse to run, so the answer may never come.
@@ -263,16 +263,8 @@ impl Adapter {
         let open = world.as_node(self.host, || log.call(name, fields, None));
         self.send(&line);
         let Some(line) = self.receive(limit).await else { return Role::Unknown };
-        let ended = Line::parse(name, &line, Role::Answer).and_then(|Line { role, fields, .. }| {
-            let lacks_reads = operation["op"] == "txn"
-                && !["txn", "output", "value"].iter().any(|name| fields.contains_key(*name));
-            match role {
-                Role::Call => Err("expected an answer".to_owned()),
-                Role::Answer if lacks_reads => {
-                    Err("expected \"txn\", the transaction with what it has read".to_owned())
-                }
-                _ => world.as_node(self.host, || log.end(open, role, fields)).map(|()| role),
-            }
+        let ended = Line::answer(name, &line, operation).and_then(|Line { role, fields, .. }| {
+            world.as_node(self.host, || log.end(open, role, fields)).map(|()| role)
         });
         ended.unwrap_or_else(|why| reject(&log, name, &line, &why))
     }

@@ -4,7 +4,7 @@
 //! nodes are set up and start ► ready ► setup clients ► clients and storm ► recovery ► final reads and clients
 //! ```
 
-mod adapter;
+pub(super) mod adapter;
 mod announcement;
 mod clients;
 mod composer;

@@ -1,0 +1,161 @@
+//! The part of a story file that a recording uses. The programs and images of its servers need not exist.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use stormglass_check::{BuiltIn, CheckSpec};
+use stormglass_checker::workloads::Workload;
+use stormglass_harness::internal::shell_word;
+
+use super::adapter::Launch;
+use super::addresses::{Address, Rewriter};
+use crate::generator::Mix;
+use crate::story_file::member::{Pace, find_program};
+use crate::story_file::operations::weights::Weights;
+use crate::story_file::placeholders::{Host, fill};
+use crate::story_file::schema::{self, File, Group, Mistake, Words, forbid};
+use crate::story_file::setup::{self, hosts, text_of};
+use crate::workloads::Generated;
+
+pub(super) struct Plan {
+    pub(super) adapters: Vec<Launch>,
+    pub(super) check: &'static CheckSpec,
+    /// The options with which `stormglass check` repeats the check.
+    pub(super) check_options: String,
+    pub(super) mix: Mix,
+    pub(super) read_percent: Option<u64>,
+    /// Notes on the parts of the workload that are left out.
+    pub(super) omissions: Vec<String>,
+}
+
+impl Plan {
+    pub(super) fn read(name: &str, addresses: &[Address]) -> Result<Plan, String> {
+        let text = std::fs::read(name).map_err(|error| format!("{name}: {error}"))?;
+        let path = std::fs::canonicalize(name).map_err(|error| format!("{name}: {error}"))?;
+        let folder = path.parent().unwrap_or(Path::new("/"));
+        let located = |mistake: Mistake| mistake.message(name, &text);
+        let file = schema::parse(name, &text)?;
+        file.node.iter().chain(&file.client).try_for_each(setup::validate).map_err(located)?;
+        let nodes = nodes(&file, addresses)?;
+        let mut adapters = Vec::new();
+        for group in &file.client {
+            let Some(words) = &group.adapter else { continue };
+            validate(group).map_err(located)?;
+            for host in hosts(group) {
+                let rewriter = Rewriter { nodes: &nodes, addresses, targets: BTreeSet::new() };
+                adapters.push(
+                    launch(group, words, &host, folder, rewriter)
+                        .map_err(|why| located(Mistake::at(words, why)))?,
+                );
+            }
+        }
+        let check = setup::check(&file, folder).map_err(located)?.filter(|_| !adapters.is_empty());
+        let check = check.ok_or_else(|| format!("{name}: `record` needs a [[client]] with `adapter`"))?;
+        let workload =
+            check.built_in().and_then(Generated::of).expect("a story with an adapter has a workload");
+        // Transfers need funded accounts, and the only read of a queue empties it.
+        if workload.mix == Mix::Bank || workload.checker == BuiltIn::Workload(Workload::TotalQueue) {
+            return Err(format!(
+                "{name}: `record` does not run {}, which could change existing data",
+                workload.checker.name()
+            ));
+        }
+        Ok(Plan {
+            adapters,
+            check_options: check_options(&file, workload.checker),
+            mix: workload.mix,
+            read_percent: Weights::new(&file, Some(&check)).map_err(located)?.read_percent,
+            omissions: omissions(&file),
+            check: Box::leak(Box::new(check)),
+        })
+    }
+}
+
+/// Returns the nodes that adapters can name. Any name may be a service of a Compose file, which is not read, and
+/// a story that is only for recording needs no `[[node]]`.
+fn nodes(file: &File, addresses: &[Address]) -> Result<Vec<Host>, String> {
+    let mut nodes = Vec::from_iter(file.node.iter().flat_map(hosts));
+    for (position, Address { node: name, .. }) in addresses.iter().enumerate() {
+        if addresses[..position].iter().any(|earlier| earlier.node == *name) {
+            return Err(format!("--node {name} is given twice"));
+        }
+        if nodes.iter().any(|node| node.name == *name) {
+            continue;
+        }
+        if file.compose.is_none() && !file.node.is_empty() {
+            let known = Vec::from_iter(nodes.iter().map(|node| node.name.as_str())).join(", ");
+            return Err(format!("--node {name}: the nodes of the story are {known}"));
+        }
+        nodes.push(Host { name: name.clone(), group: name.clone(), index: 1, address: None });
+    }
+    Ok(nodes)
+}
+
+fn validate(group: &Group) -> Result<(), Mistake> {
+    setup::validate_client(group)?;
+    forbid(
+        group.on.as_ref().or(group.image.as_ref()),
+        "`record` runs adapters on the host, so they cannot have `on` or `image`",
+    )?;
+    let moved = group.files.iter().find(|(target, source)| *target != source.get_ref());
+    forbid(
+        moved.map(|(_, source)| source),
+        "`record` runs adapters in the story's folder, and copies no file elsewhere",
+    )
+}
+
+fn launch(
+    group: &Group,
+    words: &Words,
+    host: &Host,
+    folder: &Path,
+    mut rewriter: Rewriter<'_>,
+) -> Result<Launch, String> {
+    let first = Some(&group.first).filter(|_| host.index == 1);
+    let words = first.and_then(|first| first.run.as_ref()).unwrap_or(words);
+    let (program, arguments) = words.get_ref().split_first().ok_or("`adapter` needs a program")?;
+    let program = find_program(&fill(program, host, rewriter.nodes)?, folder)?;
+    let mut resolve = |text: &str| rewriter.rewrite(&fill(text, host, rewriter.nodes)?);
+    let arguments = arguments.iter().map(|argument| resolve(argument)).collect::<Result<_, _>>()?;
+    let mut environment = BTreeMap::new();
+    for (name, value) in group.env.iter().chain(first.into_iter().flat_map(|first| &first.env)) {
+        environment.insert(name.clone(), resolve(value.get_ref())?);
+    }
+    if rewriter.targets.is_empty() {
+        let why = "this adapter names no node in its arguments or `env`, so --node cannot choose the server that it writes \
+                   to; pass it the node's name";
+        return Err(why.to_owned());
+    }
+    Ok(Launch {
+        name: host.name.clone(),
+        program,
+        arguments,
+        environment,
+        folder: folder.to_owned(),
+        pace: Pace::of(group),
+        targets: rewriter.targets,
+    })
+}
+
+fn omissions(file: &File) -> Vec<String> {
+    let clients = file.client.iter().filter(|client| client.adapter.is_none());
+    let clients = clients
+        .map(|client| format!("the client `{}` is not run, since it is no adapter", client.name.get_ref()));
+    let operations = file.workload.iter().flat_map(|table| table.get_ref().operations.keys());
+    let operations = operations
+        .map(|name| format!("the operation `{name}` is left out, since it could change existing data"));
+    let progress = file.check.iter().filter(|table| table.get_ref().contains_key(setup::PROGRESS));
+    let progress = progress.map(|_| "`progress` is not checked, since the faults are unknown".to_owned());
+    clients.chain(operations).chain(progress).collect()
+}
+
+fn check_options(file: &File, checker: BuiltIn) -> String {
+    let option = |(key, value): (&String, &toml::Spanned<toml::Value>)| match value.get_ref() {
+        _ if key == setup::PROGRESS => None,
+        // With a level, `allow` applies only to the comparison of the final reads, which `check` does not make.
+        _ if key == "allow" && !checker.levels().is_empty() => None,
+        toml::Value::Boolean(is_set) => is_set.then(|| format!("--{key}")),
+        value => Some(format!("--{key} {}", shell_word(&text_of(value)))),
+    };
+    Vec::from_iter(file.check.iter().flat_map(|table| table.get_ref()).filter_map(option)).join(" ")
+}
