@@ -106,8 +106,7 @@ impl Conformance {
             let ms = found.took.as_secs_f64() * 1000.0;
             println!("{name:<52} {verdict:>16} {wanted:>16}  {:<28} {ms:>10.3}", found.decided_by);
             total += found.took;
-            if verdict == "undecided" && WITHOUT_OPERATIONS.iter().any(|file| expected.file.ends_with(file))
-            {
+            if verdict == "undecided" && WITHOUT_OPERATIONS.iter().any(|file| expected.file.ends_with(file)) {
                 println!(
                     "  known difference: no operation took place in {name}, so there is nothing to check"
                 );
