@@ -26,7 +26,6 @@ record second 3s
 
 # A member that has just resumed answers serializable reads from its old state.
 sed -i 's/json.dumps(body)/json.dumps(body if op["op"] == "put" else {**body, "serializable": True})/' docs/examples/servers/etcd_client.py
-sed -i 's/^adapter = /rate = 50\n&/' docs/examples/servers/etcd.toml
 for _ in $(seq 10); do
   (for member in 1 2 3; do signal STOP $member; sleep 1.5; signal CONT $member; sleep 0.3; done) &
   record serializable 6s

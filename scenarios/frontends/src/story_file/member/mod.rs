@@ -74,9 +74,9 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    pub(super) fn of(group: &Group) -> Pace {
+    pub(super) fn of(group: &Group, default_rate: f64) -> Pace {
         Pace {
-            pause: Duration::from_secs_f64(1.0 / value(&group.rate).unwrap_or(RATE)),
+            pause: Duration::from_secs_f64(1.0 / value(&group.rate).unwrap_or(default_rate)),
             timeout: value(&group.timeout).map_or(TIMEOUT, |time| time.0),
         }
     }
@@ -231,7 +231,7 @@ impl Member {
             restart: value(&group.restart).map(|time| time.0),
             processors: value(&group.processors).unwrap_or(1),
             phase: value(&group.phase).unwrap_or(Phase::Storm),
-            adapter: group.adapter.as_ref().map(|_| Pace::of(group)),
+            adapter: group.adapter.as_ref().map(|_| Pace::of(group, RATE)),
             files: reader.files,
             environment,
             host,

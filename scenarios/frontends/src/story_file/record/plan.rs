@@ -17,6 +17,10 @@ use crate::story_file::schema::{self, File, Group, Mistake, Words, forbid};
 use crate::story_file::setup::{self, hosts, text_of};
 use crate::workloads::Generated;
 
+/// The default number of operations that an adapter gets in a second. It is higher than in a simulated run,
+/// because real operations are cheap, and cannot be timed to coincide with the faults.
+const RATE: f64 = 50.0;
+
 pub(super) struct Plan {
     pub(super) adapters: Vec<Launch>,
     pub(super) check: &'static CheckSpec,
@@ -132,7 +136,7 @@ fn launch(
         arguments,
         environment,
         folder: folder.to_owned(),
-        pace: Pace::of(group),
+        pace: Pace::of(group, RATE),
         targets: rewriter.targets,
     })
 }
