@@ -1,5 +1,6 @@
 //! What programs print: the last lines for a witness, and all of them for a person.
 
+mod children;
 mod errors;
 #[cfg(test)]
 mod identity_tests;
@@ -16,7 +17,7 @@ use std::io::{self, Write};
 use std::rc::Rc;
 
 use stormglass_harness::internal::printable;
-use stormglass_harness::internal::verdict::{Child, End, ProcessLog};
+use stormglass_harness::internal::verdict::{End, ProcessLog};
 use stormglass_sim::process::{Program, Stream};
 use stormglass_sim::{World, guard};
 
@@ -69,15 +70,7 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) 
     let reader = Rc::<RefCell<SymptomReader>>::default();
     let of_stall = reader.clone();
     log.read_last_error_with(move || of_stall.borrow().last_error());
-    let of_children = reader.clone();
-    let log = log.clone();
-    let program = program.on_child_end(move |child| {
-        let mut origin = of_children.borrow().origin(child.exit);
-        // The children share their output, so an error in it may be that of another one.
-        origin.message.take_if(|_| !child.has_printed_last);
-        let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
-        log.child_ended(Child { name, exit: child.exit, origin });
-    });
+    let program = children::report(program, reader.clone(), log.clone());
     SymptomReader::attach(&reader, program).on_line(move |_, line| filled.borrow_mut().push(line)).on_exit(
         move |exit| {
             observer(End { symptoms: reader.take().finish(exit), ..End::new(exit, tail.take().into_text()) })

@@ -116,7 +116,7 @@ impl SymptomReader {
             .filter(|it| exit == Exit::Signal(it.signal) || exit == Exit::Code(128 + it.signal))
     }
 
-    fn stack(&self, exit: Exit) -> Origin {
+    pub(super) fn stack(&self, exit: Exit) -> Origin {
         Origin {
             frames: self.fatal_crash(exit).map(|it| it.frames.clone()).unwrap_or_default(),
             ..Origin::default()

@@ -25,6 +25,13 @@ pub(crate) const TESTS: &[Test] = &[
         "known::a_damaged_result_is_refused_and_a_shard_is_not_replaced",
         a_damaged_result_is_refused_and_a_shard_is_not_replaced,
     ),
+    ("known::a_history_that_is_never_checked_is_no_pass", a_history_that_is_never_checked_is_no_pass),
+    ("known::a_crash_loop_hides_no_stall_of_another_role", a_crash_loop_hides_no_stall_of_another_role),
+    ("known::a_queue_without_final_reads_has_its_symptoms", a_queue_without_final_reads_has_its_symptoms),
+    (
+        "known::a_finding_stands_for_its_failures_that_are_not_known",
+        a_finding_stands_for_its_failures_that_are_not_known,
+    ),
 ];
 
 const FUZZ: &str = "fuzz s.toml --from 1 --seeds 2 --jobs 1";
@@ -176,4 +183,42 @@ fn a_damaged_result_is_refused_and_a_shard_is_not_replaced() {
     result["stories"][0]["failures"] = serde_json::json!({});
     fs::write(folder.join("1.json"), result.to_string()).unwrap();
     call(folder, "merge 1.json 2.json").code(64).stderr("1.json: not a result");
+}
+
+fn a_history_that_is_never_checked_is_no_pass() {
+    let Some(folder) = story(&format!("deadline = '3s'\n{CLIENT}{KV}"), "sleep 999") else { return };
+    fs::write(folder.path().join("known"), suggested_lines(&call(folder.path(), FUZZ).code(2))).unwrap();
+    fuzz_edited(folder.path(), "sleep 999").code(3).stdout("was never checked");
+    fuzz_edited(folder.path(), "put x 1; get x 1; sleep 999").code(0);
+}
+
+fn a_crash_loop_hides_no_stall_of_another_role() {
+    let toml = "deadline = '3s'\n[[node]]\nname = 'side'\nrun = ['false']\nready = 'up'\nrestart = '1s'\n\
+        [[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'up'";
+    let Some(folder) = story(toml, "echo up; sleep 999") else { return };
+    accept_all(folder.path(), FUZZ);
+    fuzz_edited(folder.path(), "echo flushing >&2; sleep 999").code(2).stdout("db is stuck  (seeds");
+}
+
+fn a_queue_without_final_reads_has_its_symptoms() {
+    let script = r#"for v in a b; do echo '{"op":"enqueue","value":"'$v'"}'; echo '{"return":true}'; done
+        for v in TAKEN; do echo '{"op":"dequeue"}'; echo '{"output":'$v'}'; done"#;
+    let Some(folder) =
+        story(&format!("{CLIENT}[check]\nmodel = 'queue'"), &script.replace("TAKEN", r#"\"b\" \"a\""#))
+    else {
+        return;
+    };
+    accept_all(folder.path(), FUZZ).stdout("no order explains");
+    fuzz_edited(folder.path(), &script.replace("TAKEN", r#"\"z\""#)).code(1).stdout("never written");
+    fuzz_edited(folder.path(), &script.replace("TAKEN", "null")).code(1).stdout("is lost");
+}
+
+fn a_finding_stands_for_its_failures_that_are_not_known() {
+    let open = "echo 'FAILED t.py::open'; exit 1";
+    let Some(folder) = story(CLIENT, &format!("echo 'FAILED t.py::fixed'; {open}")) else { return };
+    let folder = folder.path();
+    call(folder, "shrink s.toml:1 --budget 20 --jobs 1 -o corpus/bug.json").code(1);
+    fs::write(folder.join("c.sh"), open).unwrap();
+    accept_all(folder, FUZZ);
+    call(folder, &format!("{FUZZ} --corpus corpus --known known")).code(0).stderr("not seen in");
 }

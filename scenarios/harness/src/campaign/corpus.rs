@@ -163,9 +163,14 @@ impl Corpus {
     }
 }
 
-/// Makes the runs of a finding continue after the failures that are known now, except its own.
+/// Makes the runs of a finding continue after the failures that are known now, except its own. If
+/// only some of its own are known, it stands for the others.
 fn tolerate(finding: &mut Finding, known: &Known) {
-    let own = Vec::from_iter(finding.failures().into_iter().cloned());
+    let mut own = Vec::from_iter(finding.failures().into_iter().cloned());
+    let is_unlisted = |failure: &Failure| known.entry(failure, &finding.story).is_none();
+    if own.iter().any(is_unlisted) {
+        own.retain(is_unlisted);
+    }
     let Some(expected) = &mut finding.expected else { return };
     expected.rules.known = known.rules(&finding.story).known;
     expected.rules.known.retain(|id| own.iter().flat_map(Failure::ids).all(|own| own != *id));

@@ -345,13 +345,10 @@ impl Campaign {
         let Some((tally, mut outcome)) = tally.zip(new.expected.clone()) else { return Ok(()) };
         outcome.file = (!new.unit().is_plain()).then(|| path.display().to_string());
         let fixed = fixed.map(Finding::failures).unwrap_or_default();
-        let mut is_unexpected = false;
-        for failure in &outcome.failures {
-            let is_back = fixed.iter().any(|old| old.recurs_as(failure, Tolerance::OtherBuild));
-            tally.regressions.extend(is_back.then(|| failure.identity.key()));
-            is_unexpected |= is_back || known.entry(failure, &new.story).is_none();
-        }
-        if is_unexpected {
+        let back =
+            Vec::from_iter(fixed.iter().flat_map(|old| outcome.recurrences(old, Tolerance::OtherBuild)));
+        tally.regressions.extend(back.iter().map(|failure| failure.identity.key()));
+        if !back.is_empty() || outcome.failures.iter().any(|it| known.entry(it, &new.story).is_none()) {
             report(Event::Failure(&outcome, &outcome.reference()))?;
         }
         tally.corpus_failures.insert(outcome.reference(), outcome);

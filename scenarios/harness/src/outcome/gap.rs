@@ -318,7 +318,7 @@ impl Gap {
             Gap::NoOutput { name } => text(
                 "each invariant reads a line",
                 &format!("no node printed anything for the invariant {name:?} to read"),
-                "programs buffer their stdout when it is a pipe: let them log to stderr, or flush each line",
+                "let the nodes log to stderr or flush their stdout; if they are meant to be silent, give it `rare = true`",
             ),
             Gap::EmptyInput { name, source } => text(
                 "an audit gets input",

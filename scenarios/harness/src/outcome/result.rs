@@ -125,7 +125,20 @@ impl RunResult {
 
     /// Returns whether this run has a failure that an earlier run had.
     pub(crate) fn has(&self, earlier: &Failure, tolerance: Tolerance) -> bool {
-        self.failures.iter().any(|failure| earlier.recurs_as(failure, tolerance))
+        self.recurrences(earlier, tolerance).next().is_some()
+    }
+
+    /// Returns the failures that repeat an earlier one. A coarse earlier identity does not claim a
+    /// failure that is known under its finer id.
+    pub(crate) fn recurrences(
+        &self,
+        earlier: &Failure,
+        tolerance: Tolerance,
+    ) -> impl Iterator<Item = &Failure> {
+        let is_other_bug = |id: String| self.rules.known.contains(&id) && id != earlier.identity.id();
+        self.failures
+            .iter()
+            .filter(move |it| earlier.recurs_as(it, tolerance) && !is_other_bug(it.identity.id()))
     }
 
     /// Returns the result with only one of its failures, for a report about that failure.

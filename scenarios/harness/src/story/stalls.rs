@@ -7,7 +7,7 @@ use futures::future::{LocalBoxFuture, join_all};
 
 use super::stage::Stage;
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::verdict::keeps_failing;
+use crate::verdict::{Subject, keeps_failing};
 
 #[derive(Default)]
 pub(super) struct Stalls {
@@ -47,8 +47,8 @@ impl Stage {
         self.end_with(failures(claim, witness, self.suspects(stuck)));
     }
 
-    /// Returns the nodes that keep failing, for which the others probably wait. If there is none,
-    /// returns the processes with these names.
+    /// Returns the nodes that keep failing, and the processes with these names. Clients and the
+    /// replicas of a failing node are left out, since they probably wait for it.
     fn suspects(&self, stuck: &[String]) -> Vec<Suspect> {
         let now = self.world().now();
         let record = &mut *self.record.borrow_mut();
@@ -56,16 +56,19 @@ impl Stage {
             let start = process.current_start(now);
             start.lasted = now - start.at;
         }
-        let has_failing = record.evidence.processes.iter().any(keeps_failing);
+        let failing = Vec::from_iter(record.evidence.processes.iter().filter(|it| keeps_failing(it)));
         let mut suspects = Vec::new();
         for (index, process) in record.evidence.processes.iter().enumerate() {
-            let error = match has_failing {
-                true if keeps_failing(process) => process.last_exit_message(),
-                false if stuck.contains(&process.name) => {
-                    let of_exit = || process.last_exit_message().filter(|_| !process.is_running());
-                    record.stalls.last_errors.get(&index).and_then(|read| read()).or_else(of_exit)
-                }
-                _ => continue,
+            let is_explained = failing
+                .iter()
+                .any(|it| process.subject == Subject::Client || it.identity_role == process.identity_role);
+            let error = if keeps_failing(process) {
+                process.last_exit_message()
+            } else if stuck.contains(&process.name) && !is_explained {
+                let of_exit = || process.last_exit_message().filter(|_| !process.is_running());
+                record.stalls.last_errors.get(&index).and_then(|read| read()).or_else(of_exit)
+            } else {
+                continue;
             };
             suspects.push(Suspect { role: process.identity_role.clone(), error });
         }

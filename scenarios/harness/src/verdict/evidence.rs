@@ -101,6 +101,18 @@ impl Evidence {
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 
+    fn skipped_checks(&self) -> impl Iterator<Item = Gap> {
+        self.checks
+            .iter()
+            .filter(|(_, ran)| !**ran)
+            .map(|(check, _)| Gap::CheckSkipped { check: check.clone() })
+    }
+
+    /// Returns the evidence that a run lacks if it has ended before its last phase.
+    pub(super) fn gaps_of_early_end(&self) -> Vec<Gap> {
+        std::iter::once(Gap::StoryUnfinished).chain(self.skipped_checks()).collect()
+    }
+
     /// Returns the evidence that a completed run lacks, such as answered operations, requested
     /// checks or injected faults. Causes are listed before their effects.
     pub(super) fn gaps(&self, activity: &Activity) -> Vec<Gap> {
@@ -108,8 +120,7 @@ impl Evidence {
         let mut gaps =
             Vec::from_iter(self.answers.and_then(|it| it.gap(activity, self.expects_faults && has_faults)));
         gaps.extend(self.gaps.iter().cloned());
-        let skipped = self.checks.iter().filter(|(_, ran)| !**ran);
-        gaps.extend(skipped.map(|(check, _)| Gap::CheckSkipped { check: check.clone() }));
+        gaps.extend(self.skipped_checks());
         let no_fault = if activity.has_unnoticed_partition() { Gap::NoTrafficBlocked } else { Gap::NoFault };
         gaps.extend((self.expects_faults && !has_faults).then_some(no_fault));
         gaps

@@ -79,9 +79,9 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     evidence.rust.check(extent, &activity, &mut failures, &mut gaps, &mut tested);
     match extent {
         // A failure that leaves a program down explains the evidence that is missing afterwards.
-        Extent::Complete if is_down || evidence.rust.is_down() => gaps = vec![Gap::StoryUnfinished],
+        Extent::Complete if is_down || evidence.rust.is_down() => gaps = evidence.gaps_of_early_end(),
         Extent::Complete => gaps.extend(evidence.gaps(&activity)),
-        Extent::Aborted => gaps.push(Gap::StoryUnfinished),
+        Extent::Aborted => gaps.extend(evidence.gaps_of_early_end()),
         Extent::CutOff => {}
     }
 

@@ -196,7 +196,8 @@ impl Errors {
             .filter(|_| is_fatal)
             .or_else(|| self.last_complaint.as_ref()?.error())
             .or_else(|| first(self.causes()))
-            .or_else(|| self.last_line())
+            // Many programs log everything to stderr, so the stream says nothing here.
+            .or_else(|| self.last_line().filter(|line| lines::names_obstacle(line)))
     }
 }
 

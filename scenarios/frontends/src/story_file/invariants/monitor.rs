@@ -140,7 +140,7 @@ impl Monitor {
     /// Records at the end of a run whether the invariant had anything to check.
     pub(crate) fn finish(&self) {
         let name = self.invariant.name.clone();
-        if !self.needs_match() && !self.has_read.get() {
+        if !self.needs_match() && !self.has_read.get() && !self.invariant.is_rare {
             self.stage.evidence(|evidence| evidence.add_gap(Gap::NoOutput { name }));
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {
             self.stage.evidence(|evidence| evidence.check_ran(&name));

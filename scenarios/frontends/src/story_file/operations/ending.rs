@@ -8,7 +8,9 @@ use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
 use super::recorded::Recorded;
-use stormglass_check::{AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas};
+use stormglass_check::{
+    AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, changes,
+};
 
 /// Checks the history, and returns its failures.
 pub(super) fn check(
@@ -66,7 +68,13 @@ fn final_reads_from(stage: &Stage, history: &Recorded, is_complete: bool) -> Opt
     let is_answered = BTreeMap::from_iter(reads.clone().map(|read| (read.client, read.answer().is_some())));
     match reads.next() {
         Some(first) => (is_complete || is_answered.into_values().all(|it| it)).then_some(first.call),
-        None => stage.storm_ended_at().filter(|_| is_complete),
+        None if is_complete => {
+            let is_followed = |end: &u64| history.operations.iter().any(|it| it.call >= *end);
+            let last_write =
+                history.operations.iter().filter(|it| changes(it)).filter_map(|it| it.returned_at()).max();
+            stage.storm_ended_at().filter(is_followed).or(last_write.map(|end| end + 1))
+        }
+        None => None,
     }
 }
 

@@ -74,6 +74,9 @@ pub(crate) struct StoryTally {
     /// The number of runs that tested nothing only because their partitions blocked no message.
     #[serde(default)]
     unblocked: u64,
+    /// The checks that did not run in some failed run.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    skipped_checks: BTreeSet<String>,
     /// The number of failed runs that tested nothing else, by the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     nothing_else: BTreeMap<String, u64>,
@@ -115,6 +118,7 @@ impl StoryTally {
             known_rates: BTreeMap::new(),
             regressions: BTreeSet::new(),
             ended_early: 0,
+            skipped_checks: BTreeSet::new(),
             unblocked: 0,
             nothing_else: BTreeMap::new(),
             warnings: Vec::new(),
@@ -163,6 +167,7 @@ impl StoryTally {
                 .and_modify(|own| own.merge(failure))
                 .or_insert_with(|| failure.clone());
         }
+        self.skipped_checks.extend(other.skipped_checks.clone());
         self.regressions.extend(other.regressions.clone());
         add(&mut self.nothing_else, &other.nothing_else);
         self.corpus_failures.extend(other.corpus_failures.clone());
@@ -176,8 +181,7 @@ impl StoryTally {
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
         let tested = &outcome.tested;
         self.tested.add(tested);
-        self.unblocked +=
-            u64::from(outcome.verdict == Verdict::Holds && outcome.gaps == [Gap::NoTrafficBlocked]);
+        self.unblocked += u64::from(outcome.gaps == [Gap::NoTrafficBlocked]);
         self.profile = Some(outcome.profile).filter(|it| *it != Profile::Linked).or(self.profile);
         add(&mut self.seen, &outcome.seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
@@ -196,20 +200,39 @@ impl StoryTally {
             Verdict::Broken => &mut self.broken,
         } += 1;
         if outcome.failures.iter().any(|it| it.is_of_system()) {
-            if outcome.gaps.contains(&Gap::StoryUnfinished) {
-                self.ended_early += 1;
-            } else if let Some(gap) = Gap::worst(&outcome.gaps).filter(|it| it.weight() == Weight::Untested) {
-                *self.nothing_else.entry(gap.summary()).or_default() += 1;
-            }
+            self.count_gaps_of_failed_run(&outcome.gaps);
         }
         self.count_failures(outcome)
+    }
+
+    /// Counts the evidence that a run would still lack if its failures were known.
+    fn count_gaps_of_failed_run(&mut self, gaps: &[Gap]) {
+        for gap in gaps {
+            if let Gap::CheckSkipped { check } = gap {
+                self.skipped_checks.insert(check.clone());
+            }
+        }
+        match Gap::worst(gaps) {
+            Some(Gap::StoryUnfinished | Gap::ClientsEndedBeforeStorm | Gap::ClientsEndedBeforeFault) => {
+                self.ended_early += 1
+            }
+            // A suspicious gap is a failure of its own.
+            Some(gap) if gap.weight() != Weight::Suspicious => {
+                *self.nothing_else.entry(gap.summary()).or_default() += 1
+            }
+            _ => {}
+        }
+    }
+
+    fn has_only_known_failures(&self) -> bool {
+        self.failure_reports().all(|failure| failure.known.is_some())
     }
 
     /// Counts the runs that tested nothing, by the reason. If all failures are known, the failed runs are among
     /// them unless they tested something else.
     pub(crate) fn untested(&self) -> BTreeMap<String, u64> {
         let mut nothing = self.tested.nothing.clone();
-        if self.failure_reports().all(|failure| failure.known.is_some()) {
+        if self.has_only_known_failures() {
             add(&mut nothing, &self.nothing_else);
         }
         nothing
@@ -254,6 +277,13 @@ impl StoryTally {
                 };
                 self.warnings.push(format!("nothing was tested{share}: {}", printable(why)));
             }
+        }
+        if self.ended_early == self.runs && self.has_only_known_failures() {
+            let unchecked =
+                self.skipped_checks.iter().filter(|check| !self.tested.checks.contains_key(*check));
+            self.warnings.extend(unchecked.map(|check| {
+                format!("{} was never checked, because a known failure ended every run", printable(check))
+            }));
         }
         if has_bug {
             return;

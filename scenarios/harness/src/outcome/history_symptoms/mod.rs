@@ -105,6 +105,8 @@ enum Seen<'a> {
     Value(&'a str),
     Elements(BTreeSet<&'a str>),
     Count(i64),
+    /// The element that a queue or a stack has given out.
+    Taken(&'a str),
 }
 
 struct Timed<T> {
@@ -121,6 +123,7 @@ struct Key<'a> {
     /// The additions of an element or a suffix.
     additions: BTreeMap<&'a str, Vec<Span>>,
     removed: BTreeSet<&'a str>,
+    has_unknown_removal: bool,
     increments: Vec<Timed<i64>>,
     /// Whether an operation has an effect that is not understood here.
     is_opaque: bool,
@@ -172,6 +175,9 @@ impl<'a> Key<'a> {
             Role::VersionedRead(seen) => read(Seen::Value(seen.unwrap_or_default().0)),
             Role::Elements(seen) => read(Seen::Elements(seen.iter().map(|it| it.as_str()).collect())),
             Role::Members(seen) => read(Seen::Elements(seen.iter().map(|it| it.as_str()).collect())),
+            Role::Dequeue(Some(taken)) | Role::Pop(Some(taken)) => {
+                read(taken.map_or(Seen::Elements(BTreeSet::new()), Seen::Taken))
+            }
             Role::Count(count) => read(Seen::Count(count)),
             _ => {}
         }
@@ -183,12 +189,19 @@ impl<'a> Key<'a> {
                 let end = if matches!(answer, Answer::Ok) { span.end } else { NEVER };
                 self.puts.entry(value).or_default().push(Span { end, ..span });
             }
-            Role::Append { token: added, .. } | Role::AppendElement(added) | Role::Add(added) => {
-                self.additions.entry(added).or_default().push(span)
+            Role::Append { token: added, .. }
+            | Role::AppendElement(added)
+            | Role::Add(added)
+            | Role::Enqueue(added)
+            | Role::Push(added) => self.additions.entry(added).or_default().push(span),
+            Role::Dequeue(None) | Role::Pop(None) => self.has_unknown_removal = true,
+            Role::Remove(element) | Role::Dequeue(Some(Some(element))) | Role::Pop(Some(Some(element))) => {
+                _ = self.removed.insert(element)
             }
-            Role::Remove(element) => _ = self.removed.insert(element),
             Role::Increment(what) => self.increments.push(Timed { span, what }),
             Role::Look
+            | Role::Dequeue(Some(None))
+            | Role::Pop(Some(None))
             | Role::Read(_)
             | Role::NotSwapped { .. }
             | Role::VersionedRead(_)
@@ -211,7 +224,7 @@ impl<'a> Key<'a> {
                 }
             };
             match &read.what {
-                Seen::Value("") | Seen::Count(_) => {}
+                Seen::Value("") | Seen::Count(_) | Seen::Taken(_) => {}
                 Seen::Value(value) => end(self.puts.get_mut(value)),
                 Seen::Elements(seen) => seen.iter().for_each(|it| end(self.additions.get_mut(it))),
             }
@@ -244,8 +257,9 @@ impl<'a> Index<'a> {
     fn new(key: &'a Key<'a>) -> Index<'a> {
         let ends = |puts: &[Span]| Totals::new(puts.iter().map(|it| (it.call, it.end)), u64::max);
         let writes = key.puts.values().chain(key.additions.values()).flatten();
-        let lasting =
-            key.additions.iter().filter(|(added, _)| key.puts.is_empty() && !key.removed.contains(*added));
+        let lasting = key.additions.iter().filter(|(added, _)| {
+            key.puts.is_empty() && !key.has_unknown_removal && !key.removed.contains(*added)
+        });
         let sum = |term: fn(&Timed<i64>) -> (u64, i64)| {
             Totals::new(key.increments.iter().map(term), i64::saturating_add)
         };
@@ -274,6 +288,7 @@ impl<'a> Index<'a> {
         match &read.what {
             Seen::Value(value) => self.source_end(value, read.span).is_some(),
             Seen::Elements(seen) => seen.iter().all(|element| self.key.additions.contains_key(element)),
+            Seen::Taken(element) => self.key.additions.contains_key(element),
             Seen::Count(count) => *count <= self.most.before(read.span.end).unwrap_or(0),
         }
     }
@@ -286,6 +301,7 @@ impl<'a> Index<'a> {
                 self.source_end(value, read.span) < self.latest_call.before(time)
                     || due.any(|it| !value.contains(it))
             }
+            Seen::Taken(_) => false,
             Seen::Elements(seen) => due.any(|element| !seen.contains(element)),
             Seen::Count(count) => {
                 *count

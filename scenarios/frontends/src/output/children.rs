@@ -1,0 +1,43 @@
+//! Records the failed descendants of a program, each with its own error message.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::verdict::{Child, ProcessLog};
+use stormglass_sim::process::{Program, Stream};
+
+use super::LINE_LENGTH;
+use super::symptoms::SymptomReader;
+
+/// The number of lines in which a child's error is searched.
+const MAX_LINES: usize = 200;
+
+struct Line {
+    stream: Stream,
+    text: Vec<u8>,
+}
+
+/// Gives `log` each failed descendant of `program`. `reader` has the stack of the latest crash.
+pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: ProcessLog) -> Program {
+    // The descendants share their output, so a line is used for at most one of them.
+    let unused = Rc::<RefCell<VecDeque<Line>>>::default();
+    let lines = unused.clone();
+    let keep = move |stream, text: &[u8]| {
+        let mut lines = lines.borrow_mut();
+        if lines.len() == MAX_LINES {
+            lines.pop_front();
+        }
+        lines.push_back(Line { stream, text: text[..text.len().min(LINE_LENGTH)].to_vec() });
+    };
+    program.on_line(keep).on_child_end(move |child| {
+        let mut own = SymptomReader::default();
+        if child.has_printed_last {
+            unused.take().iter().for_each(|line| own.read(line.stream, &line.text));
+        }
+        let origin = Origin { message: own.origin(child.exit).message, ..reader.borrow().stack(child.exit) };
+        let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
+        log.child_ended(Child { name, exit: child.exit, origin });
+    })
+}
