@@ -300,6 +300,11 @@ fn limit_memory(bytes: u64) -> Result<(), CommandError> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::As).maximum;
     let current = Some(maximum.map_or(bytes, |maximum| bytes.min(maximum)));
-    setrlimit(Resource::As, Rlimit { current, maximum })
-        .map_err(|error| CommandError::Internal(format!("the memory of a worker cannot be limited: {error}")))
+    match setrlimit(Resource::As, Rlimit { current, maximum }) {
+        // Some hosts refuse any useful limit. That must not stop a user who has not asked for one.
+        Err(error) if bytes != Limits::default().memory => Err(CommandError::Internal(format!(
+            "the memory of a worker cannot be limited: {error}; leave out --memory"
+        ))),
+        _ => Ok(()),
+    }
 }

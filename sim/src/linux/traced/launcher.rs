@@ -21,6 +21,10 @@ use super::tracee::Tracee;
 use super::{PAGE, describe, layout, spin};
 use crate::linux::kernel::{Failure, Result, refuse};
 
+/// An emulator gives the new child a copy of the memory, so the child cannot say that ptrace has failed.
+const NO_FIRST_STOP: &str = "this host cannot run executables as nodes: a new process ended before it could be traced. \
+    ptrace does not work under user-mode emulation, as in an amd64 container on an Arm host; use an x86-64 host or a virtual machine";
+
 /// What the real processes of a node have in common.
 pub(super) struct Launcher {
     image: File,
@@ -87,7 +91,7 @@ impl Launcher {
 
     /// Starts a real process that has no memory but the image.
     pub(super) fn launch(self: &Rc<Launcher>) -> Result<Tracee> {
-        let tracee = Tracee::adopt(self.clone(), self.spawn()?)?;
+        let tracee = Tracee::adopt(self.clone(), self.spawn()?).or_else(|_| refuse(NO_FIRST_STOP))?;
         tracee.proc_file("maps").map(drop).or_else(|error| unavailable(OUTER_PROC, error.into()))?;
         let prepared = tracee.set_options().and_then(|()| {
             let end = image::ADDRESSES.end;
