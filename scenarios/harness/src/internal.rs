@@ -35,7 +35,7 @@ pub use crate::support::terminal::{print_json, print_line, print_note, printable
 pub use crate::support::test_program::TestProgram;
 pub use crate::support::units::{bytes, date, duration, span};
 pub use crate::support::wall::Stopwatch;
-pub use crate::testing::story_test::{Settings, StoryTest};
+pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {

@@ -29,6 +29,8 @@ pub mod weather;
 pub use stormglass_checker as checker;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.
 ///
+/// The function may return `Result<(), E>` for any `E: Debug`. An error fails the run, as a panic does.
+///
 /// The test runs the function with many seeds, on all cores. When the function returns, its clients have a minute of virtual time
 /// to finish. A failure is reduced, explained in an HTML report, and kept in a file that later tests run first. The environment variable
 /// `STORMGLASS_SEED` makes the test run one seed only.

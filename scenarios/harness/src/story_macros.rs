@@ -27,7 +27,9 @@ macro_rules! story_test_with {
                 },
                 should_panic: $should_panic,
                 settings: |settings| settings$(.$key($value))*,
-                story: |stage| ::std::boxed::Box::pin($name(stage)),
+                story: |stage| ::std::boxed::Box::pin(async move {
+                    $crate::internal::StoryOutput::expect_success($name(stage).await)
+                }),
                 command: $command,
                 next: ::std::sync::OnceLock::new(),
             };

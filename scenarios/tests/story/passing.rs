@@ -124,3 +124,15 @@ async fn a_wrong_setting_is_named(_: Stage) {}
 #[story(seeds = 0)]
 #[should_panic(expected = "a test needs at least one")]
 async fn no_seed_is_no_pass(_: Stage) {}
+
+#[story(seeds = 1)]
+async fn a_story_may_return_a_result(_: Stage) -> Result<(), Box<dyn std::error::Error>> {
+    assert_eq!("1".parse::<u8>()?, 1);
+    Ok(())
+}
+
+#[story(seeds = 1)]
+#[should_panic(expected = "the story returned an error: [4, 2] (scenarios/tests/story/passing.rs:")]
+async fn an_error_of_the_story_fails(_: Stage) -> Result<(), [u8; 2]> {
+    Err([4, 2])
+}

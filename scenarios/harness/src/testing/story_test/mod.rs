@@ -35,6 +35,26 @@ pub struct StoryTest {
     pub next: OnceLock<&'static StoryTest>,
 }
 
+/// The types that the function of a test may return.
+#[diagnostic::on_unimplemented(message = "a story returns `()` or `Result<(), E>`, where `E` is `Debug`")]
+pub trait StoryOutput {
+    /// Panics if this is an error, so that its message and its test identify the failure.
+    #[track_caller]
+    fn expect_success(self);
+}
+
+impl StoryOutput for () {
+    fn expect_success(self) {}
+}
+
+impl<E: std::fmt::Debug> StoryOutput for Result<(), E> {
+    fn expect_success(self) {
+        if let Err(error) = self {
+            panic!("the story returned an error: {error:?}");
+        }
+    }
+}
+
 impl StoryTest {
     /// Runs the test, or the command that this program was started for.
     ///
