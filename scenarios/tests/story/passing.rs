@@ -136,3 +136,20 @@ async fn a_story_may_return_a_result(_: Stage) -> Result<(), Box<dyn std::error:
 async fn an_error_of_the_story_fails(_: Stage) -> Result<(), [u8; 2]> {
     Err([4, 2])
 }
+
+#[story(seeds = 1)]
+async fn an_error_under_a_timeout_is_no_acknowledgement(stage: Stage) {
+    let history = stage.history(Kv::default());
+    let call = |reply: std::io::Result<String>| tokio::time::timeout(SECOND, async { reply });
+    let refused = || call(Err(std::io::ErrorKind::ConnectionRefused.into()));
+    _ = history.put("x", "1", refused()).await;
+    _ = history.delete("x", refused()).await;
+    assert_eq!(history.answered(), 0);
+
+    struct Reply;
+    _ = history.put("x", "2", call(Ok("stored".into()))).await;
+    _ = history.put("x", "3", async { Ok::<_, ()>(Some(Reply)) }).await;
+    _ = history.put("x", "4", async { Ok::<_, ()>(None::<Reply>) }).await;
+    assert_eq!(history.answered(), 3);
+    history.get("x", async { Some("4") }).await;
+}

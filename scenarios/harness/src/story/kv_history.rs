@@ -1,11 +1,18 @@
 //! Short ways to record the operations of a key/value store.
 
+use std::any::type_name;
+use std::hash::BuildHasher;
+use std::mem::discriminant;
+
+use rustc_hash::FxBuildHasher;
 use stormglass_checker::models::kv::{Input, Kv, Output};
 use stormglass_sim::node;
 
 use crate::story::history::History;
 
 /// What a client returns for a put or a delete: `()`, or a `Result`, whose error means that the outcome is unknown.
+///
+/// `Ok(Err(_))`, as from a call under a timeout, is an error too. Flatten a result that is nested more deeply.
 pub trait WriteResult {
     /// Returns whether the store has acknowledged the operation.
     fn is_acknowledged(&self) -> bool;
@@ -19,8 +26,19 @@ impl WriteResult for () {
 
 impl<T, E> WriteResult for Result<T, E> {
     fn is_acknowledged(&self) -> bool {
-        self.is_ok()
+        self.as_ref().is_ok_and(|reply| !is_err(reply))
     }
+}
+
+/// Returns whether a value of any type is the `Err` of a `Result`.
+///
+/// A write may return any reply, so `T` can have no bound, and stable Rust cannot specialize for `Result`. Discriminants of
+/// different types can only be compared by their hashes.
+fn is_err<T>(value: &T) -> bool {
+    let path = |name: &'static str| name.split('<').next();
+    path(type_name::<T>()) == path(type_name::<Result<(), ()>>())
+        && FxBuildHasher.hash_one(discriminant(value))
+            == FxBuildHasher.hash_one(discriminant(&Err::<(), ()>(())))
 }
 
 /// What a client returns for a get: an optional text, or a `Result` with one, whose error means that nothing was read.
