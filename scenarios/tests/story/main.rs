@@ -8,6 +8,7 @@ mod failing;
 mod failures;
 mod passing;
 mod sabotage;
+mod sharing;
 mod store;
 
 use std::path::Path;

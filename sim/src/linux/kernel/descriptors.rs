@@ -69,6 +69,14 @@ impl Numbers {
         }
     }
 
+    /// Returns whether any process has a descriptor for this file.
+    fn refer_to(&self, file: &Rc<File>) -> bool {
+        (FIRST..).zip(&*self.owners.borrow()).any(|(fd, owner)| {
+            let Some(owner) = owner else { return false };
+            owner.descriptors.borrow().get(&fd).is_some_and(|it| Rc::ptr_eq(&it.file, file))
+        })
+    }
+
     /// The kernel's own calls of libc ask this, too, at any moment.
     fn owner(&self, fd: c_int) -> Option<Rc<Process>> {
         let index = usize::try_from(fd.checked_sub(FIRST)?).ok()?;
@@ -160,9 +168,12 @@ impl Kernel {
             closed
                 .push(std::mem::replace(&mut descriptor.file, File::new(Kind::Device(device), libc::O_RDWR)));
         }
-        // A thread that was in a call still refers to its file.
+        // A thread that was in a call still refers to its file. A network socket ends with its node, but a Unix socket may be
+        // shared: the tokio runtimes of the test and of all native nodes duplicate the same one for signals.
         for file in closed {
-            if let Kind::Socket(socket) = &file.kind {
+            if let Kind::Socket(socket) = &file.kind
+                && !(socket.is_unix() && self.numbers.refer_to(&file))
+            {
                 socket.close();
             }
         }

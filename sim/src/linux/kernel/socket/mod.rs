@@ -174,6 +174,10 @@ impl Socket {
             Protocol::Route(_) => {}
         }
     }
+
+    pub(crate) fn is_unix(&self) -> bool {
+        matches!(self.protocol, Protocol::Local(_))
+    }
 }
 
 impl Drop for Socket {

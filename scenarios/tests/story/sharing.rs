@@ -1,0 +1,33 @@
+//! Tests what nodes share with the test and with each other.
+#![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
+
+use std::time::Duration;
+
+use stormglass::{Stage, story};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn greeter() -> std::io::Result<()> {
+    let listener = TcpListener::bind("0.0.0.0:80").await?;
+    loop {
+        listener.accept().await?.0.write_u8(1).await?;
+    }
+}
+
+#[story(edition = 2, seeds = 3, from = 1, shrink = "1ms")]
+async fn tokio_on_a_native_node_survives_restarts(stage: Stage) {
+    let world = stage.world();
+    let server = world.node("server", greeter);
+    for client in ["first", "second"] {
+        sleep(SECOND).await;
+        world.crash(server);
+        world.restart(server);
+        sleep(SECOND).await;
+        stage.client(client, async {
+            assert_eq!(TcpStream::connect("server:80").await.unwrap().read_u8().await.unwrap(), 1);
+        });
+    }
+}
