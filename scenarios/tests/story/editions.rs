@@ -299,3 +299,26 @@ fn a_backtrace_shows_the_code_that_panicked() {
         run(folder.path(), &["RUST_BACKTRACE=1", "--ignored", test]).has(101, &["check_balance"]);
     }
 }
+
+#[story(seeds = 1)]
+#[should_panic(expected = "has aborted its process: the balance is negative")]
+async fn a_panic_of_a_destructor_does_not_hide_the_first(stage: Stage) {
+    struct Account;
+    impl Drop for Account {
+        fn drop(&mut self) {
+            panic!("the account is still open");
+        }
+    }
+    let bank = stage.world().process("bank", || {
+        _ = std::panic::catch_unwind(|| panic!("an unrelated panic"));
+        let _account = Account;
+        check_balance();
+    });
+    stage.world().wait(bank).await;
+}
+
+#[story(edition = 2, seeds = 1)]
+#[should_panic(expected = "the balance is negative")]
+async fn a_panic_of_main_does_not_hide_a_caught_one(stage: Stage) {
+    stage.world().process("bank", || std::panic::catch_unwind(check_balance).unwrap());
+}

@@ -7,7 +7,7 @@ use super::panics::Note;
 use super::property::found;
 use super::{CONTEXT, ThreadContext, WorldState};
 use crate::NodeId;
-use crate::outcome::FindingKind;
+use crate::outcome::{Finding, FindingKind};
 
 /// A run records at most this many panics.
 const MAX_PANICS: usize = 64;
@@ -102,15 +102,25 @@ impl WorldState {
     }
 }
 
-/// Processes the recorded panics at the end of a run. If the run already has a panic finding, its
-/// duplicates are removed. Otherwise, if `are_findings` is set, the first panic becomes a finding.
+/// Processes the recorded panics at the end of a run. If `are_findings` is set, the first panic
+/// becomes a finding, ahead of the later panics that it may have caused. Duplicates of findings are removed.
 pub(crate) fn settle(context: &ThreadContext) {
+    let is_panic = |finding: &Finding| finding.kind == FindingKind::Panic;
     let first = {
         let WorldState { caught, findings, event_limit, .. } = &mut *context.world.borrow_mut();
         caught.remove_supervised();
-        if findings.iter().any(|finding| finding.kind == FindingKind::Panic) {
-            let is_reported = |text: &str| findings.iter().any(|finding| finding.message.contains(text));
-            return caught.panics.retain(|panic| panic.place.is_some() && !is_reported(&panic.message));
+        if findings.iter().any(is_panic) {
+            let is_new = |panic: &CaughtPanic| {
+                panic
+                    .place
+                    .as_ref()
+                    .is_some_and(|place| !findings.iter().any(|it| it.message.contains(place)))
+            };
+            let is_first_new = caught.panics.first().is_some_and(is_new);
+            caught.panics.retain(is_new);
+            if !is_first_new {
+                return;
+            }
         }
         if !caught.are_findings || caught.panics.is_empty() {
             return;
@@ -121,4 +131,8 @@ pub(crate) fn settle(context: &ThreadContext) {
     };
     context.node.set(first.node);
     found(FindingKind::Panic, first.message, first.backtrace);
+    let findings = &mut context.world.borrow_mut().findings;
+    if let Some(start) = findings.iter().position(is_panic) {
+        findings[start..].rotate_right(1);
+    }
 }

@@ -13,9 +13,24 @@ pub(crate) struct Note {
     pub(crate) message: String,
     pub(crate) location: String,
     pub(crate) backtrace: String,
+    /// The thread's previous panic, which may still be unwinding.
+    previous: Option<Box<Note>>,
 }
 
-const ABORTS: [&str; 2] = ["panic in a destructor during cleanup", "panic in a function that cannot unwind"];
+impl Note {
+    /// Turns the panic of a destructor into the panic whose unwinding ran it, with both messages.
+    fn into_cause(self) -> Note {
+        let Some(first) = self.previous else { return self };
+        let message = format!(
+            "{}\na destructor then panicked at {}: {}\nwhile the thread unwound from the first panic",
+            first.message, self.location, self.message
+        );
+        Note { message, ..*first }
+    }
+}
+
+const DOUBLE_PANIC: &str = "panic in a destructor during cleanup";
+const ABORTS: [&str; 2] = [DOUBLE_PANIC, "panic in a function that cannot unwind"];
 
 thread_local! {
     static NOTE: RefCell<Option<Note>> = const { RefCell::new(None) };
@@ -34,13 +49,17 @@ pub(crate) fn install() {
         let message = message(info.payload());
         // std panics again before it aborts. The first panic is the reason.
         if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {
+            if message == DOUBLE_PANIC {
+                put(take().map(Note::into_cause));
+            }
             return;
         }
         let location = info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string);
         let capture = || guard::without_forks(|| Backtrace::force_capture().to_string());
         let backtrace =
             CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();
-        let note = Note { message, location, backtrace };
+        let previous = take().map(|note| Box::new(Note { previous: None, ..note }));
+        let note = Note { message, location, backtrace, previous };
         guard::suspend(|| super::caught::record(&note));
         put(Some(note));
     });
