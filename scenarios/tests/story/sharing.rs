@@ -31,3 +31,17 @@ async fn tokio_on_a_native_node_survives_restarts(stage: Stage) {
         });
     }
 }
+
+#[story(seeds = 1)]
+#[should_panic(expected = "the invariant at scenarios/tests/story/sharing.rs:")]
+#[expect(clippy::disallowed_types, reason = "the lock is meant to block")]
+async fn an_invariant_that_blocks_is_named(stage: Stage) {
+    let state = std::sync::Arc::new(std::sync::Mutex::new("valid"));
+    let shared = state.clone();
+    let server = stage.world().process("server", move || std::fs::write("state", *shared.lock().unwrap()));
+    stage.watch(move || {
+        assert_eq!(*state.lock().unwrap(), "valid");
+        Ok(())
+    });
+    stage.world().wait(server).await;
+}

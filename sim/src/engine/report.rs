@@ -42,9 +42,15 @@ pub(crate) fn never_returns() -> ! {
     std::process::abort();
 }
 
-/// Describes the running task, which blocks the thread of the world, and what the others wait for.
+/// Describes the running task or watcher, which blocks the thread of the world, and what the others wait for.
 #[cold]
 pub(crate) fn blocks() -> String {
+    if let Some(site) = crate::guard::running_watcher() {
+        return format!(
+            "the invariant at {site} is blocked: it waits for a lock or a channel\nNo node runs during its check, so none can \
+             release it. Use `try_lock`, and skip the check if that fails"
+        );
+    }
     let backtrace = crate::guard::without_forks(|| std::backtrace::Backtrace::force_capture().to_string());
     let wait = waits::primitive(&backtrace).unwrap_or("for a lock, a channel or a thread of std");
     let place = waits::place(&backtrace).map_or_else(String::new, |place| format!(", in {place}"));

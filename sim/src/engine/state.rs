@@ -37,6 +37,8 @@ pub(crate) struct Watcher {
     ///
     /// [`notify_watchers`]: crate::notify_watchers
     pub(crate) every_step: bool,
+    /// Where the test has added it.
+    pub(crate) site: &'static std::panic::Location<'static>,
 }
 
 /// The delays of preempted threads.

@@ -71,6 +71,7 @@ pub(crate) mod output;
 mod platform;
 mod remains;
 pub(crate) mod role;
+mod watcher;
 
 use std::cell::Cell;
 use std::sync::OnceLock;
@@ -91,6 +92,7 @@ pub use remains::refuse_files;
 pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
 use role::{Restored, ThreadRole};
 pub use role::{enter, inside, is_inside, leave, suspend};
+pub(crate) use watcher::{as_watcher, running_watcher};
 pub(crate) use {remains::join_guarded_world, role::Carrier};
 
 /// Whether calls to libc are intercepted on the platform for which this was compiled.

@@ -94,14 +94,28 @@ impl World {
     /// Checks an invariant after every step of every task. The first failure is a finding and ends the run.
     /// `check` must neither wait nor change anything. With a watcher, a [`search`](crate::schedule::search)
     /// treats all steps as dependent.
+    ///
+    /// A node may hold a lock between its steps, so use `try_lock`, and skip the check if that fails.
+    #[track_caller]
     pub fn watch(self, name: impl Into<String>, check: impl Fn() -> Result<(), String> + 'static) {
-        add_watcher(Watcher { name: name.into(), check: Rc::new(check), every_step: true });
+        add_watcher(Watcher {
+            name: name.into(),
+            check: Rc::new(check),
+            every_step: true,
+            site: Location::caller(),
+        });
     }
 
     /// Checks an invariant like [`watch`](World::watch), but only after steps that call [`notify_watchers`]. This is
     /// quicker for an invariant of something that changes rarely, if every change calls that function.
+    #[track_caller]
     pub fn watch_notified(self, name: impl Into<String>, check: impl Fn() -> Result<(), String> + 'static) {
-        add_watcher(Watcher { name: name.into(), check: Rc::new(check), every_step: false });
+        add_watcher(Watcher {
+            name: name.into(),
+            check: Rc::new(check),
+            every_step: false,
+            site: Location::caller(),
+        });
     }
 
     /// Calls `decide` each time a node reaches a [`CrashPoint`], and crashes the node, as [`World::crash`] does,
@@ -220,7 +234,9 @@ pub(crate) fn run_watchers(context: &ThreadContext) {
     // Watchers may read the state of any node, so this step depends on all others.
     context.shared_access.set(true);
     let watchers = std::mem::take(&mut context.world.borrow_mut().watchers);
-    let failed = watchers.iter().find_map(|watcher| (watcher.check)().err().map(|why| (&watcher.name, why)));
+    let failed = watchers.iter().find_map(|watcher| {
+        crate::guard::as_watcher(watcher.site, &*watcher.check).err().map(|why| (&watcher.name, why))
+    });
     let message = failed.map(|(name, why)| format!("{name}: {why}"));
     {
         // A watcher may have added another one.

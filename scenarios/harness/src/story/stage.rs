@@ -193,6 +193,9 @@ impl Stage {
     }
 
     /// Checks an invariant after every step of every task. Its first violation ends the run.
+    ///
+    /// `check` cannot wait. A node may hold a lock between its steps, so use `try_lock`, and skip the check if that fails.
+    #[track_caller]
     pub fn watch(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
         self.world.watch("story", self.recorded(check));
     }
@@ -200,6 +203,7 @@ impl Stage {
     /// Checks an invariant of what probes have observed, after every step in which one observed something. Its first
     /// violation ends the run.
     #[doc(hidden)]
+    #[track_caller]
     pub fn watch_probes(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
         self.world.watch_notified("story", self.recorded(check));
     }

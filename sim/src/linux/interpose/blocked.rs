@@ -1,11 +1,20 @@
-//! Detects a native node that blocks its world's only thread, for example on a `std::sync::Mutex`.
+//! Detects a native node or a watcher that blocks its world's only thread, for example on a `std::sync::Mutex`.
 
 use std::ffi::c_long;
 use std::time::Duration;
 
 use super::{suspend, time};
-use crate::guard::{is_fork, progress};
+use crate::guard::{is_fork, is_guarded, progress};
 use crate::linux::syscall::Call;
+
+/// Returns whether a call is a futex wait without a timeout, in a guarded world.
+pub(super) fn may_block(call: Call) -> bool {
+    let [_, operation, _, timeout, ..] = call.arguments;
+    call.number == libc::SYS_futex
+        && timeout == 0
+        && matches!(operation as i32 & 0x7f, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET)
+        && is_guarded()
+}
 
 /// Makes a futex wait that has no timeout. It can only end by a thread outside of the world, such as that of another test. So if
 /// the whole program stands still for a while, the run ends here with a report.

@@ -3,7 +3,8 @@
 use std::ffi::{c_int, c_long};
 
 use super::process::{any_process, process};
-use super::{confined, effects, fail, interpose, ordinary, world};
+use super::{blocked, confined, effects, fail, interpose, ordinary, world};
+use crate::guard::running_watcher;
 use crate::linux::syscall::Call;
 
 /// How a system call was made.
@@ -23,6 +24,10 @@ pub(crate) unsafe fn answer(call: Call, origin: Origin) -> Option<c_long> {
     if call.number == libc::SYS_exit_group && confined().is_some() {
         // SAFETY: this crate's definition, which ends the node or the run.
         unsafe { libc::_exit(call.arguments[0] as c_int) }
+    }
+    if running_watcher().is_some() && blocked::may_block(call) {
+        // SAFETY: the pointers in the call are valid for it, as this function requires.
+        return Some(unsafe { blocked::wait(call) });
     }
     let simulated = match process() {
         // SAFETY: the pointers in the call are valid for it, as this function requires.

@@ -7,7 +7,6 @@ use libc::{clockid_t, timespec};
 
 use super::entrance::Origin;
 use super::{Hooks, blocked, random, refuse, refuse_wait, time};
-use crate::guard::is_guarded;
 use crate::guard::output::{self, Standard};
 use crate::linux::syscall::Call;
 
@@ -60,11 +59,7 @@ pub(super) unsafe fn answer(hooks: &'static Hooks, call: Call, origin: Origin) -
         // Without files, `poll` is a sleep.
         libc::SYS_ppoll if second == 0 && third == 0 => slept(u64::MAX),
         libc::SYS_ppoll if second == 0 && nanos(third) > 0 => slept(nanos(third)),
-        libc::SYS_futex
-            if fourth == 0
-                && is_guarded()
-                && matches!(second as c_int & 0x7f, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) =>
-        {
+        libc::SYS_futex if blocked::may_block(call) => {
             // SAFETY: the pointers in the call are valid for it, as this function requires.
             Some(unsafe { blocked::wait(call) })
         }
