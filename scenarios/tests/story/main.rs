@@ -10,6 +10,7 @@ mod passing;
 mod sabotage;
 mod sharing;
 mod store;
+mod triggers;
 
 use std::path::Path;
 use std::process::Command;

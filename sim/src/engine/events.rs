@@ -65,8 +65,8 @@ pub struct Event {
     pub shape: u64,
 }
 
-/// An event that [`next_event`] has matched. For a disk change or a printed line, the thread that
-/// caused the event stays blocked until this value is dropped.
+/// An event that [`next_event`] has matched. For a disk change or a line that a process prints, the thread
+/// that caused the event stays blocked until this value is dropped.
 pub struct Occurrence {
     /// The event.
     pub event: Event,
@@ -182,14 +182,18 @@ pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
 /// Calls `deliver` to emit a thread's output. Returns one future per waiter that matched a printed
 /// line; the future completes when that waiter lets the thread continue.
 pub(crate) fn holds_of_output(deliver: impl FnOnce()) -> Vec<oneshot::Receiver<()>> {
-    let take = || match are_awaited() {
+    // Discard the futures for earlier lines, which other threads printed.
+    take_line_holds();
+    deliver();
+    take_line_holds()
+}
+
+/// Takes the futures of the lines that have matched since the last call.
+pub(crate) fn take_line_holds() -> Vec<oneshot::Receiver<()>> {
+    match are_awaited() {
         true => with_world(|world| std::mem::take(&mut world.event_waiters.line_holds)),
         false => Vec::new(),
-    };
-    // Discard the futures for earlier lines, which other threads printed.
-    take();
-    deliver();
-    take()
+    }
 }
 
 impl DiskOperation {

@@ -122,9 +122,13 @@ impl Strike {
         Strike { command: Some(name.to_owned()), ..self }
     }
 
-    /// Makes the fault wait, from its scheduled time, until an executable prints a line containing
+    /// Makes the fault wait, from its scheduled time, until a node prints a line containing
     /// `text`, and then for `delay`. Later faults are postponed by the wait. If no such line comes
     /// within a minute of virtual time, the fault is skipped and the run is undecided.
+    ///
+    /// Messages of `log` and `tracing` count as lines. Those of native nodes count only if their tasks
+    /// run on threads, as under `#[stormglass::story]` without `native`. [`Kind::Holds`] can stop a thread
+    /// only at a line that an executable or a linked process writes to its standard output or error.
     pub fn after_line(self, text: &str, delay: Duration) -> Strike {
         Strike { trigger: Some(Trigger { text: text.to_owned(), delay }), ..self }
     }

@@ -16,8 +16,8 @@ use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
 use super::is_written;
-use crate::engine::{CONTEXT, is_simulated};
-use crate::guard;
+use crate::engine::{CONTEXT, events, is_simulated};
+use crate::{NodeId, guard};
 
 thread_local! {
     /// Keeps a [`Capture`] the subscriber of this thread.
@@ -100,6 +100,11 @@ fn write(level: &str, target: &str, message: &str) {
             world.annotate("log", context.node.get(), |line| {
                 line.text("level", level).text("target", target).text("message", message);
             });
+            drop(world);
+            // Other threads format their messages only for a trace, which must not change the run.
+            if IS_IN_PROCESS.get() && context.node.get() != NodeId::WORLD && events::are_awaited() {
+                events::announce_line(context.node.get(), message.as_bytes());
+            }
         })
     });
 }

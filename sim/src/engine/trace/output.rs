@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::engine::{CONTEXT, WorldState, panics};
+use crate::engine::{CONTEXT, WorldState, events, panics};
 use crate::guard::output::{Standard, print};
 use crate::{NodeId, text};
 
@@ -50,9 +50,19 @@ impl Printed {
 pub(crate) fn collect(stream: Standard, bytes: &[u8]) -> bool {
     let collected = CONTEXT.if_used(|context| {
         let mut world = context.world.try_borrow_mut().ok().filter(|_| context.running.get())?;
-        world.print(context.node.get(), stream, bytes);
+        let node = context.node.get();
+        // On the world's own thread, the test runner may capture the output unless the run is traced.
+        let has_thread = context.host.get().is_some()
+            || world.nodes.get(node.index()).is_some_and(|it| it.observed.is_linked);
+        let lines = world.print(node, stream, bytes, has_thread);
         if panics::is_unrecorded() && !context.fenced.get() {
-            world.record_panic_output(context.node.get(), bytes);
+            world.record_panic_output(node, bytes);
+        }
+        drop(world);
+        if has_thread && node != NodeId::WORLD && events::are_awaited() {
+            for line in lines {
+                events::announce_line(node, line.strip_suffix(b"\n").unwrap_or(&line));
+            }
         }
         Some(())
     });
@@ -64,7 +74,8 @@ impl WorldState {
         self.printed.shown == Output::Labelled && node != NodeId::WORLD
     }
 
-    fn print(&mut self, node: NodeId, stream: Standard, bytes: &[u8]) {
+    /// Shows and traces output. Returns the lines that it completes, which may be omitted unless `needs_lines` is set.
+    fn print(&mut self, node: NodeId, stream: Standard, bytes: &[u8], needs_lines: bool) -> Vec<Vec<u8>> {
         if stream == Standard::Errors {
             let complaint = &mut self.printed.complaint;
             let kept = if complaint.node == node { LONGEST } else { 0 };
@@ -78,17 +89,19 @@ impl WorldState {
             if self.printed.shown != Output::Hidden {
                 print(stream, bytes);
             }
-            if self.trace.is_none() {
-                return;
+            if self.trace.is_none() && !needs_lines {
+                return Vec::new();
             }
         }
+        let mut lines = Vec::new();
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let line = self.printed.begun.entry((node, stream)).or_default();
             line.extend_from_slice(part);
             if part.ends_with(b"\n") || line.len() > LONGEST {
-                self.end_line(node, stream);
+                lines.extend(self.end_line(node, stream));
             }
         }
+        lines
     }
 
     /// Returns the last line that a node has just written to its standard error, as libc and std do before they abort.
@@ -115,14 +128,15 @@ impl WorldState {
         }
     }
 
-    fn end_line(&mut self, node: NodeId, stream: Standard) {
-        let Some(line) = self.printed.begun.remove(&(node, stream)) else { return };
+    fn end_line(&mut self, node: NodeId, stream: Standard) -> Option<Vec<u8>> {
+        let line = self.printed.begun.remove(&(node, stream))?;
         if self.is_labelled(node) {
             let name = self.nodes.get(node.index()).map_or("", |node| &node.name);
             let line = format!("[{} {name}] {}\n", text::span(Duration::from_nanos(self.now)), plain(&line));
             print(stream, text::printable(&line).as_bytes());
         }
         self.log_line(node, stream, &line);
+        Some(line)
     }
 
     /// Writes a line of a standard stream into the trace.

@@ -12,7 +12,7 @@ use super::statics::Statics;
 use super::waiting::{answer, answer_at_once, wait};
 use super::{LINKED, faults, life, names, points, thread};
 use crate::NodeId;
-use crate::engine::CONTEXT;
+use crate::engine::{CONTEXT, events};
 use crate::guard::{is_inside, suspend};
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
 use crate::linux::interpose::refuse_confined;
@@ -130,7 +130,25 @@ unsafe fn system_call(call: Call) -> Option<c_long> {
         return Some(-c_long::from(libc::ENOENT));
     }
     let counted = async |caller: &Caller<'_>| {
+        // A native node must not stop while it prints, because it shares the lock of the stream with the test.
+        let may_be_held = matches!(call.number, libc::SYS_write | libc::SYS_writev)
+            && matches!(first as c_int, libc::STDOUT_FILENO | libc::STDERR_FILENO)
+            && CONTEXT.with(|context| {
+                context
+                    .world
+                    .try_borrow()
+                    .is_ok_and(|world| world.nodes[caller.process.node.index()].observed.is_linked)
+            });
+        if may_be_held {
+            // These belong to earlier lines.
+            events::take_line_holds();
+        }
         let result = caller.call(call).await;
+        if may_be_held {
+            for released in events::take_line_holds() {
+                _ = released.await;
+            }
+        }
         if matches!(call.number, libc::SYS_futex | libc::SYS_sched_yield)
             || result == kernel::errno(libc::EAGAIN)
         {
