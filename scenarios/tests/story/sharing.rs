@@ -45,3 +45,23 @@ async fn an_invariant_that_blocks_is_named(stage: Stage) {
     });
     stage.world().wait(server).await;
 }
+
+#[story(edition = 2, seeds = 5, from = 1, shrink = "1ms")]
+async fn a_channel_wakes_the_main_function_of_another_process(stage: Stage) {
+    let counter = tokio::sync::watch::Sender::new(0);
+    let nodes = [1, 2].map(|turn| {
+        let counter = counter.clone();
+        stage.world().process(&format!("node-{turn}"), move || {
+            let counter = counter.clone();
+            async move {
+                counter.subscribe().wait_for(|count| *count == turn).await.unwrap();
+                sleep(SECOND).await;
+                counter.send_replace(turn + 1);
+            }
+        })
+    });
+    sleep(SECOND).await;
+    counter.send_replace(1);
+    stage.world().wait(nodes[1]).await;
+    assert_eq!(*counter.borrow(), 3);
+}

@@ -27,6 +27,7 @@
 pub mod branch;
 pub(crate) mod exec;
 pub(crate) mod options;
+mod parker;
 mod wait;
 
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Timing, Usage};
@@ -82,7 +83,11 @@ where
         let chosen = guard::suspend(|| is_simulated().then(|| with_world(|world| world.main_runtime)));
         let mut builder = chosen.flatten().unwrap_or(tokio::runtime::Builder::new_current_thread)();
         let runtime = builder.enable_all().build().map_err(|error| format!("no tokio runtime: {error}"))?;
-        runtime.block_on(self()).into_exit()
+        if runtime.handle().runtime_flavor() == tokio::runtime::RuntimeFlavor::CurrentThread {
+            return runtime.block_on(self()).into_exit();
+        }
+        let mut main = Box::pin(self());
+        runtime.block_on(async move { parker::parking(main.as_mut()).await }).into_exit()
     }
 }
 
