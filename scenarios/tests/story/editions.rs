@@ -322,3 +322,38 @@ async fn a_panic_of_a_destructor_does_not_hide_the_first(stage: Stage) {
 async fn a_panic_of_main_does_not_hide_a_caught_one(stage: Stage) {
     stage.world().process("bank", || std::panic::catch_unwind(check_balance).unwrap());
 }
+
+/// Reads before a crash and writes after it. Only seed 3 also reads after it.
+async fn read_before_the_crash(stage: Stage) {
+    use stormglass::weather::{Kind, Strike, Target};
+    let server = stage.world().process("server", pending::<()>);
+    let history = stage.history(Kv::default());
+    let early = history.clone();
+    let client = stage.client("client", async move {
+        early.put("x", "1", async {}).await;
+        early.get("x", async { Some("1") }).await;
+    });
+    stage
+        .inject(vec![Strike::new(Kind::Crashes, SECOND, SECOND, [Target::Leader])], &[server], &[client])
+        .await;
+    history.put("y", "1", async {}).await;
+    if stage.seed().0 == 3 {
+        history.get("x", async { Some("1") }).await;
+    }
+}
+
+#[story(edition = 2, seeds = 3, from = 0)]
+#[should_panic(expected = "no read was answered after any fault")]
+async fn a_read_must_follow_a_fault(stage: Stage) {
+    read_before_the_crash(stage).await;
+}
+
+#[story(edition = 2, seeds = 4, from = 0)]
+async fn one_run_with_a_read_after_a_fault_is_enough(stage: Stage) {
+    read_before_the_crash(stage).await;
+}
+
+#[story(seeds = 1, from = 0)]
+async fn the_first_edition_needs_no_read_after_a_fault(stage: Stage) {
+    read_before_the_crash(stage).await;
+}

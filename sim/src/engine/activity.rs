@@ -101,6 +101,11 @@ impl Activity {
         !self.unnoticed_cuts.is_empty()
     }
 
+    /// Returns whether there was any fault, even a partition that has blocked no message.
+    pub fn has_injected_fault(&self) -> bool {
+        !self.faults.is_empty() || self.has_unnoticed_partition()
+    }
+
     pub(crate) fn add_cut(&mut self, link: [NodeId; 2], now: u64) {
         self.unnoticed_cuts.insert(link, now);
     }

@@ -15,6 +15,8 @@ pub enum Gap {
     ClientsEndedBeforeStorm,
     /// The clients had finished before the first fault.
     ClientsEndedBeforeFault,
+    /// The histories of a Rust story have no read after the first fault.
+    FaultsUnobserved,
     /// A command that the story uses as a fault failed every time.
     CommandFailed { name: String },
     /// The adapters never answered one kind of generated operation.
@@ -114,6 +116,7 @@ impl Gap {
             | Gap::NoTrafficBlocked
             | Gap::ClientsEndedBeforeStorm
             | Gap::ClientsEndedBeforeFault
+            | Gap::FaultsUnobserved
             | Gap::CommandFailed { .. }
             | Gap::OperationFailed { .. }
             | Gap::LateOperations => Weight::Unchallenged,
@@ -198,6 +201,11 @@ impl Gap {
                 "a fault strikes",
                 "the clients ended before a fault struck",
                 "let them run for as long as the storm",
+            ),
+            Gap::FaultsUnobserved => text(
+                "a read follows the faults",
+                "no read was answered after any fault",
+                "let a client read after the storm",
             ),
             Gap::CommandFailed { name } => text(
                 "each command succeeds once",

@@ -36,6 +36,8 @@ struct Shared<M: Model> {
     names: Vec<(String, u64)>,
     /// The latest time in the history.
     latest: u64,
+    /// Whether a read was answered after a fault, or after a storm.
+    has_read_after_fault: bool,
 }
 
 impl<M: Model> Shared<M> {
@@ -82,7 +84,13 @@ pub struct Call(usize);
 
 impl<M: Model> History<M> {
     pub(crate) fn new(model: M) -> Self {
-        History(Arc::new(Mutex::new(Shared { model, records: Vec::new(), names: Vec::new(), latest: 0 })))
+        History(Arc::new(Mutex::new(Shared {
+            model,
+            records: Vec::new(),
+            names: Vec::new(),
+            latest: 0,
+            has_read_after_fault: false,
+        })))
     }
 
     /// Calls `f` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
@@ -112,6 +120,9 @@ impl<M: Model> History<M> {
             let operation = &mut shared.records[call.0];
             let description = shared.model.describe(&operation.input, Some(&output)).to_string();
             World::of_this_thread().client_event(operation.client, "return", &description);
+            shared.has_read_after_fault = shared.has_read_after_fault
+                || World::of_this_thread().activity(|it| it.phase == Phase::Calm || it.has_injected_fault())
+                    && !is_blind_write(&shared.model.role(&operation.input, Some(&output)));
             operation.returned = Some(checker::Returned { at, output });
         });
     }
@@ -207,6 +218,10 @@ impl<M: Model> History<M> {
             };
             outage(true).max(outage(false))
         })
+    }
+
+    pub(crate) fn has_read_after_fault(&self) -> bool {
+        self.with(|shared| shared.has_read_after_fault)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

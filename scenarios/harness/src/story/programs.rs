@@ -252,6 +252,7 @@ impl Stage {
         let outage = self.roles(|roles| roles.calm_since).and_then(|calm| history.outage_since(calm));
         self.evidence(|evidence| {
             evidence.rust.histories.push(answers);
+            evidence.rust.has_read_after_fault |= history.has_read_after_fault();
             evidence.rust.outage = evidence.rust.outage.max(outage);
         });
     }

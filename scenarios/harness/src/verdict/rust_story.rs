@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use stormglass_sim::activity::{Activity, FailedAttempt, Traffic};
+use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
 
 use super::{Answers, End, Expectation, Extent, Gap, Process, Subject, Touch, exits};
 use crate::outcome::{Failure, Tested, Verdict, Violation, ViolationKind};
@@ -29,6 +29,8 @@ pub(crate) struct RustStory {
     /// The panics that the programs caught, except those allowed by `Story::supervised_panics`.
     pub(crate) panics: Vec<Panic>,
     pub(crate) histories: Vec<Answers>,
+    /// Whether any history has a read that was answered after a fault, or after a storm.
+    pub(crate) has_read_after_fault: bool,
     /// How long clients kept trying after the storm, if all reads or all writes went unanswered.
     pub(crate) outage: Option<Duration>,
     /// Whether the story has evaluated a claim of its own.
@@ -164,6 +166,7 @@ impl RustStory {
             warnings.extend(self.nodes.iter().filter_map(unfinished));
             if self.is_strict {
                 gaps.extend(self.lacking(activity).into_iter().chain(self.not_recovered()));
+                gaps.extend(self.unobserved_faults(activity));
                 let stuck = self.servers().filter(|server| server.is_stuck_in_restart());
                 warnings.extend(
                     stuck.map(|it| format!("{} has not listened since its restart", it.process.name)),
@@ -281,6 +284,14 @@ impl RustStory {
         }
         let has_sent = self.clients().any(|client| client.is_in_storm && client.traffic.accepted > 0);
         (has_sent && self.clients().all(|client| client.traffic.received == 0)).then_some(Gap::NoReply)
+    }
+
+    /// Detects a storm whose effects no history can show. A story with a claim may check them itself.
+    fn unobserved_faults(&self, activity: &Activity) -> Option<Gap> {
+        let needs_read = activity.phase != Phase::Before && !self.histories.is_empty() && !self.has_claim;
+        // Faults of messages and disks need traffic, so a storm without operations may count none.
+        let has_missed_faults = activity.has_injected_fault() || activity.operations(Phase::Storm).ok == 0;
+        (needs_read && has_missed_faults && !self.has_read_after_fault).then_some(Gap::FaultsUnobserved)
     }
 
     /// Detects a system that did not resume listening or answering clients after the storm.

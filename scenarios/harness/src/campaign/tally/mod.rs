@@ -71,7 +71,7 @@ pub(crate) struct StoryTally {
     /// The number of runs that a failure ended before their last checks.
     #[serde(default)]
     pub(crate) ended_early: u64,
-    /// The number of runs that tested nothing only because their partitions blocked no message.
+    /// The number of runs that tested nothing only because no message met their partitions, or no read followed their faults.
     #[serde(default)]
     unblocked: u64,
     /// The checks that did not run in some failed run.
@@ -181,7 +181,8 @@ impl StoryTally {
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
         let tested = &outcome.tested;
         self.tested.add(tested);
-        self.unblocked += u64::from(outcome.gaps == [Gap::NoTrafficBlocked]);
+        self.unblocked +=
+            u64::from(matches!(outcome.gaps[..], [Gap::NoTrafficBlocked | Gap::FaultsUnobserved]));
         self.profile = Some(outcome.profile).filter(|it| *it != Profile::Linked).or(self.profile);
         add(&mut self.seen, &outcome.seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
