@@ -90,3 +90,18 @@ async fn is_refused(stage: Stage) {
 async fn a_coin_decides(stage: Stage) {
     assert!(stage.seed().0 % 2 == u64::from(std::env::var_os("EDITED").is_some()));
 }
+
+#[stormglass::story(seeds = 1, from = 1, native = true)]
+#[ignore = "part of other tests"]
+async fn fails_after_many_outages(stage: Stage) {
+    let world = stage.world();
+    let server = world.node("server", std::future::pending::<()>);
+    for _ in 0..12 {
+        world.pause(server);
+        stormglass::sim::time::sleep(SECOND).await;
+        world.crash(server);
+        stormglass::sim::time::sleep(SECOND).await;
+        world.restart(server);
+    }
+    stage.fail("the server keeps its data", "it has lost them");
+}

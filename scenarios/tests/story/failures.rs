@@ -63,3 +63,12 @@ fn a_kept_failure_outlives_an_edit_and_is_not_lost_with_its_test() {
     fs::write(kept.with_file_name("orphan.json"), orphan).unwrap();
     test(&[]).has(FAILED, &["orphan.json: not run: there is no test `story/failing/former`"]);
 }
+
+#[test]
+fn the_excerpt_has_all_outages_that_remain_after_shrinking() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = test(folder.path(), &[], "fails_after_many_outages").has(FAILED, &["all it takes"]).text;
+    for outage in ["server] crashes", "server] is paused"] {
+        assert_eq!(text.matches(outage).count(), 12, "{text}");
+    }
+}

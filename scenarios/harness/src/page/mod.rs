@@ -196,10 +196,12 @@ impl Page<'_> {
         self.with_run(|run| {
             let mut steps = steps(run);
             match self.cluster(run, None, &mut steps) {
-                Some(cluster) if cluster.is_explained_by_trail => cause::trail(run.trace, &cluster.trails[0]),
+                Some(cluster) if cluster.is_explained_by_trail => {
+                    cause::trail(run, &steps, &cluster.trails[0])
+                }
                 // Leave out the waiting threads, because a server has many idle ones that explain nothing.
-                Some(_) => cause::cause(run.trace, &steps, &[]),
-                None => cause::cause(run.trace, &steps, &waits(run.trace, run.witness)),
+                Some(_) => cause::cause(run, &steps, &[]),
+                None => cause::cause(run, &steps, &waits(run.trace, run.witness)),
             }
         })
     }
