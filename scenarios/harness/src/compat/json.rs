@@ -30,6 +30,7 @@ struct Json {
     /// The identities of `fall`, unless its claim identifies it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     identities: Vec<Identity>,
+    /// Left out if the fields above describe the only failure in full.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failures: Vec<JsonFailure>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -78,6 +79,12 @@ fn is_specific(identity: &Identity) -> bool {
     !matches!(identity, Identity::Check { .. })
 }
 
+/// The failures of a run that has only one violation, as every run had up to format 5.
+fn failures_of(verdict: Verdict, fall: Violation, identities: Vec<Identity>) -> Vec<Failure> {
+    Failure::new(verdict, fall)
+        .split(identities.into_iter().map(|identity| Identified { identity, former: None }))
+}
+
 impl JsonFailure {
     fn new(
         Failure { verdict, violation, identity, mut former }: Failure,
@@ -103,10 +110,16 @@ impl JsonFailure {
 
 impl Serialize for RunResult {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let run = self.clone();
+        let mut run = self.clone();
+        let identities = Vec::from_iter(self.identities().into_iter().filter(is_specific));
+        if let [only] = &run.failures[..]
+            && run.failures == failures_of(run.verdict, only.violation.clone(), identities.clone())
+        {
+            run.failures.clear();
+        }
         Json {
             fall: self.violation().cloned(),
-            identities: self.identities().into_iter().filter(is_specific).collect(),
+            identities,
             failures: run.failures.into_iter().map(|it| JsonFailure::new(it, self.violation())).collect(),
             excuse: run.inconclusive,
             profile: Some(run.profile).filter(|it| *it != Profile::Linked),
@@ -140,9 +153,7 @@ impl<'de> Deserialize<'de> for RunResult {
                 return Err(D::Error::missing_field("fall"));
             }
             None => Vec::new(),
-            // Up to format 5, a run had only one violation.
-            Some(fall) if json.failures.is_empty() => Failure::new(json.verdict, fall)
-                .split(json.identities.into_iter().map(|identity| Identified { identity, former: None })),
+            Some(fall) if json.failures.is_empty() => failures_of(json.verdict, fall, json.identities),
             Some(fall) => json.failures.into_iter().map(|it| it.read(&fall)).collect(),
         };
         Ok(RunResult {

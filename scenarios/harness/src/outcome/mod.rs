@@ -17,7 +17,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use stormglass_sim::Schedule;
 
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
@@ -184,9 +183,9 @@ fn without_ids(text: &str) -> String {
     shorter
 }
 
-/// Returns whether this is the default schedule.
-pub(crate) fn is_default(schedule: &Schedule) -> bool {
-    *schedule == Schedule::default()
+/// Returns whether a field has its default value, which JSON leaves out.
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// Serializes a digest as a hexadecimal string: many JSON readers lose the low bits of numbers above 2^53.

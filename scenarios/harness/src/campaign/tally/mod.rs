@@ -11,7 +11,9 @@ use self::failures::{Counted, Group, MAX_FAILURES};
 pub(crate) use self::failures::{FILES_PER_FAILURE, FailureReport, Rejection};
 use super::Rate;
 use super::schedules::read_counts;
-use crate::outcome::{EventCounts, Gap, Profile, RunResult, Tested, Verdict, ViolationKind, Weight};
+use crate::outcome::{
+    EventCounts, Gap, Profile, RunResult, Tested, Verdict, ViolationKind, Weight, is_default,
+};
 use crate::story::Story;
 use crate::support::terminal::printable;
 use crate::verdict::is_mostly_untested;
@@ -69,10 +71,11 @@ pub(crate) struct StoryTally {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) regressions: BTreeSet<String>,
     /// The number of runs that a failure ended before their last checks.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) ended_early: u64,
-    /// The number of runs that tested nothing only because no message met their partitions, or no read followed their faults.
-    #[serde(default)]
+    /// The number of runs that tested nothing only because no message met their partitions, or because no
+    /// read followed their faults.
+    #[serde(default, skip_serializing_if = "is_default")]
     unblocked: u64,
     /// The checks that did not run in some failed run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
