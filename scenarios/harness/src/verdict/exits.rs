@@ -37,7 +37,7 @@ pub(crate) fn survives_last_exit(process: &Process) -> bool {
     }
 }
 
-/// Returns whether the end of this execution has failed the run.
+/// Returns whether the process, after this start, ended by itself in a way that fails the run.
 pub(super) fn has_failed(process: &Process, start: &Start) -> bool {
     start.own_end().is_some_and(|end| is_failure(process, start, end))
 }

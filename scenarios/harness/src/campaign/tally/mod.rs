@@ -243,9 +243,9 @@ impl StoryTally {
     }
 
     /// Returns whether too few runs tested something. Whether a partition meets a message is up to
-    /// the system, so the runs in which none did count neither way, unless there are no others.
+    /// the system, so the runs in which none did count neither way, provided that another run tested something.
     pub(crate) fn is_mostly_untested(&self) -> bool {
-        let neutral = if self.unblocked < self.runs { self.unblocked } else { 0 };
+        let neutral = if self.unblocked < self.runs && self.tested_runs() > 0 { self.unblocked } else { 0 };
         is_mostly_untested(self.runs - neutral, self.untested().values().sum::<u64>().saturating_sub(neutral))
     }
 

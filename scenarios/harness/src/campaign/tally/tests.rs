@@ -135,3 +135,14 @@ fn a_known_id_that_covers_two_panics_is_undecided() {
         assert_eq!(tally.verdict(), verdict);
     }
 }
+
+#[test]
+fn an_inconclusive_run_does_not_make_up_for_partitions_that_block_nothing() {
+    let mut tally = StoryTally::new(&story());
+    let mut idle = RunResult { gaps: vec![Gap::NoTrafficBlocked], ..held(0) };
+    idle.tested.nothing.insert(Gap::NoTrafficBlocked.summary(), 1);
+    for run in [&idle, &idle, &RunResult { verdict: Verdict::Excused, ..held(1) }] {
+        tally.count(run);
+    }
+    assert!(tally.is_mostly_untested());
+}

@@ -231,7 +231,8 @@ impl<'a> Key<'a> {
         }
     }
 
-    /// Adds the symptoms of this key to `examples`, each with the position of a read that shows it.
+    /// Looks for wrong reads of this key, such as stale ones. For each kind that it finds, `examples` gets the
+    /// position of one such read.
     fn examine(mut self, final_from: u64, examples: &mut BTreeMap<HistorySymptom, usize>) {
         self.end_writes_at_reads();
         let index = Index::new(&self);

@@ -13,7 +13,7 @@ use crate::weather::partition::Cut;
 /// A sequence starts waiting for a log line this long before the line's recorded time.
 const LINE_LEAD: Duration = Duration::from_millis(1);
 
-/// A fault that has struck a node or its links.
+/// The record of a fault that was injected into a node or its network links.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Injected {
     kind: Kind,
