@@ -15,7 +15,7 @@ const CLIENT_FIELDS: [&str; 3] = ["process", "clientid", "client"];
 
 const NEEDS_TIMES: &str = "times of one clock, by which the files can be joined";
 
-/// An operation, a transaction or an event.
+/// One record of a history file. Depending on the format, it is an operation, a transaction or an event.
 struct Entry {
     line: u64,
     value: Value,
@@ -145,8 +145,8 @@ pub struct Joined {
     pub has_renamed_clients: bool,
 }
 
-/// Joins files of one format. Clients of the same name are one client, unless they are active at the same
-/// time, which shows that each file has numbered its own.
+/// Joins files of the same format into one history. A client name that occurs in several files means one client.
+/// If its activity in these files overlaps in time, they are treated as different clients.
 pub fn join(parts: Vec<Part>) -> Result<Joined, Error> {
     let mut filled = parts.iter().filter(|part| !part.entries.is_empty());
     let format = filled.next().map_or(Format::Jsonl, |part| part.format);

@@ -29,7 +29,7 @@ const ARGUMENTS: [&str; 6] = ["value", "from", "to", "amount", "priority", "vers
 const REPLY: [&str; 3] = ["output", "ok", "result"];
 const OTHERS: [&str; 6] = ["client", "op", "key", "call", "return", "final"];
 
-/// The fields of an event that are not among the details of its operation.
+/// The standard fields of an event. Other fields, such as a fencing token, are details of its operation.
 const OF_EVENT: [&str; 6] = ["process", "type", "f", "value", "time", "index"];
 
 impl Options {

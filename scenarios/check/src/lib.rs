@@ -80,7 +80,7 @@ pub struct Check {
     files: Vec<String>,
     #[command(flatten)]
     spec: CheckSpec,
-    /// Check the files as parts of one history, such as one file for each client. Their times must be of one clock
+    /// Check the files as parts of one history, such as one file for each client. All must use the same clock
     #[arg(long, conflicts_with = "follow")]
     join: bool,
     /// Check standard input while it grows, and stop at the first violation
