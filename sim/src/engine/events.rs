@@ -8,7 +8,7 @@ use std::task::{Poll, Waker};
 
 use futures::channel::oneshot;
 
-use super::{CONTEXT, WorldState, mark_shared_access, with_world};
+use super::{CONTEXT, ThreadContext, WorldState, mark_shared_access, with_world};
 use crate::NodeId;
 use crate::model::disk::{Change, Request};
 use crate::model::random::{mix, name_hash};
@@ -79,18 +79,45 @@ struct Waiter {
     waker: Cell<Option<Waker>>,
 }
 
+/// A function that gets each line that a node prints or logs.
+pub type LineListener = Rc<dyn Fn(NodeId, &str)>;
+
 /// The callers that are waiting for events in a world.
 pub(crate) struct Waiters {
     waiting: Vec<Weak<Waiter>>,
+    line_listeners: Vec<LineListener>,
     /// Whether any caller has ever waited for an event. Until then, no events are built.
     is_used: bool,
+    /// Whether the simulator's own API and the thread of the world announce events too.
+    pub(crate) covers_native: bool,
     /// One future per `Occurrence` of a line that was just printed, which completes when the
     /// `Occurrence` is dropped. The printing thread takes these futures and blocks on them.
     line_holds: Vec<oneshot::Receiver<()>>,
 }
 
 impl Waiters {
-    pub(crate) const NONE: Waiters = Waiters { waiting: Vec::new(), is_used: false, line_holds: Vec::new() };
+    pub(crate) const NONE: Waiters = Waiters {
+        waiting: Vec::new(),
+        line_listeners: Vec::new(),
+        is_used: false,
+        covers_native: false,
+        line_holds: Vec::new(),
+    };
+}
+
+/// Makes native nodes announce their messages, disk changes and lines from now on. Without this call, only programs that
+/// enter the simulated kernel do, so that other tests do not pay for it.
+pub fn include_native_nodes() {
+    with_world(|world| {
+        world.event_waiters.is_used = true;
+        world.event_waiters.covers_native = true;
+    });
+}
+
+/// Calls `listener` with each later line of any node, while the node prints it. The listener may use the world.
+pub fn on_line(listener: LineListener) {
+    include_native_nodes();
+    with_world(|world| world.event_waiters.line_listeners.push(listener));
 }
 
 /// Waits for the first matching event after this call. `matches` runs while the world is borrowed,
@@ -149,6 +176,19 @@ impl WorldState {
         }
     }
 
+    /// Does the same as [`announce_send`](Self::announce_send) for the simulator's own API, if that is wanted.
+    #[inline(always)]
+    pub(crate) fn announce_native_send(&mut self, node: NodeId, to: NodeId, bytes: usize) {
+        #[cold]
+        #[inline(never)]
+        fn announce(world: &mut WorldState, node: NodeId, to: NodeId, bytes: usize) {
+            world.announce_send(node, to, bytes);
+        }
+        if self.event_waiters.covers_native {
+            announce(self, node, to, bytes);
+        }
+    }
+
     /// Notifies the matching waiters that a program has called `connect` to reach another node.
     pub(crate) fn announce_connect(&mut self, node: NodeId, to: NodeId) {
         if self.event_waiters.is_used && node != to {
@@ -162,6 +202,15 @@ pub(crate) fn are_awaited() -> bool {
     CONTEXT.with(|context| !context.fenced.get() && context.world.borrow().event_waiters.is_used)
 }
 
+/// Returns whether the running world needs the events of native nodes.
+pub(crate) fn are_awaited_of_native_nodes() -> bool {
+    let is_wanted = |context: &ThreadContext| {
+        !context.fenced.get()
+            && context.world.try_borrow().is_ok_and(|world| world.event_waiters.covers_native)
+    };
+    CONTEXT.if_used(is_wanted).unwrap_or_default()
+}
+
 fn announce_and_wake(event: &Event) -> Vec<oneshot::Receiver<()>> {
     let earlier = with_world(|world| world.wakers.len());
     let holds = with_world(|world| world.announce(event));
@@ -171,6 +220,9 @@ fn announce_and_wake(event: &Event) -> Vec<oneshot::Receiver<()>> {
 
 /// Notifies the matching waiters that a program has printed a line.
 pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
+    for listener in with_world(|world| world.event_waiters.line_listeners.clone()) {
+        listener(node, &String::from_utf8_lossy(line));
+    }
     if with_world(|world| !world.event_waiters.waiting.is_empty()) {
         let line = String::from_utf8_lossy(line).into_owned();
         let shape = shape_of(&line, WORDS_OF_LINE);
@@ -214,14 +266,21 @@ impl DiskOperation {
     }
 }
 
-/// Notifies the matching waiters that a node is about to change its disk, and waits until each has
-/// dropped its `Occurrence`.
-pub(crate) async fn announce_change(node: NodeId, operation: DiskOperation, path: Rc<str>) {
+/// Notifies the matching waiters that a node is about to change its disk. The future completes when each
+/// has dropped its `Occurrence`.
+pub(crate) fn announce_change(
+    node: NodeId,
+    operation: DiskOperation,
+    path: Rc<str>,
+) -> impl Future<Output = ()> {
     let own = mix(shape_of(&path, usize::MAX) ^ operation as u64);
     let previous =
         with_world(|world| std::mem::replace(&mut world.nodes[node.index()].observed.last_change, own));
     let event = Event { node, action: Action::Changes { operation, path }, shape: mix(own ^ mix(previous)) };
-    for released in announce_and_wake(&event) {
-        _ = released.await;
+    let holds = announce_and_wake(&event);
+    async move {
+        for released in holds {
+            _ = released.await;
+        }
     }
 }

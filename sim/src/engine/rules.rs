@@ -7,8 +7,12 @@ pub struct SimulatorRules {
     pub is_before_format_5: bool,
     /// Whether all programs get the ext4 model, whatever the test has chosen.
     pub forces_ext4: bool,
+    /// Whether what the thread of the world prints always reaches the world. A test runner may capture it in
+    /// one run and not in the next, so otherwise it triggers nothing.
+    pub gets_output_of_own_thread: bool,
 }
 
 impl SimulatorRules {
-    pub(crate) const USUAL: SimulatorRules = SimulatorRules { is_before_format_5: false, forces_ext4: false };
+    pub(crate) const USUAL: SimulatorRules =
+        SimulatorRules { is_before_format_5: false, forces_ext4: false, gets_output_of_own_thread: false };
 }

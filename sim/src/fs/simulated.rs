@@ -1,10 +1,12 @@
 //! Access of a simulated node to its disk: begin an operation, let virtual time pass, take the result.
 
-use crate::engine::crash_point;
+use crate::engine::events::{self, DiskOperation};
 use crate::engine::node_disk::with_disk;
+use crate::engine::{CONTEXT, crash_point};
 use crate::model::disk::{Change, Disk, Done, Draw, Handle, Request, Ticket};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::time::Duration;
 
 /// Calls `act` with the disk of the running node, after completing what is due.
@@ -25,7 +27,21 @@ impl Drop for Begun {
 
 /// Begins an operation. Returns its duration.
 pub(super) fn begin(change: Change) -> io::Result<(Ticket, Duration)> {
-    submit(Request::Change(change))
+    let request = Request::Change(change);
+    // A buffered write cannot wait, so a fault can follow it, but not hold it.
+    drop(announce(&request));
+    submit(request)
+}
+
+/// Announces a change if a harness waits for such events. The future completes when the change may proceed.
+fn announce(request: &Request) -> Option<Pin<Box<impl Future<Output = ()> + use<>>>> {
+    if !events::are_awaited_of_native_nodes() {
+        return None;
+    }
+    let operation = DiskOperation::of(request)?;
+    let path = with_disk(|disk, _, _| request.path(disk)).ok()?;
+    let node = CONTEXT.with(|context| context.node.get());
+    Some(Box::pin(events::announce_change(node, operation, path)))
 }
 
 fn submit(request: Request) -> io::Result<(Ticket, Duration)> {
@@ -47,8 +63,12 @@ pub(super) fn finish(ticket: Ticket) -> io::Result<Done> {
 }
 
 /// Carries out an operation from beginning to end.
-pub(super) fn change(change: Change) -> impl Future<Output = io::Result<Done>> {
-    request(Request::Change(change))
+pub(super) async fn change(change: Change) -> io::Result<Done> {
+    let change = Request::Change(change);
+    if let Some(released) = announce(&change) {
+        released.await;
+    }
+    request(change).await
 }
 
 /// Carries out an operation of any kind from beginning to end.

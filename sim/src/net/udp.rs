@@ -241,6 +241,7 @@ fn send(bytes: &[u8], bound: &Bound, target: &SocketAddr) -> io::Result<usize> {
                 let content = Content::Datagram { source: bound.number, target: target.port() };
                 let size = bytes.len() as u64;
                 world.transmit_with(from, to, label, content, size, |buffer| buffer.extend_from_slice(bytes));
+                world.announce_native_send(from, to, bytes.len());
             }
             Ok(bytes.len())
         },

@@ -39,7 +39,8 @@ fn timed_under(rules: SimulatorRules, program: &Program, timing: Timing, config:
     Timed { millis: outcome.unwrap(), is_reported: sim.executables().throttled.contains("job") }
 }
 
-const LEGACY: SimulatorRules = SimulatorRules { is_before_format_5: true, forces_ext4: false };
+const LEGACY: SimulatorRules =
+    SimulatorRules { is_before_format_5: true, forces_ext4: false, gets_output_of_own_thread: false };
 
 /// Checks that a program runs unthrottled, except when replaying a finding in an old format.
 #[track_caller]

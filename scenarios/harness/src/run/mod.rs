@@ -100,8 +100,12 @@ pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (RunResult, 
 
 /// Runs one seed on the calling thread, on behalf of the `check` function.
 pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> Attempt {
-    let unit =
-        Unit { captures_stacks: true, max_events: Some(u64::MAX), ..Unit::new(story.name(), seed.0, None) };
+    let unit = Unit {
+        captures_stacks: true,
+        runs_in_test: true,
+        max_events: Some(u64::MAX),
+        ..Unit::new(story.name(), seed.0, None)
+    };
     perform(story, &unit, mode, |config| Sim::with(seed, config)).attempt
 }
 
@@ -129,6 +133,7 @@ fn prepare(
     sim.set_rules(SimulatorRules {
         is_before_format_5: unit.rules.format < 5,
         forces_ext4: unit.rules.forces_ext4,
+        gets_output_of_own_thread: !unit.runs_in_test,
     });
     story.rules.configure(&mut sim);
     if !backtrace::is_captured(story, unit) {

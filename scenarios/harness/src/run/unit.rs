@@ -82,6 +82,9 @@ pub struct Unit {
     /// it fails.
     #[serde(skip)]
     pub captures_stacks: bool,
+    /// Whether the run is on the thread of a test, whose output the test runner may capture.
+    #[serde(skip)]
+    pub runs_in_test: bool,
     /// A number by which the sender recognizes the unit. It is not sent.
     #[serde(skip)]
     pub tag: usize,

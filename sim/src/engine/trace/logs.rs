@@ -89,7 +89,7 @@ fn install(dispatch: &Dispatch) {
 }
 
 fn is_wanted() -> bool {
-    IS_IN_PROCESS.get() || is_written()
+    IS_IN_PROCESS.get() || is_written() || events::are_awaited_of_native_nodes()
 }
 
 fn write(level: &str, target: &str, message: &str) {
@@ -102,7 +102,8 @@ fn write(level: &str, target: &str, message: &str) {
             });
             drop(world);
             // Other threads format their messages only for a trace, which must not change the run.
-            if IS_IN_PROCESS.get() && context.node.get() != NodeId::WORLD && events::are_awaited() {
+            let is_heard = IS_IN_PROCESS.get() || level != "TRACE" && events::are_awaited_of_native_nodes();
+            if is_heard && context.node.get() != NodeId::WORLD && events::are_awaited() {
                 events::announce_line(context.node.get(), message.as_bytes());
             }
         })

@@ -51,15 +51,15 @@ pub(crate) fn collect(stream: Standard, bytes: &[u8]) -> bool {
     let collected = CONTEXT.if_used(|context| {
         let mut world = context.world.try_borrow_mut().ok().filter(|_| context.running.get())?;
         let node = context.node.get();
-        // On the world's own thread, the test runner may capture the output unless the run is traced.
-        let has_thread = context.host.get().is_some()
-            || world.nodes.get(node.index()).is_some_and(|it| it.observed.is_linked);
-        let lines = world.print(node, stream, bytes, has_thread);
+        let is_heard = context.host.get().is_some()
+            || world.nodes.get(node.index()).is_some_and(|it| it.observed.is_linked)
+            || world.event_waiters.covers_native && world.rules.gets_output_of_own_thread;
+        let lines = world.print(node, stream, bytes, is_heard);
         if panics::is_unrecorded() && !context.fenced.get() {
             world.record_panic_output(node, bytes);
         }
         drop(world);
-        if has_thread && node != NodeId::WORLD && events::are_awaited() {
+        if is_heard && node != NodeId::WORLD && events::are_awaited() {
             for line in lines {
                 events::announce_line(node, line.strip_suffix(b"\n").unwrap_or(&line));
             }

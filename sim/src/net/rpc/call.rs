@@ -150,6 +150,7 @@ impl Exchange {
             world.transmit_with(node, server, label, content, size, |buffer| {
                 std::mem::swap(buffer, &mut payload)
             });
+            world.announce_native_send(node, server, size as usize);
             context.buffer.set(Some(payload));
             let deadline = world.local_time(node).saturating_add(self.timeout);
             let timer = world.arm(node, deadline, context.cause.get(), cx.waker());

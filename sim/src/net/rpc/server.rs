@@ -234,6 +234,7 @@ impl ReplyTo {
             let size = payload.len() as u64;
             let swap = |buffer: &mut Buffer| std::mem::swap(buffer, &mut payload);
             world.transmit_with(server, client, label, content, size, swap);
+            world.announce_native_send(server, client, size as usize);
             context.buffer.set(Some(payload));
         });
     }

@@ -26,7 +26,13 @@ impl Handle {
                 return Err(fenced_error());
             }
             let world = &mut *context.world.borrow_mut();
-            let key = world.connect(context.node.get(), address)?;
+            let node = context.node.get();
+            let key = world.connect(node, address)?;
+            if world.event_waiters.covers_native
+                && let Some(peer) = world.node_at(address.ip(), node)
+            {
+                world.announce_connect(node, peer);
+            }
             Handle::of(&mut world.net.streams, key.index).ok_or_else(fenced_error)
         })
     }

@@ -63,6 +63,7 @@ impl WorldState {
         }
         let count = self.shorten(node, peer, count);
         self.net.streams.endpoints.get(index)?.connection.sending.push(&bytes[..count]);
+        self.announce_native_send(node, peer, count);
         self.settle(index);
         Some(count)
     }
