@@ -3,27 +3,9 @@
 //! failure from its seed.
 //!
 //! # In a test
-//! A [`story`] is a test that runs with many seeds. A failure is reduced to the faults that it needs, and explained.
-//!
-//! ```
-//! use std::time::Duration;
-//! use stormglass::checker::models::kv::Kv;
-//! use stormglass::{Stage, Weather};
-//!
-//! #[stormglass::story(edition = 2, seeds = 200)]
-//! async fn clients_see_one_copy(stage: Stage) {
-//!     let server = stage.world().process("server", store::serve);
-//!     let history = stage.history(Kv::default());
-//!     let clients = stage.clients(3, 10, async move |mut me| {
-//!         while let Some(step) = me.next_step().await {
-//!             history.put("x", step.unique(), store::put("x", step.unique())).await;
-//!             history.get("x", store::get("x")).await;
-//!         }
-//!     });
-//!     let weather = Weather::lasting(Duration::from_secs(1), Duration::from_secs(10));
-//!     stage.storm(weather.links().power_losses(), &[server], &clients).await;
-//! }
-//! ```
+//! A [`story`] is a test that runs with many seeds, and a [`cluster`] test needs only your server and a client. A failure is
+//! reduced to the faults that it needs, and explained. Tests need only the crate `stormglass-harness`, which builds faster, and
+//! whose page has a complete example.
 //!
 //! [`check`] runs a closure with many seeds within any function, and only reports the first one that fails.
 //!
@@ -48,7 +30,8 @@ pub use stormglass_checker as checker;
 pub use stormglass_harness::Fall;
 pub use stormglass_harness::{
     Call, Client, Finding, History, Operations, Outcome, ReadResult, Seeds, Stage, Step, Story, Tested,
-    Verdict, Violation, ViolationKind, Weather, WriteResult, check, lies, linearizable, story, weather,
+    Verdict, Violation, ViolationKind, Weather, WriteResult, check, cluster, lies, linearizable, story,
+    weather,
 };
 #[cfg(feature = "labs")]
 pub use stormglass_labs as labs;

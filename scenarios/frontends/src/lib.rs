@@ -11,7 +11,6 @@ mod confirm;
 mod containers;
 mod exec;
 mod generate;
-mod generator;
 mod init;
 mod inspect;
 mod maelstrom;

@@ -1,8 +1,8 @@
 //! Lists the workloads that Stormglass can generate and the front ends that support each, so that
 //! tests can cover every combination.
 
-use crate::generator::Mix;
 use crate::workloads::{Generated, WORKLOADS};
+use stormglass_harness::internal::cluster::generator::Mix;
 
 /// A description of a generated workload, for tests that must cover all of them.
 #[derive(Clone, Debug)]

@@ -3,8 +3,8 @@
 
 use stormglass_checker::workloads::Workload;
 
-use crate::generator::Mix;
 use stormglass_check::{Against, BuiltIn};
+use stormglass_harness::internal::cluster::generator::Mix;
 
 /// A workload whose operations Stormglass generates.
 pub(crate) struct Generated {

@@ -47,6 +47,11 @@ pub mod verdict {
     };
 }
 
+/// The phases, workloads and invariants of a cluster test, for the front ends that are built on them.
+pub mod cluster {
+    pub use crate::cluster::engine::*;
+}
+
 /// Prepares findings to be repeated on the real kernel, for `stormglass confirm`.
 pub mod confirm {
     pub use crate::confirm::{Confirmation, MissingFault, RealRun, own_command};

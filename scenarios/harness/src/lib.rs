@@ -1,12 +1,8 @@
-//! The harness of Stormglass: stories, campaigns, replay, reduction of failures, HTML reports and the commands. It knows no
-//! built-in system. Tests depend on it under the name `stormglass`; the crate of that name re-exports it, and adds the front
-//! ends.
-//!
-//! To read the source, start with `run` (one run), `campaign` (many runs in worker processes) and `cli` (one file per
-//! subcommand).
+#![doc = include_str!("../README.md")]
 
 mod campaign;
 mod cli;
+pub mod cluster;
 mod compat;
 mod confirm;
 mod explain;

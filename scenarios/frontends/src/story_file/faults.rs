@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use stormglass_harness::Weather;
-use stormglass_harness::weather::{Kind, Strike, Target};
+use stormglass_harness::weather::{DEFAULT_KINDS, DEFAULT_STORM, Kind, Strike, Target};
 use stormglass_sim::World;
 use toml::Spanned;
 
 use super::member::{Member, value};
 use super::schema::{Faults, File, Mistake, Phase, Step, forbid};
 
-pub(super) const STORM: Duration = Duration::from_secs(10);
 pub(super) const RECOVERY: Duration = Duration::from_secs(5);
-const KINDS: [Kind; 4] = [Kind::Links, Kind::Partitions, Kind::Crashes, Kind::PowerLosses];
 
 pub(super) struct Storm {
     pub(super) after: Duration,
@@ -71,9 +69,9 @@ impl Storm {
         )?;
         let mut storm = Storm {
             after: faults.after.map_or(Duration::ZERO, |time| time.0),
-            lasts: value(&faults.storm).map_or(STORM, |time| time.0),
+            lasts: value(&faults.storm).map_or(DEFAULT_STORM, |time| time.0),
             recovery: faults.recovery.map_or(RECOVERY, |time| time.0),
-            kinds: KINDS.into(),
+            kinds: DEFAULT_KINDS.into(),
             max_down: value(&faults.max_down).unwrap_or(1),
             minority_stays_down: cast.final_outage(file, faults)?,
             nodes: positions,

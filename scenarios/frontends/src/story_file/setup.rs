@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use stormglass_harness::internal::cluster::{CompiledInvariant, DEADLINE};
 use stormglass_harness::internal::{date, duration, recording};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
@@ -11,7 +12,7 @@ use stormglass_sim::inputs;
 use toml::Spanned;
 
 use super::faults::Storm;
-use super::invariants::Invariant;
+use super::invariants;
 use super::member::{Member, value};
 use super::operations::Generator;
 use super::operations::weights::Weights;
@@ -26,7 +27,6 @@ pub(super) const MAX_COUNT: u32 = 100;
 pub(super) const NOT_IN_BUNDLE: &str =
     "a bundle cannot have a `model-program`, which runs outside of the world";
 
-const DEADLINE: Duration = Duration::from_secs(120);
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) struct Setup {
@@ -46,7 +46,7 @@ pub(super) struct Setup {
     pub(super) date: Option<Duration>,
     pub(super) is_strict: bool,
     pub(super) check: Option<CheckSpec>,
-    pub(super) invariants: Vec<Invariant>,
+    pub(super) invariants: Vec<CompiledInvariant>,
     pub(super) weights: Weights,
     /// The time in which a connected majority must acknowledge a write.
     pub(super) progress: Option<Duration>,
@@ -113,7 +113,7 @@ impl Setup {
         Ok(Setup {
             name: name.to_owned(),
             text: text.to_vec(),
-            invariants: file.invariant.iter().map(Invariant::new).collect::<Result<_, _>>()?,
+            invariants: file.invariant.iter().map(invariants::parse).collect::<Result<_, _>>()?,
             weights: Weights::new(file, check.as_ref())?,
             check,
             progress: progress.map(|given| parsed(given, duration)).transpose()?,

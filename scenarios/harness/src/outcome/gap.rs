@@ -220,7 +220,7 @@ impl Gap {
             Gap::LateOperations => text(
                 "an operation succeeds in the storm",
                 "operations only began to succeed after the storm",
-                "give the nodes `ready`, or raise `after`",
+                "make the storm longer; in a story file, also give the nodes `ready`, or raise `after`",
             ),
             Gap::NoTests => text(
                 "a test runs",
@@ -321,12 +321,12 @@ impl Gap {
             Gap::InvariantUnmatched { name } => text(
                 "each invariant matches a line",
                 &format!("no line matched the invariant {name:?}"),
-                "compare its pattern with the output of --logs, or give it `rare = true`",
+                "compare its pattern with the output of --logs, or mark it as `rare`",
             ),
             Gap::NoOutput { name } => text(
                 "each invariant reads a line",
                 &format!("no node printed anything for the invariant {name:?} to read"),
-                "let the nodes log to stderr or flush their stdout; if they are meant to be silent, give it `rare = true`",
+                "let the nodes log to stderr or flush their stdout; if they are meant to be silent, mark it as `rare`",
             ),
             Gap::EmptyInput { name, source } => text(
                 "an audit gets input",
@@ -363,7 +363,7 @@ impl Gap {
             Gap::LastWritesFailed | Gap::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",
                 "writes keep failing although all faults have ended",
-                "the logs have the clients' errors; in a story file, `recovery` gives the system more time",
+                "the logs have the clients' errors; in a story file or a cluster test, `recovery` gives the system more time",
             ),
         }
     }

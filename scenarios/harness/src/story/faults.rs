@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use futures::FutureExt;
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::Phase;
+use stormglass_sim::activity::{Phase, include_native_nodes};
 
 use super::stage::Stage;
 use crate::outcome::Gap;
@@ -12,9 +12,14 @@ use crate::weather::{FaultPlan, Kind, Missed, Shared, Strike, Target, Weather, s
 
 impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
-    /// running.
+    /// running. In edition 2, and for executables, most seeds also inject faults at the servers' events.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
-        let mut plan = FaultPlan::for_servers(&weather, self.world(), servers);
+        let covers_rust_nodes = self.is_strict() && !self.rules().is_before_format_6();
+        if covers_rust_nodes {
+            include_native_nodes();
+        }
+        let has_strategies = covers_rust_nodes || servers.iter().any(|it| self.world().is_executable(*it));
+        let mut plan = FaultPlan::for_servers(&weather, self.world(), servers.len(), has_strategies);
         if self.record.borrow().shifts_faults {
             plan.shift(self.world());
         }
@@ -110,8 +115,7 @@ impl Stage {
     }
 
     /// Returns whether generated workloads should mostly read during this storm.
-    #[doc(hidden)]
-    pub fn storm_wants_reads(&self) -> bool {
+    pub(crate) fn storm_wants_reads(&self) -> bool {
         self.shared(|storm| storm.wants_reads)
     }
 
@@ -125,8 +129,7 @@ impl Stage {
 
     /// Returns a future that completes the next time a fault begins or ends, or when the fault
     /// injector wants a client to send a request.
-    #[doc(hidden)]
-    pub fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
+    pub(crate) fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
         let (listener, changed) = futures::channel::oneshot::channel();
         self.shared(|storm| {
             storm.listeners.retain(|it| !it.is_canceled());

@@ -98,6 +98,10 @@ impl<M: Model> History<M> {
         guard::suspend(|| f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
+    pub(crate) fn with_model<R>(&self, f: impl FnOnce(&M) -> R) -> R {
+        self.with(|shared| f(&shared.model))
+    }
+
     /// Records that a client, by the name of its node, calls `input` now.
     pub fn call(&self, client: &str, input: M::Input) -> Call {
         self.with(|shared| {
@@ -278,7 +282,7 @@ pub fn linearizable<M: Model>(
 }
 
 /// Returns whether an operation is a write whose response reveals nothing about the stored data.
-fn is_blind_write(role: &Role<'_>) -> bool {
+pub(crate) fn is_blind_write(role: &Role<'_>) -> bool {
     matches!(
         role,
         Role::Write(_)

@@ -59,7 +59,7 @@ impl Stage {
         act(&mut self.record.borrow_mut().roles)
     }
 
-    pub(super) fn assign_roles(&self, servers: &[NodeId], clients: &[NodeId]) {
+    pub(crate) fn assign_roles(&self, servers: &[NodeId], clients: &[NodeId]) {
         self.roles(|roles| {
             roles.servers.extend(servers);
             roles.clients.extend(clients);
@@ -90,7 +90,7 @@ impl Stage {
         }
     }
 
-    pub(super) fn is_strict(&self) -> bool {
+    pub(crate) fn is_strict(&self) -> bool {
         self.roles(|roles| roles.rules.is_strict())
     }
 

@@ -225,12 +225,22 @@ impl Stage {
 
     /// Creates a history, which is checked against `model` when the run is over, however it ended.
     pub fn history<M: Model + 'static>(&self, model: M) -> History<M> {
+        let stage = self.clone();
+        self.history_with_final_reads(model, move || stage.storm_ended_at())
+    }
+
+    /// Like [`history`](Stage::history). `final_from` returns the time from which reads show the final state.
+    pub(crate) fn history_with_final_reads<M: Model + 'static>(
+        &self,
+        model: M,
+        final_from: impl FnOnce() -> Option<u64> + 'static,
+    ) -> History<M> {
         let history = History::new(model);
         let (checked, waited) = (history.clone(), history.clone());
         let stage = self.clone();
         self.add_final_check(move || {
             stage.record_history(&checked);
-            checked.check(stage.storm_ended_at(), |verdict| stage.keep_counterexample(verdict))
+            checked.check(final_from(), |verdict| stage.keep_counterexample(verdict))
         });
         self.describe_wait(move |client| waited.describe_wait(client));
         history

@@ -14,7 +14,7 @@ pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 /// Findings up to format 3 replay with this stream disabled (calm).
 pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("early faults");
 
-/// The stream that chooses the fault strategy when the servers are executables. If it is disabled
+/// The stream that chooses the fault strategy. If it is disabled
 /// (calm), the run uses only episodes, which are groups of faults planned in advance.
 pub(crate) const STRATEGY: RandomStream<'static> = RandomStream::Weather("strategy");
 
@@ -24,7 +24,7 @@ pub(crate) const REACTIONS: RandomStream<'static> = RandomStream::Weather("react
 
 /// The stream that varies a generated workload over time. If it is disabled (calm), the workload is
 /// steady.
-pub const WORKLOAD_PHASES: &str = "workload phases";
+pub(crate) const WORKLOAD_PHASES: &str = "workload phases";
 
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");

@@ -7,7 +7,7 @@ use stormglass_checker::Sort;
 use stormglass_sim::chance::{Ratio, Stream};
 use stormglass_sim::fs::Fault;
 use stormglass_sim::net::{Latency, LinkConfig};
-use stormglass_sim::{CrashPoint, NodeId, World};
+use stormglass_sim::{CrashPoint, World};
 
 use super::crash_points::PointCrashes;
 use super::partition::Shape;
@@ -44,7 +44,7 @@ pub struct FaultPlan {
     pub(crate) strikes: Vec<Strike>,
     /// The rules that inject faults in response to events.
     pub(crate) rules: Vec<Rule>,
-    /// The strategy that produced this plan, or `None` if no server is an executable.
+    /// The strategy that produced this plan, or `None` if the story has no strategies.
     pub(crate) strategy: Option<Strategy>,
     /// Whether the workload should favour reads, to detect stale answers from an outdated server.
     pub(crate) wants_reads: bool,
@@ -65,18 +65,23 @@ pub(crate) struct Clocks {
 }
 
 impl FaultPlan {
-    /// Draws the plan of a storm on these servers. It has at least one fault, if the weather has any kind.
-    pub(crate) fn for_servers(weather: &Weather, world: World, servers: &[NodeId]) -> FaultPlan {
-        let mut plan = FaultPlan::draw_style(weather, world, servers);
-        if servers.iter().any(|server| world.is_executable(*server)) {
-            plan.apply_strategy(weather, world, servers.len());
+    /// Draws the plan of a storm on this many servers. It has at least one fault, if the weather has any kind.
+    pub(crate) fn for_servers(
+        weather: &Weather,
+        world: World,
+        servers: usize,
+        has_strategies: bool,
+    ) -> FaultPlan {
+        let mut plan = FaultPlan::draw_style(weather, world, servers, has_strategies);
+        if has_strategies {
+            plan.apply_strategy(weather, world, servers);
         }
         if let Some(lasts) = weather.final_outage {
             let stream = stream(world, RandomStream::Weather("final outage"));
             let roles =
                 Roles { random: stream.next_u64(), is_aimed: stream.below(2) == 0, prefers_connected: false };
             let ranks = [Target::Leader].into_iter().chain((0..).map(Target::Follower));
-            let minority = ranks.take(servers.len().saturating_sub(1) / 2);
+            let minority = ranks.take(servers.saturating_sub(1) / 2);
             plan.final_outage =
                 Some(Strike::new(Kind::Crashes, Duration::ZERO, lasts, minority).drawn(Drawn::plain(roles)));
         }
@@ -84,22 +89,21 @@ impl FaultPlan {
     }
 
     /// Draws a plan with either periodic faults or episodes (small groups of related faults).
-    fn draw_style(weather: &Weather, world: World, servers: &[NodeId]) -> FaultPlan {
+    fn draw_style(weather: &Weather, world: World, servers: usize, has_strategies: bool) -> FaultPlan {
         let mut plan = FaultPlan::draw(weather, world);
         let Some(style) = stream(world, STYLE).rarely_below(Ratio::ONE, 4) else { return plan };
-        let has_executables = servers.iter().any(|server| world.is_executable(*server));
-        let needs_episodes = has_executables || Kind::that(Occurs::Episode).any(|kind| weather.has(kind));
+        let needs_episodes = has_strategies || Kind::that(Occurs::Episode).any(|kind| weather.has(kind));
         let is_mild = plan.is_mild();
         if needs_episodes || is_mild || style == 0 && !weather.every_kind {
-            plan.strikes = episodes::draw(weather, world, plan.lasts, servers.len());
+            plan.strikes = episodes::draw(weather, world, plan.lasts, servers);
         }
-        if has_executables && let Some(crashes) = plan.draw_rare_crashes(weather, world) {
+        if has_strategies && let Some(crashes) = plan.draw_rare_crashes(weather, world) {
             plan.crash_points.retain(|other| other.point != crashes.point);
             plan.crash_points.push(crashes);
         }
         if !plan.strikes.is_empty() {
             // Errors of all disks at once would hide what the errors of one disk do to a cluster.
-            plan.disks.retain(|_| servers.len() == 1 || style == 1);
+            plan.disks.retain(|_| servers == 1 || style == 1);
             return FaultPlan { partitions: None, crashes: None, power_losses: None, pauses: None, ..plan };
         }
         if is_mild {

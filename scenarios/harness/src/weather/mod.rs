@@ -5,12 +5,12 @@
 //! would expose. A plan has one of two styles:
 //!
 //! - *Episodes* are small groups of faults that coincide, overlap or follow one another. They last
-//!   for a good part of the storm and usually target the leader. Executables always get this style,
-//!   since each of their seeds takes seconds to run.
+//!   for a good part of the storm and usually target the leader. Executables and stories of edition 2
+//!   always get this style.
 //! - With *rhythms*, each kind of fault recurs independently, at a rate that is drawn
-//!   log-uniformly. Most seeds use this style if no server is an executable.
+//!   log-uniformly. Most seeds of other stories use this style.
 //!
-//! For executables, most seeds also inject faults in response to events, such as a log line or a
+//! With episodes alone, most seeds also inject faults in response to events, such as a log line or a
 //! disk write. Some replace the episodes with a *rotation*, in which a changing minority of the
 //! servers is always unavailable, or with one long outage of one server. See `strategy.rs`.
 //!
@@ -48,13 +48,21 @@ pub(crate) use shift::SHIFTS;
 pub use strike::{Strike, Target};
 
 #[doc(hidden)]
-pub use crate::support::{dice::Dice, streams::WORKLOAD_PHASES};
+pub use crate::support::dice::Dice;
 
 /// See [`FaultPlan`].
 #[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]
 pub type Forecast = FaultPlan;
 
-/// The kinds of faults that a story tolerates during its storm. Starts with none.
+/// The duration of the default storm.
+#[doc(hidden)]
+pub const DEFAULT_STORM: Duration = Duration::from_secs(10);
+
+/// The faults of the default storm.
+#[doc(hidden)]
+pub const DEFAULT_KINDS: [Kind; 4] = [Kind::Links, Kind::Partitions, Kind::Crashes, Kind::PowerLosses];
+
+/// The kinds of faults that a story tolerates during its storm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Weather {
     pub(crate) lasts: (Duration, Duration),
@@ -66,6 +74,14 @@ pub struct Weather {
     pub(crate) may_outlast_clients: bool,
     final_outage: Option<Duration>,
     leader_line: Option<&'static str>,
+}
+
+impl Default for Weather {
+    /// Returns the default faults of cluster tests and story files: ten seconds of message faults, partitions, crashes and
+    /// power losses, with at most one server down.
+    fn default() -> Weather {
+        DEFAULT_KINDS.into_iter().fold(Weather::lasting(DEFAULT_STORM, DEFAULT_STORM), Weather::with)
+    }
 }
 
 impl Weather {
@@ -115,6 +131,10 @@ impl Weather {
 
     fn without(self, kind: Kind) -> Weather {
         Weather { kinds: self.kinds & !(1 << kind as u32), ..self }
+    }
+
+    pub(crate) fn has_faults(&self) -> bool {
+        self.kinds != 0
     }
 
     pub(crate) fn has(&self, kind: Kind) -> bool {

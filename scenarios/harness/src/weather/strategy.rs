@@ -1,5 +1,4 @@
-//! Chooses the fault strategy for a run whose servers are executables. No strategy is best for all
-//! bugs, so a campaign mixes them.
+//! Chooses the fault strategy for a run. No strategy is best for all bugs, so a campaign mixes them.
 
 use std::time::Duration;
 

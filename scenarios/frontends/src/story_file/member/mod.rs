@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use stormglass_harness::internal::bytes;
+use stormglass_harness::internal::cluster::Pace;
 use stormglass_sim::inputs;
 use stormglass_sim::process::Program;
 use toml::Spanned;
@@ -25,10 +26,6 @@ const WORKING_DIRECTORY: &str = "/story";
 
 /// The most levels of a folder in `files`. More are a cycle of links.
 const MAX_DEPTH: usize = 32;
-
-/// The operations that an adapter gets in a second, and the time that it has for each.
-const RATE: f64 = 5.0;
-const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Member {
     pub(super) host: Host,
@@ -66,19 +63,11 @@ pub(super) struct Member {
     pub(super) adapter: Option<Pace>,
 }
 
-#[derive(Clone, Copy)]
-pub(super) struct Pace {
-    /// The mean pause between two operations.
-    pub(super) pause: Duration,
-    pub(super) timeout: Duration,
-}
-
-impl Pace {
-    pub(super) fn of(group: &Group, default_rate: f64) -> Pace {
-        Pace {
-            pause: Duration::from_secs_f64(1.0 / value(&group.rate).unwrap_or(default_rate)),
-            timeout: value(&group.timeout).map_or(TIMEOUT, |time| time.0),
-        }
+/// Returns the speed of a table's adapters.
+pub(super) fn pace(group: &Group, default: Pace) -> Pace {
+    Pace {
+        pause: value(&group.rate).map_or(default.pause, |rate| Duration::from_secs_f64(1.0 / rate)),
+        timeout: value(&group.timeout).map_or(default.timeout, |time| time.0),
     }
 }
 
@@ -231,7 +220,7 @@ impl Member {
             restart: value(&group.restart).map(|time| time.0),
             processors: value(&group.processors).unwrap_or(1),
             phase: value(&group.phase).unwrap_or(Phase::Storm),
-            adapter: group.adapter.as_ref().map(|_| Pace::of(group, RATE)),
+            adapter: group.adapter.as_ref().map(|_| pace(group, Pace::DEFAULT)),
             files: reader.files,
             environment,
             host,

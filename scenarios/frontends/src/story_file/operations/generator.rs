@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::generator::{self, Bias, Op, Shape};
 use crate::workloads::{Generated, Verbs, WORKLOADS};
 use stormglass_check::CheckSpec;
+use stormglass_harness::internal::cluster::generator::{self, Bias, Op, Shape};
 
 /// The maximum number of keys that one transaction reads during the final reads.
 const FINAL_TXN_LENGTH: usize = 20;
@@ -27,9 +27,7 @@ impl Generator {
                 Vec::from_iter(known).join(", ")
             ));
         };
-        let shape =
-            Shape { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 };
-        Ok(Generator { drawn: generator::Generator::new(shape), verbs })
+        Ok(Generator { drawn: generator::Generator::new(Shape::for_adapters(mix)), verbs })
     }
 
     pub(crate) fn next(&mut self, random: u64, bias: Bias) -> Value {

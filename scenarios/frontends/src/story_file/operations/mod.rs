@@ -14,7 +14,6 @@
 mod ending;
 mod generator;
 pub(super) mod line;
-pub(super) mod phases;
 pub(super) mod recorded;
 pub(super) mod weights;
 
@@ -23,9 +22,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_harness::internal::cluster::{Answers, Effect};
 use stormglass_harness::internal::{printable, verdict};
 use stormglass_harness::{Stage, Verdict, Violation};
-use stormglass_sim::activity::Phase;
 use stormglass_sim::guard;
 use stormglass_sim::process::{Program, Stream};
 
@@ -49,7 +48,7 @@ pub(super) struct Log {
     stage: Stage,
     history: Rc<RefCell<Recorded>>,
     clients: RefCell<BTreeMap<String, Client>>,
-    pub(super) answers: RefCell<Answers>,
+    pub(super) answers: Rc<RefCell<Answers>>,
     /// A lookup table of the writes in the history, used to tell whether a final read misses any.
     /// It is built when the first final read is answered.
     ledger: OnceCell<Option<Ledger>>,
@@ -57,20 +56,6 @@ pub(super) struct Log {
     behind_since: OnceCell<Duration>,
     /// Whether replicas may still lag. Becomes `MustAgree` when their time to catch up has run out.
     replicas: Rc<Cell<Replicas>>,
-}
-
-/// What the answers so far could show.
-#[derive(Default)]
-pub(super) struct Answers {
-    answered: u64,
-    /// The phase of the latest answer that observes the state, and that of the first one that changes it.
-    last_read: Option<Phase>,
-    pub(super) first_write: Option<Phase>,
-    has_called_write: bool,
-    /// The call times of the writes issued since a write was last acknowledged or refused.
-    pub(super) writes_in_vain: Vec<Duration>,
-    /// The number of writes issued since a write was last acknowledged.
-    pub(super) failed_writes: usize,
 }
 
 #[derive(Default)]
@@ -91,15 +76,17 @@ pub(super) struct Open {
 }
 
 impl Log {
-    /// Creates the history. `is_complete` tells in the end whether all clients have finished.
-    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, is_complete: Rc<Cell<bool>>) -> Log {
+    pub(super) fn new(stage: &Stage, check: &'static CheckSpec) -> Log {
+        let answers = Rc::<RefCell<Answers>>::default();
         let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check)));
         let replicas = Rc::new(Cell::new(Replicas::MayLag));
         stage.evidence(|evidence| evidence.request_check(&check.title()));
         stage.add_final_check({
             let (stage, history, replicas) = (stage.clone(), history.clone(), replicas.clone());
+            let answers = answers.clone();
             move || {
-                guard::suspend(|| ending::check(&stage, &history.borrow(), is_complete.get(), replicas.get()))
+                let is_complete = answers.borrow().is_complete();
+                guard::suspend(|| ending::check(&stage, &history.borrow(), is_complete, replicas.get()))
             }
         });
         stage.describe_wait({
@@ -110,7 +97,7 @@ impl Log {
             stage: stage.clone(),
             history,
             clients: RefCell::default(),
-            answers: RefCell::default(),
+            answers,
             ledger: OnceCell::new(),
             behind_since: OnceCell::new(),
             replicas,
@@ -120,10 +107,8 @@ impl Log {
     /// Returns a summary of the answered reads and writes, from which the verdict decides whether
     /// the run has tested enough.
     pub(super) fn evidence(&self) -> verdict::Answers {
-        let Answers { answered, last_read, first_write, has_called_write, .. } = *self.answers.borrow();
-        let Coverage { acknowledged: writes, unread: unread_writes } =
-            Coverage::of(&self.history.borrow().operations);
-        verdict::Answers { answered, last_read, has_called_write, first_write, writes, unread_writes }
+        let Coverage { acknowledged, unread } = Coverage::of(&self.history.borrow().operations);
+        self.answers.borrow().evidence(acknowledged, unread)
     }
 
     /// Returns whether an adapter should repeat its latest final read, because the answer lacks
@@ -209,26 +194,12 @@ impl Log {
         Ok(())
     }
 
-    /// Returns the name of an operation that was called and never answered.
-    pub(super) fn unanswered_operation(&self) -> Option<String> {
-        let history = self.history.borrow();
-        let mut was_answered = BTreeMap::<&str, bool>::new();
-        for operation in &history.operations {
-            *was_answered.entry(&operation.f).or_default() |= operation.answer().is_some();
-        }
-        was_answered.into_iter().find(|(_, was_answered)| !was_answered).map(|(name, _)| name.to_owned())
-    }
-
     /// Records a call that is made now, or was made `since` an earlier time.
     pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>) -> Open {
         let mut history = self.history.borrow_mut();
         let call = history.call(client, &as_checked(&fields), since);
-        let mut answers = self.answers.borrow_mut();
-        if changes(&history.operations[call]) {
-            answers.has_called_write = true;
-            answers.failed_writes += 1;
-            answers.writes_in_vain.push(self.stage.world().now());
-        }
+        let operation = &history.operations[call];
+        self.answers.borrow_mut().call(&operation.f, changes(operation), self.stage.world().now());
         Open { call, fields }
     }
 
@@ -242,20 +213,12 @@ impl Log {
             history.answer(call, as_checked(&fields))?;
             let operation = &history.operations[call];
             let phase = self.stage.world().activity(|activity| activity.phase);
-            let mut answers = self.answers.borrow_mut();
-            answers.answered += 1;
-            if observes(operation) {
-                answers.last_read = Some(phase);
-            }
-            if changes(operation) {
-                // A refused write, such as a failed compare-and-set, shows that the system
-                // responds, but does not count as a successful write.
-                answers.writes_in_vain.clear();
-                if !is_refusal(operation) {
-                    answers.first_write.get_or_insert(phase);
-                    answers.failed_writes = 0;
-                }
-            }
+            let effect = Effect {
+                observes: observes(operation),
+                changes: changes(operation),
+                is_refusal: is_refusal(operation),
+            };
+            self.answers.borrow_mut().answer(&operation.f, effect, phase);
         }
         Ok(())
     }

@@ -10,8 +10,8 @@ use std::{fmt, io};
 use stormglass_check::{Deadline, LineProcess};
 use stormglass_harness::internal::Stopwatch;
 
-use crate::story_file::member::Pace;
 use crate::story_file::operations::object_of;
+use stormglass_harness::internal::cluster::Pace;
 
 /// The time that an adapter gets to start, until a shorter one has been measured.
 const MAX_STARTUP: Duration = Duration::from_secs(10);

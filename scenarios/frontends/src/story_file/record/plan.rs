@@ -2,24 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 
 use stormglass_check::{BuiltIn, CheckSpec};
 use stormglass_checker::workloads::Workload;
+use stormglass_harness::internal::cluster::Pace;
 use stormglass_harness::internal::shell_word;
 
 use super::adapter::Launch;
 use super::addresses::{Address, Rewriter};
-use crate::generator::Mix;
-use crate::story_file::member::{Pace, find_program};
+use crate::story_file::member::{find_program, pace};
 use crate::story_file::operations::weights::Weights;
 use crate::story_file::placeholders::{Host, fill};
 use crate::story_file::schema::{self, File, Group, Mistake, Words, forbid};
 use crate::story_file::setup::{self, hosts, text_of};
 use crate::workloads::Generated;
+use stormglass_harness::internal::cluster::generator::Mix;
 
-/// The default number of operations that an adapter gets in a second. It is higher than in a simulated run,
+/// The default pause between two operations of an adapter. It is shorter than in a simulated run,
 /// because real operations are cheap, and cannot be timed to coincide with the faults.
-const RATE: f64 = 50.0;
+const PAUSE: Duration = Duration::from_millis(20);
 
 pub(super) struct Plan {
     pub(super) adapters: Vec<Launch>,
@@ -136,7 +138,7 @@ fn launch(
         arguments,
         environment,
         folder: folder.to_owned(),
-        pace: Pace::of(group, RATE),
+        pace: pace(group, Pace { pause: PAUSE, ..Pace::DEFAULT }),
         targets: rewriter.targets,
     })
 }

@@ -20,10 +20,10 @@ use super::Times;
 use super::adapter::{Adapter, Launch};
 use super::journal::Journal;
 use super::plan::Plan;
-use crate::generator::Bias;
 use crate::story_file::operations::Generator;
 use crate::story_file::operations::line::{Fields, Line, Role, as_checked, is_empty};
-use crate::story_file::run::adapter::{FINAL_TIMEOUT, RESTART, RETRY};
+use stormglass_harness::internal::cluster::generator::Bias;
+use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, RESTART, RETRY};
 
 /// How often the progress is updated, and how often it is printed if stderr is no terminal.
 const TICK: Duration = Duration::from_millis(100);

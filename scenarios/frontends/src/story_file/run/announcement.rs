@@ -21,7 +21,7 @@ impl Run {
         };
         let Some(member) = members.into_iter().max_by_key(|it| it.announces) else { return };
         let describe = || {
-            let (name, lines) = (&member.host.name, self.last_lines(&[]));
+            let (name, lines) = (&member.host.name, self.output.last_lines(&[]));
             format!("{name} has not sent `antithesis_setup` (`deadline` gives more time){lines}")
         };
         // Nodes and clients may share a script, in which only a client that has not started yet sends it.
@@ -32,10 +32,11 @@ impl Run {
         match member.announces {
             Announces::No => {}
             Announces::Yes if is_last_chance => {
-                self.within_deadline("the setup becomes complete", heard, describe, || {
-                    vec![member.host.name.clone()]
-                })
-                .await
+                self.phases
+                    .within_deadline("the setup becomes complete", heard, describe, || {
+                        vec![member.host.name.clone()]
+                    })
+                    .await
             }
             Announces::Probably if is_last_chance => {
                 if timeout(self.setup.deadline, heard).await.is_err() {

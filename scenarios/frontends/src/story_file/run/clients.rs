@@ -4,10 +4,11 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use futures::FutureExt;
-use futures::future::{LocalBoxFuture, Shared, join_all};
+use futures::future::LocalBoxFuture;
+use stormglass_harness::internal::cluster::{self, Work};
 use stormglass_harness::internal::verdict::{End, Expectation, Gap, Process, Subject};
 use stormglass_sim::process::{Exit, Job, Program, Stream};
-use stormglass_sim::{NodeId, World, task};
+use stormglass_sim::{World, task};
 
 use super::Run;
 use super::adapter::{Adapter, Workload};
@@ -21,13 +22,11 @@ use crate::story_file::schema::Phase;
 #[derive(Clone)]
 pub(super) struct Client {
     pub(super) member: &'static Member,
-    /// The node on which the client runs.
-    pub(super) host: NodeId,
+    pub(super) started: cluster::Client,
     /// Whether the client was stopped because its node went down.
     pub(super) was_stopped: Rc<Cell<bool>>,
     /// The handle to the client's process if it runs on a server's node, or else `None`.
     job: Option<Job>,
-    end: Shared<LocalBoxFuture<'static, ()>>,
 }
 
 impl Client {
@@ -41,17 +40,19 @@ impl Client {
             (run.world, member.on.map(|at| nodes[at].id), Rc::new(Cell::new(false)));
         let client = |host, end: LocalBoxFuture<'static, ()>| Client {
             member,
-            host,
+            started: cluster::Client {
+                name: member.host.name.clone(),
+                host,
+                is_guest: server.is_some(),
+                work: if member.adapter.is_some() { Work::Generated } else { Work::Own },
+                end: end.shared(),
+            },
             was_stopped: was_stopped.clone(),
             job: None,
-            end: end.shared(),
         };
         if let Some((pace, workload)) = member.adapter.zip(workload) {
-            let adapter = Adapter::start(run, member, server);
-            return client(
-                adapter.host,
-                task::spawn(adapter.work(pace, workload.clone())).map(drop).boxed_local(),
-            );
+            let adapter = Adapter::start(run, workload, member, server);
+            return client(adapter.host, task::spawn(adapter.work(pace)).map(drop).boxed_local());
         }
         let (program, hung) = HungClient::listen(run, member, observed_program(run, member));
         // Being killed is acceptable for a `workload` client, and for a client that runs on a
@@ -80,11 +81,11 @@ impl Client {
         }
         let (run, stopped) = (run.clone(), was_stopped.clone());
         let program = output::on_end(program, &log.clone(), move |end| {
-            if member.is_workload && end.exit == Exit::Stopped && run.storm_ended_at.get().is_some() {
+            if member.is_workload && end.exit == Exit::Stopped && run.phases.is_calm() {
                 return;
             }
             stopped.set(end.exit == Exit::Stopped);
-            log.ended(End { output: end.output + run.advice(), ..end });
+            log.ended(End { output: end.output + run.output.advice(), ..end });
         });
         let client = match server {
             Some(server) => {
@@ -101,21 +102,17 @@ impl Client {
                 client(host, world.wait(host).map(drop).boxed_local())
             }
         };
-        hung.ask_on_stall(client.host);
+        hung.ask_on_stall(client.started.host);
         client
     }
 
     /// Kills the client if it is still running. Used for `workload` clients when the storm ends.
     pub(super) fn stop(&self, world: World) {
         match &self.job {
-            _ if self.has_ended() => {}
+            _ if self.started.has_ended() => {}
             Some(job) => job.kill(),
-            None => world.stop(self.host),
+            None => world.stop(self.started.host),
         }
-    }
-
-    pub(super) fn has_ended(&self) -> bool {
-        self.end.clone().now_or_never().is_some()
     }
 }
 
@@ -165,15 +162,7 @@ fn notice_skip(run: &Run, member: &'static Member, program: Program) -> Program 
     })
 }
 
-/// Returns the names of the clients that still run.
-pub(super) fn unfinished(clients: &[Client]) -> Vec<String> {
-    clients
-        .iter()
-        .filter(|client| !client.has_ended())
-        .map(|client| client.member.host.name.clone())
-        .collect()
-}
-
-pub(super) async fn all_end(clients: &[Client]) {
-    join_all(clients.iter().map(|client| client.end.clone())).await;
+/// Returns what the phases need to know about these clients.
+pub(super) fn started(clients: &[Client]) -> Vec<cluster::Client> {
+    clients.iter().map(|client| client.started.clone()).collect()
 }

@@ -117,7 +117,7 @@ impl Composer {
     }
 
     fn is_storm_over(&self) -> bool {
-        self.run.storm_ended_at.get().is_some()
+        self.run.phases.is_calm()
     }
 
     /// Starts a command on a node that provides it. Returns `None` if all such nodes are down.
@@ -246,10 +246,10 @@ impl Composer {
             format!(
                 "{} has not finished (`deadline` gives more time){}",
                 command.name,
-                self.run.last_lines(&[])
+                self.run.output.last_lines(&[])
             )
         };
-        self.run.within_deadline(&success_of(command), job.wait(), describe, Vec::new).await;
+        self.run.phases.within_deadline(&success_of(command), job.wait(), describe, Vec::new).await;
         if job.wait().await == Exit::Stopped {
             self.skip(&command.name);
         }

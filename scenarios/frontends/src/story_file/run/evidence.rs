@@ -1,10 +1,8 @@
-//! Records the facts from which the verdict decides whether a run of a story file has tested
-//! enough, such as whether the clients ever reached a server.
+//! Records the evidence that only a story file has, such as whether the clients ever reached a server.
 
 use std::rc::Rc;
 
 use stormglass_harness::internal::verdict::Gap;
-use stormglass_sim::activity::Phase;
 
 use super::Run;
 use super::clients::Client;
@@ -12,30 +10,6 @@ use super::nodes::Node;
 use crate::story_file::schema;
 
 impl Run {
-    fn expects_faults(&self) -> bool {
-        self.setup.storm.as_ref().is_some_and(|storm| !storm.kinds.is_empty())
-    }
-
-    /// Records when the clients finished, and whether that was before any expected fault was
-    /// injected. Used for stories without a final phase.
-    pub(super) fn record_end_of_clients(&self) {
-        let gap = self.world.activity(|activity| match activity.phase {
-            _ if !activity.faults.is_empty()
-                || activity.has_unnoticed_partition()
-                || !self.expects_faults() =>
-            {
-                None
-            }
-            Phase::Before => Some(Gap::ClientsEndedBeforeStorm),
-            Phase::Storm => Some(Gap::ClientsEndedBeforeFault),
-            Phase::Calm => None,
-        });
-        self.stage.evidence(|evidence| {
-            evidence.clients_finished_at = Some(self.world.now());
-            gap.into_iter().for_each(|gap| evidence.add_gap(gap));
-        });
-    }
-
     /// Returns `Gap::Unreachable` if the clients should have reached a server over the network, but
     /// none of them did.
     fn unreachable(&self, nodes: &[Rc<Node>]) -> Option<Gap> {
@@ -66,22 +40,12 @@ impl Run {
         if were_stopped && self.log.is_none() && self.clients_of(schema::Phase::Final).is_empty() {
             gaps.push(Gap::ClientsStopped);
         }
-        gaps.extend(self.have_last_writes_failed(nodes).then_some(Gap::LastWritesFailed));
-        if let Some(log) = self.log.as_ref().filter(|_| clients.iter().all(|it| it.member.adapter.is_some()))
-        {
-            gaps.extend(
-                log.unanswered_operation()
-                    .filter(|_| !clients.is_empty())
-                    .map(|name| Gap::OperationFailed { name }),
-            );
-        }
         nodes.iter().take(1).flat_map(|node| node.monitors.iter()).for_each(|monitor| monitor.finish());
         gaps.extend(self.unreachable(nodes));
         let names = Vec::from_iter(self.setup.clients.iter().map(|client| client.host.name.clone()));
         self.stage.evidence(|evidence| {
             gaps.into_iter().for_each(|gap| evidence.add_gap(gap));
-            evidence.expects_faults = self.expects_faults();
-            evidence.last_output = self.last_lines(&names);
+            evidence.last_output = self.output.last_lines(&names);
             evidence.answers = self.log.as_ref().map(|log| log.evidence());
         });
     }

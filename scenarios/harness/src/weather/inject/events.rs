@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::future::{Either, OptionFuture, join, join_all, select};
 use futures::stream::{self, StreamExt};
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::{Action, DiskOperation, Event, Occurrence, next_event};
+use stormglass_sim::activity::{Action, DiskOperation, Event, Occurrence, include_native_nodes, next_event};
 use stormglass_sim::chance::Ratio;
 
 use super::{Cause, Due, Injector};
@@ -78,6 +78,7 @@ impl Injector<'_> {
     pub(super) async fn wait_for_trigger(&self, strike: &Strike, trigger: &Trigger) -> Option<Cause> {
         let began = self.now();
         let text = trigger.text.clone();
+        include_native_nodes();
         let has_text = move |it: &Event| matches!(&it.action, Action::Printed(line) if line.contains(&text));
         let occurrence = self.before(began + TRIGGER_TIMEOUT, next_event(Box::new(has_text))).await;
         self.printer.set(occurrence.as_ref().map(|it| it.event.node));

@@ -8,20 +8,19 @@ use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use futures::future::{join_all, select};
+use futures::future::{LocalBoxFuture, join_all, select};
+use stormglass_harness::internal::cluster::{Monitor, Server};
 use stormglass_harness::internal::verdict::{COMPANION_STAYS, End, ProcessLog};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::process::{Exit, Program};
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, task};
 
-pub(super) use self::probes::{describe_obstacles, unready};
 use super::Run;
 use super::process_logs::Logs;
 use super::service::Service;
 
 use crate::output;
-use crate::story_file::invariants::Monitor;
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
 
@@ -64,10 +63,45 @@ struct Start {
     has_run_started: bool,
 }
 
+impl Server for Node {
+    fn id(&self) -> NodeId {
+        self.id
+    }
+
+    fn group(&self) -> &str {
+        &self.member.host.group
+    }
+
+    fn ready(&self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(self.become_ready())
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        self.obstacle.borrow().clone()
+    }
+
+    fn has_finished(&self) -> bool {
+        self.has_finished.get() && !self.run.world.is_up(self.id)
+    }
+
+    /// Updates the recorded uptime of the node's running processes.
+    fn observe(&self) {
+        if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
+            self.log().runs_on(self.id);
+            self.logs
+                .started
+                .iter()
+                .filter(|_| self.logs.is_started_running.get())
+                .for_each(|log| log.runs_on(self.id));
+        }
+    }
+}
+
 impl Node {
     /// Starts the nodes, and tells the storm about their commands.
     pub(super) fn start_all(run: &Rc<Run>) -> Rc<[Rc<Node>]> {
-        let monitors = Rc::from_iter(run.setup.invariants.iter().map(|it| Monitor::new(&run.stage, it)));
+        let monitors =
+            Rc::from_iter(run.setup.invariants.iter().map(|it| Monitor::new(&run.stage, it.clone())));
         let nodes: Rc<[Rc<Node>]> =
             (0..run.setup.nodes.len()).map(|position| Node::start(run, position, &monitors)).collect();
         nodes.iter().for_each(|node| drop(task::spawn(node.clone().supervise(nodes.clone()))));
@@ -146,23 +180,6 @@ impl Node {
     /// Returns the setup process's record until setup succeeds, then the main process's record.
     fn log(&self) -> &ProcessLog {
         self.logs.setup.as_ref().filter(|_| !self.is_set_up.get()).unwrap_or(&self.logs.main)
-    }
-
-    /// Updates the recorded uptime of the node's running processes.
-    pub(super) fn observe(&self) {
-        if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
-            self.log().runs_on(self.id);
-            self.logs
-                .started
-                .iter()
-                .filter(|_| self.logs.is_started_running.get())
-                .for_each(|log| log.runs_on(self.id));
-        }
-    }
-
-    /// Returns whether the node's program has exited by itself and the node stays down.
-    pub(super) fn has_finished(&self) -> bool {
-        self.has_finished.get() && !self.run.world.is_up(self.id)
     }
 
     /// Sets the program of its next start.
@@ -274,7 +291,7 @@ impl Node {
             exit: if was_asked && has_stop_code { Exit::Code(0) } else { end.exit },
             stop_signal: was_asked.then_some(signal),
             is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
-            output: end.output + self.run.advice(),
+            output: end.output + self.run.output.advice(),
             ..end
         }
     }

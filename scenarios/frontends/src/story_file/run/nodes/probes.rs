@@ -1,9 +1,9 @@
 //! Evaluates a node's `ready` and `leader` conditions.
 
 use std::net::SocketAddr;
-use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_harness::internal::cluster::Server;
 use stormglass_harness::weather::Kind;
 use stormglass_sim::net::TcpStream;
 use stormglass_sim::process::Exit;
@@ -20,7 +20,7 @@ const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Node {
     /// Waits until the node is set up, has run `started`, and meets `ready`.
-    pub(in super::super) async fn ready(&self) {
+    pub(super) async fn become_ready(&self) {
         self.overcome_obstacles().await;
         self.obstacle.replace(None);
         self.persist_first_start();
@@ -118,26 +118,4 @@ impl Node {
             Condition::Text(_) => false,
         }
     }
-}
-
-/// Describes why the nodes are not ready. Consecutive nodes with the same reason are reported together.
-pub(in super::super) fn describe_obstacles(nodes: &[&Rc<Node>]) -> String {
-    let mut waiting =
-        nodes.iter().filter_map(|node| Some((node.name(), node.obstacle.borrow().clone()?))).peekable();
-    let mut clauses = Vec::new();
-    while let Some((name, obstacle)) = waiting.next() {
-        let alike = std::iter::from_fn(|| waiting.next_if(|(_, other)| *other == obstacle));
-        clauses.push(match &Vec::from_iter(alike.map(|(name, _)| name))[..] {
-            [] => format!("{name} {obstacle}"),
-            others => format!("{name} (like {}) {obstacle}", others.join(", ")),
-        });
-    }
-    clauses.join("; ")
-}
-
-/// Returns the names of the nodes that are not ready, without those that only wait for others to start.
-pub(in super::super) fn unready(nodes: &[&Rc<Node>]) -> Vec<String> {
-    let unready =
-        nodes.iter().filter(|node| node.obstacle.borrow().is_some() && node.run.world.starts(node.id) > 0);
-    unready.map(|node| node.name().to_owned()).collect()
 }

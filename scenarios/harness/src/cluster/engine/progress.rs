@@ -3,49 +3,46 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::span;
 use stormglass_sim::time::sleep;
 
-use super::clients::Client;
-use super::nodes::Node;
+use super::{Cast, Phases, Server};
+use crate::support::units::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
 
 /// Watches the run indefinitely.
-pub(super) async fn watch(nodes: Vec<Rc<Node>>, clients: Vec<Client>, limit: Duration) {
-    let run = nodes[0].run.clone();
-    let (world, Some(log)) = (run.world, &run.log) else { return };
+pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
+    let Phases { stage, world, answers: Some(answers), .. } = &*phases else { return };
     let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
     let are_connected = |one, other| reaches(one, other) && reaches(other, one);
     let (mut since, mut known) = (world.now(), Vec::new());
     loop {
         sleep(INTERVAL).await;
-        let running = Vec::from_iter(clients.iter().filter(|client| !client.has_ended()));
+        let running = Vec::from_iter(cast.clients.iter().filter(|client| !client.has_ended()));
         // A job that has finished does not count towards a majority.
         let nodes = Vec::from_iter(
-            nodes.iter().filter(|node| !node.has_finished() || run.stage.is_damaged(node.id)).cloned(),
+            cast.servers.iter().filter(|node| !node.has_finished() || stage.is_damaged(node.id())).cloned(),
         );
-        let works = |node: &&Rc<Node>| {
+        let works = |node: &&Rc<dyn Server>| {
             // Ignore clients whose node is down, because they make no requests.
-            let mut active =
-                running.iter().filter(|client| client.member.on.is_none() || world.is_up(client.host));
-            active.all(|client| are_connected(client.host, node.id) && !world.is_paused(client.host))
-                && world.is_up(node.id)
-                && run.stage.fault_of(node.id).is_none()
-                && !run.stage.is_damaged(node.id)
+            let mut active = running.iter().filter(|client| !client.is_guest || world.is_up(client.host));
+            active.all(|client| are_connected(client.host, node.id()) && !world.is_paused(client.host))
+                && world.is_up(node.id())
+                && stage.fault_of(node.id()).is_none()
+                && !stage.is_damaged(node.id())
         };
         let working = Vec::from_iter(nodes.iter().filter(works));
         // Each fault and each recovery may cost an election, so the time counts from the latest change.
         let links = working
             .iter()
-            .flat_map(|one| working.iter().map(|other| u64::from(are_connected(one.id, other.id))));
+            .flat_map(|one| working.iter().map(|other| u64::from(are_connected(one.id(), other.id()))));
         let state = Vec::from_iter(
-            nodes.iter().map(|node| world.starts(node.id) * u64::from(works(&node))).chain(links),
+            nodes.iter().map(|node| world.starts(node.id()) * u64::from(works(&node))).chain(links),
         );
         if std::mem::replace(&mut known, state) != known {
             since = world.now();
         }
-        let answers = log.answers.borrow();
+        let answers = answers.borrow();
         let tried = &answers.writes_in_vain[answers.writes_in_vain.partition_point(|at| *at < since)..];
         // The clients must have kept trying.
         let waited = match tried {
@@ -58,28 +55,31 @@ pub(super) async fn watch(nodes: Vec<Rc<Node>>, clients: Vec<Client>, limit: Dur
         // For each node, a group around it in which all reach each other.
         let mut groups = (0..working.len()).map(|first| {
             working[first..].iter().chain(&working[..first]).fold(
-                Vec::<&Rc<Node>>::new(),
+                Vec::<&Rc<dyn Server>>::new(),
                 |mut group, node| {
-                    group.extend(group.iter().all(|other| are_connected(node.id, other.id)).then_some(*node));
+                    group.extend(
+                        group.iter().all(|other| are_connected(node.id(), other.id())).then_some(*node),
+                    );
                     group
                 },
             )
         });
-        let has_majorities = |group: &Vec<&Rc<Node>>| {
-            nodes.chunk_by(|one, next| one.member.host.group == next.member.host.group).all(|table| {
-                2 * table.iter().filter(|node| group.iter().any(|it| it.id == node.id)).count() > table.len()
+        let has_majorities = |group: &Vec<&Rc<dyn Server>>| {
+            Cast::groups(&nodes).all(|table| {
+                2 * table.iter().filter(|node| group.iter().any(|it| it.id() == node.id())).count()
+                    > table.len()
             })
         };
         if let Some(group) = groups.find(has_majorities) {
-            let names = Vec::from_iter(group.iter().map(|node| node.name())).join(", ");
-            let waiting = Vec::from_iter(running.iter().map(|client| client.member.host.name.clone()));
+            let names = Vec::from_iter(group.iter().map(|node| world.name(node.id()))).join(", ");
+            let waiting = Vec::from_iter(running.iter().map(|client| client.name.clone()));
             let witness = format!(
                 "no write was acknowledged for {}, although {names} have been up and connected since {}{}",
                 span(limit),
                 span(since),
-                run.last_lines(&waiting)
+                (phases.last_lines)(&waiting)
             );
-            return run.stage.stall_now("a connected majority acknowledges a write", witness, &waiting);
+            return stage.stall_now("a connected majority acknowledges a write", witness, &waiting);
         }
     }
 }

@@ -1,17 +1,19 @@
-//! Generates random client operations, for `stormglass maelstrom` and for story file adapters.
+//! Generates random client operations, for cluster tests and `stormglass maelstrom`.
 //!
 //! Most operations compete for a few keys at a time, which exposes concurrency bugs. However,
 //! overwriting a key hides the loss of its earlier value. Some writes therefore go to a fresh key
 //! that is not used again until the final reads at the end of the run.
+#![expect(missing_docs, reason = "only the front ends use it, and the names are those of Maelstrom")]
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use stormglass_harness::weather::Dice;
+
+use crate::support::dice::Dice;
 
 /// An operation that a client is to perform.
 #[derive(Clone, Debug)]
-pub(crate) enum Op {
+pub enum Op {
     Echo(String),
     Generate,
     Broadcast(u64),
@@ -49,7 +51,7 @@ pub(crate) enum Op {
 
 /// Which operations are drawn.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mix {
+pub enum Mix {
     Bank,
     Broadcast,
     /// Reads, writes and compare-and-sets on registers, with values from a small range.
@@ -69,12 +71,12 @@ pub(crate) enum Mix {
 }
 
 impl Mix {
-    pub(crate) fn has_keys(self) -> bool {
+    pub fn has_keys(self) -> bool {
         self.has_registers() || matches!(self, Mix::ListAppend | Mix::RwRegister | Mix::Kafka)
     }
 
     /// Returns whether the workload writes data that the final reads must return.
-    pub(crate) fn has_state(self) -> bool {
+    pub fn has_state(self) -> bool {
         !matches!(self, Mix::Echo | Mix::UniqueIds)
     }
 
@@ -84,13 +86,20 @@ impl Mix {
 }
 
 /// The settings of a generator, with Maelstrom's names.
-pub(crate) struct Shape {
-    pub(crate) mix: Mix,
-    pub(crate) nodes: usize,
-    pub(crate) clients: usize,
-    pub(crate) key_count: u64,
-    pub(crate) max_txn_length: u64,
-    pub(crate) max_writes_per_key: u64,
+pub struct Shape {
+    pub mix: Mix,
+    pub nodes: usize,
+    pub clients: usize,
+    pub key_count: u64,
+    pub max_txn_length: u64,
+    pub max_writes_per_key: u64,
+}
+
+impl Shape {
+    /// Returns the settings for the clients of a cluster test, which all draw from one group of keys.
+    pub fn for_adapters(mix: Mix) -> Shape {
+        Shape { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 }
+    }
 }
 
 /// The exclusive upper bound on register values in `lin-kv`.
@@ -114,8 +123,8 @@ const ACCOUNTS: u64 = 5;
 const OPENING_READS: u64 = 3;
 
 /// How operations are spread over keys.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Keys {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Keys {
     #[default]
     Few,
     /// All operations compete for one key at a time.
@@ -125,11 +134,11 @@ pub(crate) enum Keys {
 }
 
 /// Adjusts a workload's default share of reads and its choice of keys.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Bias {
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Bias {
     /// The percentage of operations that are read-only, or `None` for the workload's default.
-    pub(crate) read_percent: Option<u64>,
-    pub(crate) keys: Keys,
+    pub read_percent: Option<u64>,
+    pub keys: Keys,
 }
 
 /// A key in use, and how much it has been used.
@@ -147,9 +156,9 @@ impl Slot {
     }
 }
 
-pub(crate) struct Generator {
+pub struct Generator {
     settings: Shape,
-    pub(crate) bias: Bias,
+    pub bias: Bias,
     /// The keys currently in use. In register workloads, each group of clients has `LIVE_REGISTERS`
     /// consecutive slots to itself.
     slots: Vec<Slot>,
@@ -167,7 +176,7 @@ pub(crate) struct Generator {
 }
 
 impl Generator {
-    pub(crate) fn new(settings: Shape) -> Generator {
+    pub fn new(settings: Shape) -> Generator {
         let groups = settings.clients.div_ceil(2 * settings.nodes);
         let keys =
             if settings.mix.has_registers() { (groups * LIVE_REGISTERS) as u64 } else { settings.key_count };
@@ -184,7 +193,7 @@ impl Generator {
         }
     }
 
-    pub(crate) fn next(&mut self, worker: usize, random: u64) -> Op {
+    pub fn next(&mut self, worker: usize, random: u64) -> Op {
         let dice = &mut Dice(random);
         self.operations += 1;
         match self.settings.mix {
@@ -214,7 +223,7 @@ impl Generator {
     }
 
     /// Notes that an operation of this worker has an unknown outcome.
-    pub(crate) fn unknown(&mut self, worker: usize) {
+    pub fn unknown(&mut self, worker: usize) {
         if self.settings.mix.has_registers() {
             let first = worker / (2 * self.settings.nodes) * LIVE_REGISTERS;
             for slot in &mut self.slots[first..first + LIVE_REGISTERS] {
@@ -226,7 +235,7 @@ impl Generator {
     /// Returns the operations that read back all written data at the end of a run. A transaction
     /// reads at most `txn_length` keys. The result is empty for `kafka`, where each poll depends on
     /// the offsets returned by the previous one.
-    pub(crate) fn final_reads(&self, txn_length: usize) -> Vec<Op> {
+    pub fn final_reads(&self, txn_length: usize) -> Vec<Op> {
         let mut keys = Vec::from_iter(self.written.iter().copied());
         if keys.is_empty() {
             keys.push(0);

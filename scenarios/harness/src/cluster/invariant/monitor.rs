@@ -5,12 +5,14 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use stormglass_harness::internal::verdict::Gap;
-use stormglass_harness::internal::{Failure, Identity, printable, span};
-use stormglass_harness::{Stage, Verdict, Violation};
+use regex_lite::Regex;
 use stormglass_sim::NodeId;
 
-use super::{Invariant, NODE, Rule, START};
+use super::{CompiledInvariant, Invariant, NODE, Rule, START};
+use crate::Stage;
+use crate::outcome::{Failure, Gap, Identity, Verdict, Violation};
+use crate::support::terminal::printable;
+use crate::support::units::span;
 
 /// A log line that has matched the invariant's pattern.
 struct Line {
@@ -24,9 +26,12 @@ struct Line {
     value: String,
 }
 
-pub(crate) struct Monitor {
+/// The state of one invariant in a run.
+pub struct Monitor {
     stage: Stage,
-    invariant: &'static Invariant,
+    name: String,
+    pattern: Regex,
+    invariant: Invariant,
     /// The earlier lines that a new line may conflict with, grouped by the values named in `per`.
     lines: RefCell<BTreeMap<Vec<String>, VecDeque<Line>>>,
     /// Whether any node has printed a line, matching or not.
@@ -34,10 +39,17 @@ pub(crate) struct Monitor {
 }
 
 impl Monitor {
-    pub(in crate::story_file) fn new(stage: &Stage, invariant: &'static Invariant) -> Monitor {
-        let monitor =
-            Monitor { stage: stage.clone(), invariant, lines: RefCell::default(), has_read: Cell::default() };
-        if invariant.is_rare && monitor.needs_match() {
+    /// Begins to check an invariant.
+    pub fn new(stage: &Stage, CompiledInvariant { name, pattern, invariant }: CompiledInvariant) -> Monitor {
+        let monitor = Monitor {
+            stage: stage.clone(),
+            name,
+            pattern,
+            invariant,
+            lines: RefCell::default(),
+            has_read: Cell::default(),
+        };
+        if monitor.invariant.is_rare && monitor.needs_match() {
             stage.expect_event(&monitor.event());
         }
         monitor
@@ -48,12 +60,12 @@ impl Monitor {
     }
 
     fn event(&self) -> String {
-        format!("a line for the invariant {}", self.invariant.name)
+        format!("a line for the invariant {}", self.name)
     }
 
     /// Checks a line that a node has just printed.
-    pub(crate) fn observe(&self, node: NodeId, text: &str) {
-        let Invariant { name, pattern, per, rule, .. } = self.invariant;
+    pub fn observe(&self, node: NodeId, text: &str) {
+        let Monitor { name, pattern, invariant: Invariant { per, rule, .. }, .. } = self;
         self.has_read.set(true);
         let Some(groups) = pattern.captures(text) else { return };
         let world = self.stage.world();
@@ -138,8 +150,8 @@ impl Monitor {
     }
 
     /// Records at the end of a run whether the invariant had anything to check.
-    pub(crate) fn finish(&self) {
-        let name = self.invariant.name.clone();
+    pub fn finish(&self) {
+        let name = self.name.clone();
         if !self.needs_match() && !self.has_read.get() && !self.invariant.is_rare {
             self.stage.evidence(|evidence| evidence.add_gap(Gap::NoOutput { name }));
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {

@@ -6,38 +6,47 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use stormglass_harness::weather::{Dice, WORKLOAD_PHASES};
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use super::weights::Weights;
-use crate::generator::{Bias, Keys};
+use super::generator::{Bias, Keys};
+use crate::support::dice::Dice;
+use crate::support::streams::WORKLOAD_PHASES;
 
 /// The factor by which a burst raises the rate of operations.
-pub(crate) const BURST: u32 = 4;
+pub(super) const BURST: u32 = 4;
+
+/// What a test has fixed about the mix of its generated operations.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Weights {
+    /// The percentage of operations that are reads, if the test has set it.
+    pub read_percent: Option<u64>,
+    /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
+    pub is_steady: bool,
+}
 
 /// The request pattern of the clients during one phase. The default uses the story's request rate
 /// and an unbiased mix of operations.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Load {
-    pub(crate) is_silent: bool,
-    pub(crate) is_burst: bool,
+pub(super) struct Load {
+    pub(super) is_silent: bool,
+    pub(super) is_burst: bool,
     /// Whether the clients send requests as soon as a fault begins or ends. Such requests can reach
     /// a server before it notices that it is partitioned or was paused.
-    pub(crate) follows_faults: bool,
-    pub(crate) bias: Bias,
+    pub(super) follows_faults: bool,
+    pub(super) bias: Bias,
 }
 
 impl Load {
     /// Returns the load that is most likely to show a stale read: many reads of a key that changes.
-    pub(crate) fn for_stale_reads(weights: &Weights) -> Load {
+    pub(super) fn for_stale_reads(weights: Weights) -> Load {
         let bias = Bias { read_percent: weights.read_percent.or(Some(70)), keys: Keys::Hot };
         Load { follows_faults: true, bias, ..Load::default() }
     }
 }
 
 /// The schedule by which the load changes during one run.
-pub(crate) struct Phases {
+pub(super) struct Schedule {
     /// The interval of virtual time during which the load varies. Outside it, the default applies.
     during: Range<Duration>,
     /// This seed's base load. A phase may turn it into a burst, silence, only reads or only writes.
@@ -47,10 +56,10 @@ pub(crate) struct Phases {
     salt: u64,
 }
 
-impl Phases {
+impl Schedule {
     /// Draws a random schedule of phases that starts now. Returns `None` if this seed has a steady
     /// load.
-    pub(crate) fn draw(world: World, duration: Duration, weights: &Weights) -> Option<Phases> {
+    pub(super) fn draw(world: World, duration: Duration, weights: Weights) -> Option<Schedule> {
         if weights.is_steady || world.is_before_format_5() {
             return None;
         }
@@ -59,7 +68,7 @@ impl Phases {
             read_percent: weights.read_percent.or(dice.pick(&[None, None, Some(20), Some(60), Some(80)])?),
             keys: dice.pick(&[Keys::Few, Keys::Few, Keys::Hot, Keys::Many])?,
         };
-        Some(Phases {
+        Some(Schedule {
             during: world.now()..world.now() + duration,
             usual: Load {
                 bias,
@@ -72,7 +81,7 @@ impl Phases {
         })
     }
 
-    pub(crate) fn at(&self, now: Duration) -> Load {
+    pub(super) fn at(&self, now: Duration) -> Load {
         if !self.during.contains(&now) {
             return Load::default();
         }

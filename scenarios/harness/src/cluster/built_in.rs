@@ -1,0 +1,114 @@
+//! The workloads that a cluster test in Rust gets without a model of its own. They use the generator of story files.
+
+use stormglass_checker::models::append_list::{self, AppendList};
+use stormglass_checker::models::kv::{self, Kv};
+
+use super::engine::generator::{Bias, Generator, Mix, Op, Shape};
+use super::workload::{Generate, Workload};
+
+/// The name of the only list in the history.
+const LIST: &str = "list";
+
+/// An operation of [`Workload::kv`]. Keys and values consist of letters and digits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KvOp {
+    /// Reads a key. The reply is its value, or `None` if the key is missing.
+    Get {
+        /// The key.
+        key: String,
+    },
+    /// Sets the value of a key. Any `Ok` acknowledges it.
+    Put {
+        /// The key.
+        key: String,
+        /// A value that no other operation writes.
+        value: String,
+    },
+}
+
+/// An operation of [`Workload::list`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListOp {
+    /// Reads the list. The reply has all its elements, the oldest first.
+    Read,
+    /// Adds an element at the end. Any `Ok` acknowledges it.
+    Append {
+        /// A number that no other operation appends.
+        element: u64,
+    },
+}
+
+impl Workload<KvOp, Option<String>> {
+    /// Creates gets and puts on a key/value store that starts empty.
+    ///
+    /// Most operations compete for a few keys. Some keys are written only once, because an overwrite would hide a lost
+    /// write. The final reads get every key that was written.
+    pub fn kv() -> Self {
+        let decode = |op| match op {
+            Op::Get { key } => KvOp::Get { key: format!("k{key}") },
+            Op::Write { key, value } => KvOp::Put { key: format!("k{key}"), value: value.to_string() },
+            other => unreachable!("registers have no {other:?}"),
+        };
+        let input = |op: &KvOp| match op {
+            KvOp::Get { key } => kv::Input::get(key),
+            KvOp::Put { key, value } => kv::Input::put(key, value),
+        };
+        let output = |op: &KvOp, value: Option<String>| match op {
+            KvOp::Get { .. } => kv::Output::value(value.as_deref()),
+            KvOp::Put { .. } => kv::Output::Done,
+        };
+        Workload::translated(Kv::default(), Decoded::new(Mix::Registers, decode), input, output)
+    }
+}
+
+impl Workload<ListOp, Vec<u64>> {
+    /// Creates appends and reads on one list that starts empty, such as a replicated log. It also shows an operation that
+    /// takes effect twice.
+    pub fn list() -> Self {
+        let decode = |op| match op {
+            Op::Read => ListOp::Read,
+            Op::AddElement(element) => ListOp::Append { element },
+            other => unreachable!("a list has no {other:?}"),
+        };
+        let input = |op: &ListOp| match op {
+            ListOp::Read => append_list::Input::Read { key: LIST.into() },
+            ListOp::Append { element } => {
+                append_list::Input::Append { key: LIST.into(), value: element.to_string().into() }
+            }
+        };
+        let output = |op: &ListOp, elements: Vec<u64>| match op {
+            ListOp::Read => {
+                append_list::Output::Elements(elements.iter().map(|it| it.to_string().into()).collect())
+            }
+            ListOp::Append { .. } => append_list::Output::Done,
+        };
+        Workload::translated(AppendList, Decoded::new(Mix::Set, decode), input, output)
+    }
+}
+
+/// The shared generator, with its operations converted to those of one workload.
+struct Decoded<T> {
+    generator: Generator,
+    decode: fn(Op) -> T,
+}
+
+impl<T> Decoded<T> {
+    fn new(mix: Mix, decode: fn(Op) -> T) -> Self {
+        Decoded { generator: Generator::new(Shape::for_adapters(mix)), decode }
+    }
+}
+
+impl<T> Generate<T> for Decoded<T> {
+    fn next(&mut self, random: u64, bias: Bias) -> T {
+        self.generator.bias = bias;
+        (self.decode)(self.generator.next(0, random))
+    }
+
+    fn note_unknown(&mut self) {
+        self.generator.unknown(0);
+    }
+
+    fn final_reads(&self) -> Vec<T> {
+        self.generator.final_reads(1).into_iter().map(self.decode).collect()
+    }
+}

@@ -1,0 +1,83 @@
+//! Summarizes a history while it grows, for the checks of progress and for the evidence of a pass.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use stormglass_sim::activity::Phase;
+
+use crate::verdict;
+
+/// What an answered operation has done.
+#[derive(Clone, Copy, Debug)]
+pub struct Effect {
+    /// Whether its answer reveals something about the stored data.
+    pub observes: bool,
+    /// Whether it is a write.
+    pub changes: bool,
+    /// Whether its answer says that it changed nothing, as that of a failed compare-and-set does.
+    pub is_refusal: bool,
+}
+
+/// What the answers so far could show.
+#[derive(Debug, Default)]
+pub struct Answers {
+    answered: u64,
+    /// The phase of the latest answer that observes the state.
+    last_read: Option<Phase>,
+    /// The phase of the first answer that changes the state.
+    pub(super) first_write: Option<Phase>,
+    has_called_write: bool,
+    /// The call times of the writes issued since a write was last acknowledged or refused.
+    pub(super) writes_in_vain: Vec<Duration>,
+    /// The number of writes issued since a write was last acknowledged.
+    pub(super) failed_writes: usize,
+    /// For the name of each operation that was called, whether one was answered.
+    was_answered: BTreeMap<String, bool>,
+    pub(super) is_complete: bool,
+}
+
+impl Answers {
+    /// Counts a call of the operation `name`, which is a write if it `changes` data.
+    pub fn call(&mut self, name: &str, changes: bool, now: Duration) {
+        self.was_answered.entry(name.to_owned()).or_default();
+        if changes {
+            self.has_called_write = true;
+            self.failed_writes += 1;
+            self.writes_in_vain.push(now);
+        }
+    }
+
+    /// Counts an answer to the operation `name`.
+    pub fn answer(&mut self, name: &str, effect: Effect, phase: Phase) {
+        self.was_answered.insert(name.to_owned(), true);
+        self.answered += 1;
+        if effect.observes {
+            self.last_read = Some(phase);
+        }
+        if effect.changes {
+            // A refused write shows that the system responds, but does not count as a successful write.
+            self.writes_in_vain.clear();
+            if !effect.is_refusal {
+                self.first_write.get_or_insert(phase);
+                self.failed_writes = 0;
+            }
+        }
+    }
+
+    /// Returns whether all clients have finished, including their final reads.
+    pub fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+
+    /// Returns the name of an operation that was called and never answered.
+    pub(super) fn unanswered_operation(&self) -> Option<String> {
+        self.was_answered.iter().find(|(_, was_answered)| !**was_answered).map(|(name, _)| name.clone())
+    }
+
+    /// Returns the evidence for the verdict, given how many writes were acknowledged, and how many of
+    /// those were not read afterwards.
+    pub fn evidence(&self, writes: u64, unread_writes: u64) -> verdict::Answers {
+        let Answers { answered, last_read, first_write, has_called_write, .. } = *self;
+        verdict::Answers { answered, last_read, has_called_write, first_write, writes, unread_writes }
+    }
+}

@@ -1,0 +1,41 @@
+//! Records the facts from which the verdict decides whether a cluster test has tested enough.
+
+use stormglass_sim::activity::Phase;
+
+use super::{Cast, FrontEnd, Phases, Work};
+use crate::outcome::Gap;
+
+impl Phases {
+    /// Records when the clients finished, and whether that was before any expected fault was
+    /// injected. Used for tests without a final phase.
+    pub(super) fn record_end_of_clients(&self) {
+        let gap = self.world.activity(|activity| match activity.phase {
+            _ if !activity.faults.is_empty()
+                || activity.has_unnoticed_partition()
+                || !self.plan.expects_faults =>
+            {
+                None
+            }
+            Phase::Before => Some(Gap::ClientsEndedBeforeStorm),
+            Phase::Storm => Some(Gap::ClientsEndedBeforeFault),
+            Phase::Calm => None,
+        });
+        self.stage.evidence(|evidence| {
+            evidence.clients_finished_at = Some(self.world.now());
+            gap.into_iter().for_each(|gap| evidence.add_gap(gap));
+        });
+    }
+
+    pub(super) fn record_end(&self, cast: &Cast, front_end: &dyn FrontEnd) {
+        front_end.record_end();
+        let mut gaps = Vec::from_iter(self.have_last_writes_failed(cast).then_some(Gap::LastWritesFailed));
+        let is_generated = cast.driver.is_some() && cast.clients.iter().all(|it| it.work == Work::Generated);
+        if let Some(answers) = self.answers.as_ref().filter(|_| is_generated) {
+            gaps.extend(answers.borrow().unanswered_operation().map(|name| Gap::OperationFailed { name }));
+        }
+        self.stage.evidence(|evidence| {
+            gaps.into_iter().for_each(|gap| evidence.add_gap(gap));
+            evidence.expects_faults = self.plan.expects_faults;
+        });
+    }
+}

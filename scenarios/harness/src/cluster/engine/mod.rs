@@ -1,0 +1,208 @@
+//! The phases of a cluster test, which Rust tests and story files share.
+//!
+//! ```text
+//! servers are ready ► clients and storm ► a write succeeds ► recovery ► final reads ► final checks
+//! ```
+//!
+//! A front end starts the servers and clients, and hands them to [`Phases::run`].
+
+mod answers;
+mod driver;
+mod evidence;
+pub mod generator;
+mod load;
+mod parts;
+mod progress;
+mod recovery;
+
+use std::cell::{Cell, RefCell};
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::{Either, join_all, select};
+use stormglass_sim::time::timeout;
+use stormglass_sim::{World, activity, task};
+
+pub use self::answers::{Answers, Effect};
+pub use self::driver::{Adapter, Driver, Ending, FINAL_TIMEOUT, Pace, RESTART, RETRY};
+pub use self::load::Weights;
+pub use self::parts::{Cast, Client, FrontEnd, Server, Work};
+pub use super::invariant::{CompiledInvariant, Flaw, Monitor};
+use crate::Stage;
+use crate::support::units::span;
+
+/// The default for [`Plan::deadline`].
+pub const DEADLINE: Duration = Duration::from_secs(120);
+
+/// The times and demands of a cluster test.
+#[derive(Clone, Copy, Debug)]
+pub struct Plan {
+    /// The time from the start of the clients to the end of the storm.
+    pub storm: Duration,
+    /// Whether a run without any fault has tested nothing.
+    pub expects_faults: bool,
+    /// The time between the storm and the final reads.
+    pub recovery: Duration,
+    /// The timeout of each phase.
+    pub deadline: Duration,
+    /// The time in which a connected majority must acknowledge a write.
+    pub progress: Option<Duration>,
+    /// The mix of generated operations.
+    pub weights: Weights,
+}
+
+/// Returns what some of these clients and the servers have last reported. Each line follows a line break.
+pub type LastLines = Box<dyn Fn(&[String]) -> String>;
+
+/// The state of one run of a cluster test.
+pub struct Phases {
+    stage: Stage,
+    world: World,
+    plan: Plan,
+    /// The summary of the history, or `None` if the test records none.
+    answers: Option<Rc<RefCell<Answers>>>,
+    last_lines: LastLines,
+    storm_ended_at: Cell<Option<Duration>>,
+}
+
+impl Phases {
+    /// Creates the state of a run. The front end records each operation in `answers`.
+    pub fn new(
+        stage: &Stage,
+        plan: Plan,
+        answers: Option<Rc<RefCell<Answers>>>,
+        last_lines: LastLines,
+    ) -> Rc<Phases> {
+        let (stage, world) = (stage.clone(), stage.world());
+        Rc::new(Phases { stage, world, plan, answers, last_lines, storm_ended_at: Cell::default() })
+    }
+
+    /// Runs all phases from the storm on. The servers are ready, and the clients have started.
+    pub async fn run(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
+        if front_end.has_final_phase() {
+            self.storm(cast, front_end).await;
+            front_end.end_storm().await;
+            if let Some(driver) = &cast.driver {
+                self.wait_for_write(cast).await;
+                driver.pause();
+            }
+            let others = Vec::from_iter(cast.clients.iter().filter(|it| it.work == Work::Own).cloned());
+            self.clients_finish(&others).await;
+            self.recover_for_final_phase(cast).await;
+            if self.stage.has_failed_node() {
+                return self.record_end(cast, front_end);
+            }
+            let has_read = match &cast.driver {
+                Some(driver) => self.read_finally(cast, driver).await,
+                None => true,
+            };
+            self.stage.evidence(|evidence| evidence.clients_finished_at = Some(self.world.now()));
+            // The history has its final reads, even if a final check ends the run.
+            self.set_complete(has_read && cast.driver.is_some());
+            front_end.final_checks().await;
+            self.set_complete(has_read);
+        } else if cast.clients.is_empty() {
+            self.storm(cast, front_end).await;
+            self.recover_without_clients(cast).await;
+            self.set_complete(true);
+        } else {
+            self.storm_until_clients_finish(cast, front_end).await;
+            self.set_complete(true);
+            self.recover_after_clients(cast).await;
+        }
+        self.settle(cast).await;
+        self.record_end(cast, front_end);
+    }
+
+    /// Returns whether the storm is over.
+    pub fn is_calm(&self) -> bool {
+        self.storm_ended_at.get().is_some()
+    }
+
+    fn set_complete(&self, is_complete: bool) {
+        self.answers.iter().for_each(|answers| answers.borrow_mut().is_complete = is_complete);
+    }
+
+    /// Runs the storm of a test without a final phase. It ends early if the clients finish first.
+    async fn storm_until_clients_finish(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
+        let awaited = cast.clients.clone();
+        let finished = async move { parts::all_end(&awaited).await }.boxed_local().shared();
+        self.stage.end_storm_at(finished.clone().boxed_local());
+        let storm = pin!(self.storm(cast, front_end));
+        let Either::Left((_, rest)) = select(finished, storm).await else {
+            self.clients_finish(&cast.clients).await;
+            return self.record_end_of_clients();
+        };
+        self.record_end_of_clients();
+        if self.world.activity(|activity| activity.phase) == activity::Phase::Storm {
+            // Keep finished servers down permanently, or the end of the storm would restart them.
+            cast.servers.iter().filter(|it| it.has_finished()).for_each(|it| self.world.retire(it.id()));
+            rest.await;
+        }
+    }
+
+    async fn storm(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
+        if let Some(limit) = self.plan.progress {
+            drop(task::spawn(progress::watch(self.clone(), cast.clone(), limit)));
+        }
+        front_end.inject_faults().await;
+        self.storm_ended_at.set(Some(self.world.now()));
+    }
+
+    /// Waits for all servers but those whose data the storm has destroyed.
+    pub async fn wait_until_ready(&self, servers: &[Rc<dyn Server>], claim: &str) {
+        let servers = Vec::from_iter(servers.iter().filter(|it| !self.stage.is_damaged(it.id())).cloned());
+        let describe = || {
+            let obstacles = parts::describe_obstacles(self.world, &servers);
+            format!("{obstacles} (`deadline` gives more time){}", (self.last_lines)(&[]))
+        };
+        let ready = join_all(servers.iter().map(|server| server.ready()));
+        self.within_deadline(claim, ready, describe, || parts::unready(self.world, &servers)).await;
+    }
+
+    /// Waits for `work`, and ends the run if the deadline passes first. `stuck` names who is to blame then.
+    pub async fn within_deadline(
+        &self,
+        claim: &str,
+        work: impl Future,
+        describe: impl Fn() -> String,
+        stuck: impl Fn() -> Vec<String>,
+    ) {
+        let mut work = pin!(work);
+        while timeout(self.plan.deadline, &mut work).await.is_err() {
+            if !self.stage.use_fair_schedule() {
+                let witness = format!("after {}: {}", span(self.plan.deadline), describe());
+                self.stage.stall(claim, witness, &stuck()).await;
+            }
+        }
+    }
+
+    /// Waits for clients that prepare the cluster before the storm.
+    pub async fn setup_finishes(&self, clients: &[Client]) {
+        let describe = || self.describe_unfinished(clients);
+        let stuck = || parts::unfinished(clients);
+        self.within_deadline("the setup clients finish", parts::all_end(clients), describe, stuck).await;
+    }
+
+    /// Waits for clients that work during or after the storm.
+    pub async fn clients_finish(&self, clients: &[Client]) {
+        self.wait_for_clients(clients, &|| clients.iter().all(Client::has_ended)).await;
+    }
+
+    /// Waits until `condition` holds. At the deadline, the unfinished clients fail the run.
+    async fn wait_for_clients(&self, clients: &[Client], condition: &dyn Fn() -> bool) {
+        let describe = || self.describe_unfinished(clients);
+        let stuck = || parts::unfinished(clients);
+        self.stage
+            .wait_until(self.plan.deadline, "every client finishes", condition, &describe, &stuck)
+            .await;
+    }
+
+    fn describe_unfinished(&self, clients: &[Client]) -> String {
+        let names = parts::unfinished(clients);
+        let waits = self.stage.describe_waits(&names);
+        format!("{waits} (`deadline` gives more time){}", (self.last_lines)(&names))
+    }
+}

@@ -1,0 +1,140 @@
+//! What a front end hands to the phases of a cluster test: its servers, its clients and its own steps.
+
+use std::future::ready;
+use std::rc::Rc;
+
+use futures::FutureExt;
+use futures::future::{LocalBoxFuture, Shared, join_all};
+use stormglass_sim::{NodeId, World};
+
+use super::Driver;
+
+/// The participants of a run.
+#[derive(Clone)]
+pub struct Cast {
+    /// The servers, with those of one group next to each other.
+    pub servers: Vec<Rc<dyn Server>>,
+    /// The clients that work during the storm.
+    pub clients: Vec<Client>,
+    /// The source of generated operations, if any client performs them.
+    pub driver: Option<Rc<Driver>>,
+}
+
+impl Cast {
+    /// Splits the servers into their groups.
+    pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = &[Rc<dyn Server>]> {
+        servers.chunk_by(|one, next| one.group() == next.group())
+    }
+}
+
+/// A node under test.
+pub trait Server {
+    /// Returns its node.
+    fn id(&self) -> NodeId;
+
+    /// Returns the name of the servers that replicate the same data.
+    fn group(&self) -> &str;
+
+    /// Waits until it can serve clients.
+    fn ready(&self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(ready(()))
+    }
+
+    /// Returns why it is not ready, while [`ready`](Server::ready) waits.
+    fn obstacle(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns whether its program has exited by itself, so that the node stays down.
+    fn has_finished(&self) -> bool {
+        false
+    }
+
+    /// Brings the evidence about its processes up to date.
+    fn observe(&self) {}
+}
+
+/// The steps in which the kinds of cluster tests differ.
+pub trait FrontEnd {
+    /// Injects the faults, and returns when all have ended.
+    fn inject_faults(&self) -> LocalBoxFuture<'_, ()>;
+
+    /// Returns whether the clients are stopped after the storm, and final reads or checks follow.
+    /// Otherwise the test ends with its clients.
+    fn has_final_phase(&self) -> bool {
+        true
+    }
+
+    /// Stops the endless work that is not generated.
+    fn end_storm(&self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(ready(()))
+    }
+
+    /// Runs the checks that follow the final reads.
+    fn final_checks(&self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(ready(()))
+    }
+
+    /// Records the evidence that only the front end has, at the end of the run.
+    fn record_end(&self);
+}
+
+/// Who chooses the operations of a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// The client itself.
+    Own,
+    /// The [`Driver`].
+    Generated,
+}
+
+/// A client that has started.
+#[derive(Clone)]
+pub struct Client {
+    /// Its name in the history.
+    pub name: String,
+    /// The node on which it runs.
+    pub host: NodeId,
+    /// Whether that node is a server.
+    pub is_guest: bool,
+    /// Who chooses its operations.
+    pub work: Work,
+    /// Completes when it has ended.
+    pub end: Shared<LocalBoxFuture<'static, ()>>,
+}
+
+impl Client {
+    /// Returns whether it has finished or was stopped.
+    pub fn has_ended(&self) -> bool {
+        self.end.clone().now_or_never().is_some()
+    }
+}
+
+/// Returns the names of the clients that still run.
+pub(super) fn unfinished(clients: &[Client]) -> Vec<String> {
+    clients.iter().filter(|client| !client.has_ended()).map(|client| client.name.clone()).collect()
+}
+
+pub(super) async fn all_end(clients: &[Client]) {
+    join_all(clients.iter().map(|client| client.end.clone())).await;
+}
+
+/// Describes why the servers are not ready. Consecutive servers with the same reason are reported together.
+pub(super) fn describe_obstacles(world: World, servers: &[Rc<dyn Server>]) -> String {
+    let mut waiting = servers.iter().filter_map(|it| Some((world.name(it.id()), it.obstacle()?))).peekable();
+    let mut clauses = Vec::new();
+    while let Some((name, obstacle)) = waiting.next() {
+        let alike = std::iter::from_fn(|| waiting.next_if(|(_, other)| *other == obstacle));
+        clauses.push(match &Vec::from_iter(alike.map(|(name, _)| name))[..] {
+            [] => format!("{name} {obstacle}"),
+            others => format!("{name} (like {}) {obstacle}", others.join(", ")),
+        });
+    }
+    clauses.join("; ")
+}
+
+/// Returns the names of the servers that are not ready, without those that only wait for others to start.
+pub(super) fn unready(world: World, servers: &[Rc<dyn Server>]) -> Vec<String> {
+    let unready = servers.iter().filter(|it| it.obstacle().is_some() && world.starts(it.id()) > 0);
+    unready.map(|server| world.name(server.id())).collect()
+}

@@ -1,0 +1,139 @@
+//! The phase after the storm, which gives the nodes time to show that they have recovered.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_sim::time::{sleep, timeout};
+
+use super::driver::Damage;
+use super::{Cast, Client, Driver, Phases, Server};
+use crate::outcome::Gap;
+
+/// The time for which nodes run after the storm, in a test without clients.
+const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);
+
+/// How long the run continues after the last client has finished, if any node was restarted.
+const CALM_AFTER_CLIENTS: Duration = Duration::from_secs(3);
+
+/// The minimum time that a node gets to leave a crash loop, even if `deadline` is shorter.
+const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// How long to wait for a successful write after the storm, on top of the test's `recovery` time.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The number of consecutive writes that must fail before the run reports that no write succeeded
+/// after the storm. Fewer may fail by chance.
+const MIN_FAILED_WRITES: usize = 20;
+
+/// Like `MIN_FAILED_WRITES`, but counts only writes issued after the recovery time. It is lower
+/// because no fault can explain their failure.
+const MIN_LATE_WRITES: usize = 3;
+
+const POLL: Duration = Duration::from_millis(100);
+const READY_AGAIN: &str = "the nodes are ready again after the storm";
+
+impl Phases {
+    /// Lets the nodes recover before the final reads and the final clients.
+    pub(super) async fn recover_for_final_phase(&self, cast: &Cast) {
+        self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+        sleep(self.plan.recovery).await;
+        self.settle(cast).await;
+    }
+
+    /// Ends a test without clients: waits until the nodes are ready, lets them run for a while,
+    /// and checks that they are still ready.
+    pub(super) async fn recover_without_clients(&self, cast: &Cast) {
+        self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+        sleep(CALM_WITHOUT_CLIENTS).await;
+        self.wait_until_ready(&cast.servers, "the nodes are still ready at the end").await;
+    }
+
+    /// Lets the nodes recover from the faults that struck while the clients ran.
+    pub(super) async fn recover_after_clients(&self, cast: &Cast) {
+        if self.world.activity(|activity| activity.restarts > 0) {
+            sleep(CALM_AFTER_CLIENTS).await;
+        }
+        if self.world.activity(|it| !it.faults.is_empty() || it.has_unnoticed_partition() || it.restarts > 0)
+        {
+            self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+        }
+    }
+
+    /// Waits until every node that has failed runs stably again, or until the deadline.
+    pub(super) async fn settle(&self, cast: &Cast) {
+        let deadline = self.world.now() + self.plan.deadline.max(MIN_SETTLE_TIMEOUT);
+        loop {
+            cast.servers.iter().for_each(|node| node.observe());
+            if !self.stage.is_recovering() || self.world.now() >= deadline {
+                return;
+            }
+            self.stage.use_fair_schedule();
+            sleep(POLL).await;
+        }
+    }
+
+    /// Returns whether a disk has failed. Many databases then refuse writes on purpose.
+    fn may_refuse_writes(&self, cast: &Cast) -> bool {
+        cast.servers
+            .iter()
+            .any(|node| self.stage.is_damaged(node.id()) || self.world.had_disk_fault(node.id()))
+    }
+
+    /// Returns whether the clients' last writes have all failed, although they came after the recovery.
+    pub(super) fn have_last_writes_failed(&self, cast: &Cast) -> bool {
+        let Some((answers, storm_end)) = self.answers.as_ref().zip(self.storm_ended_at.get()) else {
+            return false;
+        };
+        let is_late = |called: &&Duration| **called > storm_end + self.plan.recovery;
+        let failed = answers.borrow().writes_in_vain.iter().filter(is_late).count();
+        failed >= MIN_LATE_WRITES && !self.may_refuse_writes(cast)
+    }
+
+    /// Keeps the adapters working until a write succeeds, if their latest writes have failed. Final
+    /// reads alone would not notice a system that stays read-only.
+    pub(super) async fn wait_for_write(&self, cast: &Cast) {
+        let Some(answers) = &self.answers else { return };
+        let failed_writes = || answers.borrow().failed_writes;
+        if failed_writes() == 0 || self.may_refuse_writes(cast) {
+            return;
+        }
+        self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+        let acknowledged = async {
+            let mut before = failed_writes();
+            // Poll until the count of failed writes drops, which means that one was acknowledged.
+            while before > 0 && failed_writes() >= before {
+                before = failed_writes();
+                sleep(POLL).await;
+            }
+        };
+        let has_timed_out = timeout(WRITE_TIMEOUT + self.plan.recovery, acknowledged).await.is_err();
+        if has_timed_out && answers.borrow().first_write.is_some() && failed_writes() >= MIN_FAILED_WRITES {
+            self.stage.evidence(|evidence| evidence.add_gap(Gap::NoWriteAfterRecovery));
+        }
+    }
+
+    /// Tells the adapters to make their final reads. Returns whether at least one adapter completed
+    /// all of its reads.
+    pub(super) async fn read_finally(&self, cast: &Cast, driver: &Driver) -> bool {
+        let Cast { servers, clients, .. } = cast;
+        let damaged =
+            |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
+        let lost = Cast::groups(servers).find(|group| 2 * damaged(group) >= group.len());
+        driver.finish(match lost {
+            Some(_) => Damage::HalfOrMore,
+            None if damaged(servers) > 0 => Damage::Minority,
+            None => Damage::None,
+        });
+        // The deadline applies to each read separately, because there may be many keys.
+        while !clients.iter().all(Client::has_ended) {
+            let before = driver.final_reads.get();
+            let has_progress = || driver.final_reads.get() > before || clients.iter().all(Client::has_ended);
+            self.wait_for_clients(clients, &has_progress).await;
+        }
+        if let Some(group) = lost.filter(|_| !driver.has_final_reads.get()) {
+            let role = group[0].group().to_owned();
+            self.stage.evidence(|evidence| evidence.add_gap(Gap::LostToDamage { role }));
+        }
+        driver.has_final_reads.get()
+    }
+}

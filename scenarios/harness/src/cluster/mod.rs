@@ -1,0 +1,205 @@
+//! Tests a replicated system: you supply a server and a client, and everything else has a default.
+//!
+//! ```text
+//! the cluster answers ► operations and faults ► a write succeeds ► final reads ► the history is checked
+//! ```
+//!
+//! A story file runs the same phases, with the same operations and faults. The [crate's page](crate) has an example.
+
+mod built_in;
+mod client;
+pub(crate) mod engine;
+mod invariant;
+mod run;
+mod workload;
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_sim::process::{Main, Program};
+use stormglass_sim::{IntoExit, NodeId};
+
+pub use self::built_in::{KvOp, ListOp};
+pub use self::client::OpError;
+use self::client::{Call, Connect};
+use self::engine::{DEADLINE, Pace};
+pub use self::invariant::Invariant;
+pub use self::workload::{Draw, Workload};
+use crate::{Stage, Weather};
+
+/// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
+const RECOVERY: Duration = Duration::from_secs(1);
+
+/// A cluster test that is being set up. [`Stage::cluster`] creates it, and [`run`](Cluster::run) performs it.
+///
+/// Each call of [`nodes`](Cluster::nodes), [`processes`](Cluster::processes), [`executables`](Cluster::executables) or
+/// [`servers`](Cluster::servers) adds a *group* of servers that replicate the same data. All groups get faults, and the clients
+/// talk to the first.
+#[must_use = "`run` performs the test"]
+pub struct Cluster {
+    stage: Stage,
+    groups: Vec<Group>,
+    weather: Weather,
+    clients: Option<u64>,
+    pace: Pace,
+    recovery: Duration,
+    deadline: Duration,
+    progress: Option<Duration>,
+    leader_line: Option<&'static str>,
+    invariants: Vec<Invariant>,
+}
+
+struct Group {
+    name: String,
+    nodes: Vec<NodeId>,
+}
+
+impl Stage {
+    /// Begins a [cluster test](crate::cluster). The story must have `edition = 2`.
+    pub fn cluster(&self) -> Cluster {
+        Cluster {
+            stage: self.clone(),
+            groups: Vec::new(),
+            weather: Weather::default(),
+            clients: None,
+            pace: Pace::DEFAULT,
+            recovery: RECOVERY,
+            deadline: DEADLINE,
+            progress: None,
+            leader_line: None,
+            invariants: Vec::new(),
+        }
+    }
+}
+
+impl Cluster {
+    /// Starts `count` linked processes, which run unmodified Rust code. With the `name` `"n"`, their host names are `n1`, `n2`
+    /// and so on. `main` gets that number at every start, and may be async or not.
+    #[track_caller]
+    pub fn processes<T: 'static, Kind>(
+        self,
+        name: &str,
+        count: u64,
+        main: impl Fn(u64) -> T + Send + Sync + Clone + 'static,
+    ) -> Cluster
+    where
+        Box<dyn Fn() -> T + Send + Sync>: Main<Kind>,
+    {
+        let world = self.stage.world();
+        self.numbered(name, count, &|name, number| {
+            let main = main.clone();
+            let main: Box<dyn Fn() -> T + Send + Sync> = Box::new(move || main(number));
+            world.process(name, main)
+        })
+    }
+
+    /// Does the same as [`processes`](Cluster::processes) with native nodes, which are written for the simulator's API.
+    #[track_caller]
+    pub fn nodes<F>(self, name: &str, count: u64, main: impl Fn(u64) -> F + 'static) -> Cluster
+    where
+        F: Future<Output: IntoExit> + 'static,
+    {
+        let (world, main) = (self.stage.world(), Rc::new(main));
+        self.numbered(name, count, &|name, number| {
+            let main = main.clone();
+            world.node(name, move || main(number))
+        })
+    }
+
+    /// Does the same as [`processes`](Cluster::processes) with executables.
+    #[track_caller]
+    pub fn executables(self, name: &str, count: u64, program: impl Fn(u64) -> Program) -> Cluster {
+        let world = self.stage.world();
+        self.numbered(name, count, &|name, number| world.exec(name, program(number)))
+    }
+
+    /// Adds a group of nodes that the story has started itself. They are numbered from 1 in this order.
+    pub fn servers(mut self, name: &str, nodes: impl IntoIterator<Item = NodeId>) -> Cluster {
+        self.groups.push(Group { name: name.to_owned(), nodes: Vec::from_iter(nodes) });
+        self
+    }
+
+    fn numbered(self, name: &str, count: u64, start: &dyn Fn(&str, u64) -> NodeId) -> Cluster {
+        self.servers(name, (1..=count).map(|number| start(&format!("{name}{number}"), number)))
+    }
+
+    /// Sets the faults. The [default](Weather::default) has message faults, partitions, crashes and power losses.
+    pub fn weather(self, weather: Weather) -> Cluster {
+        Cluster { weather, ..self }
+    }
+
+    /// Adds a rule for the lines that the servers print or log.
+    pub fn invariant(mut self, invariant: Invariant) -> Cluster {
+        self.invariants.push(invariant);
+        self
+    }
+
+    /// Sets the text that a server prints or logs when it becomes the leader, so that faults can strike it at that moment.
+    /// Without it, the server that sends the most counts as the leader.
+    pub fn leader_line(self, text: &'static str) -> Cluster {
+        Cluster { leader_line: Some(text), ..self }
+    }
+
+    /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within `limit`.
+    pub fn progress(self, limit: Duration) -> Cluster {
+        Cluster { progress: Some(limit), ..self }
+    }
+
+    /// Sets the number of clients. By default there is one for each server of the first group, and at least three.
+    pub fn clients(self, count: u64) -> Cluster {
+        Cluster { clients: Some(count), ..self }
+    }
+
+    /// Sets the mean pause between two operations of a client. The default is 200 ms.
+    pub fn pause(self, pause: Duration) -> Cluster {
+        Cluster { pace: Pace { pause, ..self.pace }, ..self }
+    }
+
+    /// Sets the time after which an operation is cancelled, and its outcome is unknown. The default is 2 s.
+    pub fn timeout(self, timeout: Duration) -> Cluster {
+        Cluster { pace: Pace { timeout, ..self.pace }, ..self }
+    }
+
+    /// Sets the time between the storm and the final reads. The default is 1 s.
+    pub fn recovery(self, recovery: Duration) -> Cluster {
+        Cluster { recovery, ..self }
+    }
+
+    /// Sets how long the cluster may take for its first answer, and for each final read. The default is two minutes.
+    pub fn deadline(self, deadline: Duration) -> Cluster {
+        Cluster { deadline, ..self }
+    }
+
+    /// Runs the test. `call` performs one operation on the server with the given number, and runs on a client's node.
+    ///
+    /// Clients choose among the servers, and try the next one if an operation is refused. So `call` needs neither retries,
+    /// nor a timeout, nor a search for the leader.
+    pub async fn run<Op: Clone + 'static, Reply: 'static>(
+        self,
+        workload: Workload<Op, Reply>,
+        call: impl AsyncFn(u64, Op) -> Result<Reply, OpError> + 'static,
+    ) {
+        self.run_with(workload, async |server| Ok(server), async move |server, op| call(*server, op).await)
+            .await;
+    }
+
+    /// Does the same as [`run`](Cluster::run), for clients that keep a connection or a session. `connect` opens one to the
+    /// server with the given number. A client has at most one for each server, and drops it after any error.
+    pub async fn run_with<C: 'static, Op: Clone + 'static, Reply: 'static>(
+        self,
+        workload: Workload<Op, Reply>,
+        connect: impl AsyncFn(u64) -> Result<C, OpError> + 'static,
+        call: impl AsyncFn(&mut C, Op) -> Result<Reply, OpError> + 'static,
+    ) {
+        let (connect, call) = (Rc::new(connect), Rc::new(call));
+        let connect: Connect<C> = Box::new(move |server| {
+            let connect = connect.clone();
+            Box::pin(async move { connect(server).await })
+        });
+        let call: Call<C, Op, Reply> = Box::new(move |connection, op| {
+            let call = call.clone();
+            Box::pin(async move { call(connection, op).await })
+        });
+        run::run(self, workload, connect, call).await;
+    }
+}

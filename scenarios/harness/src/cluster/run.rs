@@ -1,0 +1,283 @@
+//! Connects a cluster test in Rust to the phases that it shares with story files.
+
+use std::cell::{Cell, RefCell};
+use std::future::pending;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::{LocalBoxFuture, join_all};
+use stormglass_sim::time::sleep;
+use stormglass_sim::{NodeId, activity};
+
+use super::Cluster;
+use super::client::{Call, Client, Connect, Shared};
+use super::engine::generator::Bias;
+use super::engine::{
+    self, Adapter, Cast, Driver, Ending, FrontEnd, Monitor, Pace, Phases, Plan, Server, Work,
+};
+use super::workload::{Tally, Workload};
+use crate::outcome::{Verdict, Violation};
+use crate::support::terminal::printable;
+use crate::{Stage, Weather};
+
+const MIN_CLIENTS: u64 = 3;
+
+/// The pause between a client's attempts to get its first answer.
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
+    cluster: Cluster,
+    workload: Workload<Op, Reply>,
+    connect: Connect<C>,
+    call: Call<C, Op, Reply>,
+) {
+    let mut test = Test::start(cluster).await;
+    let workload = workload.start(&test.stage, test.tally.clone());
+    let shared = Rc::new(Shared { workload, connect, call, servers: test.reachable_servers });
+    for number in 1..=test.client_count {
+        // The clients do not need each other, so `shrink` may leave out all but the first.
+        let takes_part = number == 1 || test.stage.step_enabled("clients");
+        let mut client = Client::new(&shared, number);
+        let name = client.name().to_owned();
+        test.last_errors.borrow_mut().push(LastError { client: name.clone(), text: client.last_error() });
+        let (stage, driver, tally, pace) =
+            (test.stage.clone(), test.driver.clone(), test.tally.clone(), test.pace);
+        let (is_served, first_answer) = oneshot::channel();
+        let work = async move {
+            if takes_part {
+                probe(&stage, &mut client, pace).await;
+                _ = is_served.send(());
+                driver.operate(&client.name().to_owned(), &mut client, pace).await;
+                tally.final_from.update(|from| from.or(Some(stage.world().now().as_nanos() as u64)));
+                driver.read_finally(&mut client, pace).await;
+            }
+        };
+        test.add_client(name, Box::pin(work), first_answer);
+    }
+    test.run().await;
+    shared.workload.journal.record_end();
+}
+
+/// Repeats a read until it is answered. The storm begins when every client has had an answer, so servers need no test of
+/// their readiness.
+async fn probe(stage: &Stage, client: &mut impl Adapter, pace: Pace) {
+    let stream = stage.world().stream("workload/probes");
+    loop {
+        let bias = Bias { read_percent: Some(100), ..Bias::default() };
+        let read = client.final_reads().into_iter().next();
+        let op = read.unwrap_or_else(|| client.next(stream.next_u64(), bias));
+        if client.perform(&op, pace.timeout).await == Ending::Answered {
+            return;
+        }
+        sleep(PROBE_INTERVAL).await;
+    }
+}
+
+struct Member {
+    id: NodeId,
+    group: String,
+}
+
+impl Server for Member {
+    fn id(&self) -> NodeId {
+        self.id
+    }
+
+    fn group(&self) -> &str {
+        &self.group
+    }
+}
+
+/// Why the latest operation of a client had no reply.
+struct LastError {
+    client: String,
+    text: Rc<RefCell<Option<String>>>,
+}
+
+/// The parts of a run that do not depend on the types of the workload.
+struct Test {
+    stage: Stage,
+    phases: Rc<Phases>,
+    driver: Rc<Driver>,
+    tally: Tally,
+    weather: Weather,
+    pace: Pace,
+    servers: Vec<Rc<dyn Server>>,
+    /// The size of the first group.
+    reachable_servers: u64,
+    client_count: u64,
+    clients: Vec<engine::Client>,
+    first_answers: Vec<oneshot::Receiver<()>>,
+    last_errors: Rc<RefCell<Vec<LastError>>>,
+    monitors: Rc<[Monitor]>,
+}
+
+impl Test {
+    /// Ends the run instead of returning if the test is set up wrongly.
+    async fn start(cluster: Cluster) -> Test {
+        let stage = cluster.stage.clone();
+        match Test::new(cluster) {
+            Ok(test) => test,
+            Err(mistake) => {
+                stage.end(Verdict::Broken, Violation::new("harness", "the cluster test is valid", mistake));
+                pending().await
+            }
+        }
+    }
+
+    fn new(cluster: Cluster) -> Result<Test, String> {
+        let Cluster { stage, groups, weather, pace, recovery, deadline, progress, leader_line, .. } =
+            &cluster;
+        if !stage.is_strict() {
+            return Err(
+                "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
+            );
+        }
+        let reachable_servers = groups.first().map_or(0, |group| group.nodes.len() as u64);
+        let client_count = cluster.clients.unwrap_or(reachable_servers.max(MIN_CLIENTS));
+        if reachable_servers == 0 || client_count == 0 {
+            return Err("a cluster test needs at least one server and one client".into());
+        }
+        if pace.pause.is_zero() {
+            return Err("the `pause` of clients must not be zero, or virtual time might never pass".into());
+        }
+        let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
+            Ok(invariant) => Ok(Monitor::new(stage, invariant)),
+            Err(flaw) => Err(printable(&format!("{flaw}\nin {invariant:?}"))),
+        };
+        let monitors: Rc<[Monitor]> = cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
+        let members = groups.iter().flat_map(|group| {
+            group
+                .nodes
+                .iter()
+                .map(|id| Rc::new(Member { id: *id, group: group.name.clone() }) as Rc<dyn Server>)
+        });
+        let servers = Vec::from_iter(members);
+        if !monitors.is_empty() || leader_line.is_some() {
+            watch_lines(stage, servers.iter().map(|it| it.id()).collect(), monitors.clone(), *leader_line);
+        }
+        let plan = Plan {
+            storm: weather.lasts.1,
+            expects_faults: weather.has_faults(),
+            recovery: *recovery,
+            deadline: *deadline,
+            progress: *progress,
+            weights: engine::Weights::default(),
+        };
+        let (tally, last_errors) = (Tally::default(), Rc::<RefCell<Vec<LastError>>>::default());
+        let errors = last_errors.clone();
+        let last_lines = Box::new(move |_: &[String]| describe_errors(&errors.borrow()));
+        let phases = Phases::new(stage, plan, Some(tally.answers.clone()), last_lines);
+        Ok(Test {
+            stage: stage.clone(),
+            driver: Driver::new(&phases),
+            phases,
+            tally,
+            weather: weather.leader_line(*leader_line),
+            pace: *pace,
+            servers,
+            reachable_servers,
+            client_count,
+            clients: Vec::new(),
+            first_answers: Vec::new(),
+            last_errors,
+            monitors,
+        })
+    }
+
+    fn add_client(
+        &mut self,
+        name: String,
+        work: LocalBoxFuture<'static, ()>,
+        first_answer: oneshot::Receiver<()>,
+    ) {
+        let (has_ended, end) = oneshot::channel();
+        let host = self.stage.client(&name, work.map(|()| _ = has_ended.send(())));
+        let end = end.map(drop).boxed_local().shared();
+        self.clients.push(engine::Client { name, host, is_guest: false, work: Work::Generated, end });
+        self.first_answers.push(first_answer);
+    }
+
+    fn run(&mut self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.stage.assign_roles(&self.server_nodes(), &self.client_nodes());
+            let answered = join_all(std::mem::take(&mut self.first_answers));
+            let describe = || {
+                let errors = describe_errors(&self.last_errors.borrow());
+                format!(
+                    "a client has had no answer, although there was no fault (`deadline` gives more time){errors}"
+                )
+            };
+            self.phases
+                .within_deadline("the cluster answers before the storm", answered, describe, Vec::new)
+                .await;
+            let cast = Cast {
+                servers: self.servers.clone(),
+                clients: self.clients.clone(),
+                driver: Some(self.driver.clone()),
+            };
+            self.phases.run(&cast, self).await;
+        })
+    }
+
+    fn server_nodes(&self) -> Vec<NodeId> {
+        self.servers.iter().map(|server| server.id()).collect()
+    }
+
+    fn client_nodes(&self) -> Vec<NodeId> {
+        self.clients.iter().map(|client| client.host).collect()
+    }
+}
+
+impl FrontEnd for Test {
+    fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
+    }
+
+    fn record_end(&self) {
+        self.monitors.iter().for_each(Monitor::finish);
+        let errors = describe_errors(&self.last_errors.borrow());
+        self.stage.evidence(|evidence| evidence.last_output = errors);
+    }
+}
+
+/// Returns a line for each client whose latest operation had no reply. Each follows a line break.
+fn describe_errors(errors: &[LastError]) -> String {
+    let line = |it: &LastError| {
+        let text = format!("{}: {:.300}", it.client, it.text.borrow().as_ref()?);
+        Some(format!("\n{}", printable(&text).replace('\n', " ")))
+    };
+    errors.iter().filter_map(line).collect()
+}
+
+/// The server that has printed the leader's line last.
+#[derive(Clone, Copy)]
+struct Leader {
+    node: NodeId,
+    /// The number of its start at that time.
+    start: u64,
+}
+
+/// Passes the lines of the servers to the invariants, and tells the storm who has announced that it leads.
+fn watch_lines(
+    stage: &Stage,
+    servers: Vec<NodeId>,
+    monitors: Rc<[Monitor]>,
+    leader_line: Option<&'static str>,
+) {
+    let (world, leader) = (stage.world(), Rc::new(Cell::new(None::<Leader>)));
+    let latest = leader.clone();
+    stage.find_leader_by(move || {
+        std::future::ready(latest.get().filter(|it| world.starts(it.node) == it.start).map(|it| it.node))
+    });
+    activity::on_line(Rc::new(move |node, line| {
+        if servers.contains(&node) {
+            monitors.iter().for_each(|monitor| monitor.observe(node, line.trim_end()));
+            if leader_line.is_some_and(|text| line.contains(text)) {
+                leader.set(Some(Leader { node, start: world.starts(node) }));
+            }
+        }
+    }));
+}
