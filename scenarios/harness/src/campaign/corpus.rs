@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{Answer, Attachments, Finding, Known, Pool, Shard, build, verify};
-use crate::outcome::{Failure, Profile, names_story_file};
+use super::{Answer, Attachments, Finding, Known, Pool, Shard, verify};
+use crate::outcome::{Failure, names_story_file};
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::error::CommandError;
@@ -109,6 +109,10 @@ impl Corpus {
                 (it.verdict.is_failure() || !may_be_stale(finding))
                     && known.entry(it, &finding.story).is_none()
             };
+            if let Some(why) = finding.why_unexplained(path, &outcome) {
+                undecided += 1;
+                self.skipped.insert(path.display().to_string(), why);
+            }
             if recurs || outcome.failures.iter().any(counts) {
                 failures.insert(path);
                 let again = Finding::new(outcome, finding.overrides.clone());
@@ -151,7 +155,7 @@ impl Corpus {
             failures.len()
         );
         if undecided > 0 {
-            summary.push_str(&format!("; {undecided} pass, but too few tries show that they are fixed"));
+            summary.push_str(&format!("; {undecided} pass, but are not shown to be fixed"));
         }
         if self.without_story > 0 {
             summary.push_str(&format!("; {} not run, of stories that do not exist", self.without_story));
@@ -165,7 +169,7 @@ impl Corpus {
 
 /// Makes the runs of a finding continue after the failures that are known now, except its own. If
 /// only some of its own are known, it stands for the others.
-fn tolerate(finding: &mut Finding, known: &Known) {
+pub(crate) fn tolerate(finding: &mut Finding, known: &Known) {
     let mut own = Vec::from_iter(finding.failures().into_iter().cloned());
     let is_unlisted = |failure: &Failure| known.entry(failure, &finding.story).is_none();
     if own.iter().any(is_unlisted) {
@@ -180,7 +184,7 @@ fn tolerate(finding: &mut Finding, known: &Known) {
 /// Returns whether replaying a finding could pass although its bug is still there, because this
 /// build, or an executable that the story runs, may have changed since the finding was saved.
 fn may_be_stale(finding: &Finding) -> bool {
-    finding.is_of_bug() && (finding.stormglass != build() || finding.profile() != Profile::Linked)
+    finding.is_of_bug() && !finding.is_of_this_program()
 }
 
 /// Returns whether two names mean the same story, however the path of a story file is spelled.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 use stormglass_sim::chance::Overrides;
 
+use super::environment::Environment;
 use super::{Baseline, Unit, build};
 use crate::outcome::{FINDING_FORMAT, Failure, Identity, Profile, RunResult, Tolerance, is_default};
 use crate::recording::{self, Store};
@@ -71,6 +72,9 @@ pub(crate) struct Attachments {
     pub(crate) inputs: Option<String>,
     #[serde(default, skip_serializing_if = "Baseline::is_unmeasured")]
     pub(crate) reproduction: Baseline,
+    /// The environment variables of the run, if all its code is in the test program.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    environment: Option<Environment>,
 }
 
 impl Attachments {
@@ -133,6 +137,27 @@ impl Finding {
         self.failures().into_iter().any(Failure::is_of_system)
     }
 
+    /// Returns whether this program saved the finding, and contains all code that it ran.
+    pub(super) fn is_of_this_program(&self) -> bool {
+        self.stormglass == build() && self.profile() == Profile::Linked
+    }
+
+    /// Explains why a replay that lacks the failure shows no fix, if this very program has saved the
+    /// finding in the file `path`.
+    pub(crate) fn why_unexplained(&self, path: &Path, outcome: &RunResult) -> Option<String> {
+        let is_repeatable = self.expected.as_ref().is_some_and(|it| !it.is_cut_short());
+        if !self.is_of_bug() || !self.is_of_this_program() || !is_repeatable || self.is_repeated_by(outcome) {
+            return None;
+        }
+        let then = Attachments::read(path).environment;
+        let cause = match then.and_then(|then| then.differences(&Environment::current())) {
+            Some(differences) => format!("these environment variables differ: {differences}"),
+            None => "the file, a limit or an input was changed, or the run is not deterministic: `determinism` finds out"
+                .to_owned(),
+        };
+        Some(format!("it no longer fails, although this program saved it, so no fix explains that; {cause}"))
+    }
+
     /// Returns whether a run has one of this finding's failures.
     pub(crate) fn recurs_in(&self, outcome: &RunResult, tolerance: Tolerance) -> bool {
         self.failures().into_iter().any(|failure| outcome.has(failure, tolerance))
@@ -164,7 +189,9 @@ impl Finding {
 
     /// Returns the content of the file.
     pub(crate) fn text(&self, attachments: Option<Attachments>) -> io::Result<Vec<u8>> {
-        let stored = Stored { finding: self, attachments: attachments.unwrap_or_default() };
+        let environment = (attachments.is_some() && self.is_of_this_program()).then(Environment::current);
+        let attachments = Attachments { environment, ..attachments.unwrap_or_default() };
+        let stored = Stored { finding: self, attachments };
         let mut text = serde_json::to_vec_pretty(&stored)?;
         text.push(b'\n');
         Ok(text)
@@ -192,7 +219,7 @@ impl Finding {
         let inputs = (self.profile().is_loaded_from_file() && !is_stream)
             .then(save)
             .and_then(|it| it.inspect_err(warn).ok());
-        self.text(Some(Attachments { programs, inputs, reproduction }))
+        self.text(Some(Attachments { programs, inputs, ..Attachments::of(reproduction) }))
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.

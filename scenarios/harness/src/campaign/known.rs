@@ -1,4 +1,5 @@
-//! Reads the `--known` file, which lists failures that are counted but do not fail a campaign.
+//! The failures that are counted but do not fail a campaign: those of the `--known` file, and of a
+//! test's setting `known`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -6,6 +7,7 @@ use std::path::Path;
 use super::corpus::is_same_story;
 use super::{Rate, StoryTally};
 use crate::outcome::{Failure, ID_LENGTH, Rules};
+use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::printable;
 
@@ -42,12 +44,29 @@ impl Known {
         Ok(Known { entries })
     }
 
+    /// Adds the failures that a story lists itself.
+    pub(crate) fn with_those_of(mut self, story: &Story) -> Known {
+        self.entries.extend(story.known.iter().map(|id| Entry {
+            place: story.name().to_owned(),
+            id: id.to_ascii_lowercase(),
+            story: story.name().to_owned(),
+            reason: "listed in the test".to_owned(),
+            rate: None,
+        }));
+        self
+    }
+
+    /// Returns whether a text has the form of a failure's id.
+    pub(crate) fn is_id(text: &str) -> bool {
+        text.len() == ID_LENGTH && text.chars().all(|c| c.is_ascii_hexdigit())
+    }
+
     fn of<'a>(&'a self, story: &'a str) -> impl Iterator<Item = &'a Entry> {
         self.entries.iter().filter(move |entry| is_same_story(&entry.story, story))
     }
 
     /// Returns the rules under which a story runs with these failures known.
-    pub(super) fn rules(&self, story: &str) -> Rules {
+    pub(crate) fn rules(&self, story: &str) -> Rules {
         Rules { known: self.of(story).map(|entry| entry.id.clone()).collect(), ..Rules::default() }
     }
 
@@ -57,7 +76,7 @@ impl Known {
     }
 
     /// Returns a message for each known failure of the tally's story that did not occur in any run.
-    pub(super) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
+    pub(crate) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
         let seen = BTreeSet::from_iter(tally.failure_reports().flat_map(|it| it.failure.ids()));
         let runs = tally.runs;
         Vec::from_iter(self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|Entry { place, id, reason, .. }| {
@@ -89,7 +108,7 @@ impl Entry {
         if id == "format" {
             return Err(format!("{line}, this version reads format 1"));
         }
-        if id.len() != ID_LENGTH || !id.chars().all(|c| c.is_ascii_hexdigit()) {
+        if !Known::is_id(id) {
             return Err(format!(
                 "`{id:.40}` is not the id of a failure; write `ID STORY: REASON`, with the id that `fuzz` prints"
             ));

@@ -28,6 +28,7 @@
 pub(crate) mod batch;
 mod blocks;
 mod corpus;
+mod environment;
 mod exit_status;
 mod finding;
 mod format;
@@ -66,7 +67,7 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 
 use corpus::Corpus;
-pub(crate) use corpus::{SEARCH_TIME, story_near, unused_streams};
+pub(crate) use corpus::{SEARCH_TIME, story_near, tolerate, unused_streams};
 pub(crate) use finding::{Attachments, Finding, file_name, read_finding};
 pub(crate) use job_array::shard_of_environment;
 pub(crate) use known::Known;

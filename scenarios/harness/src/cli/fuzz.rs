@@ -92,6 +92,7 @@ pub(crate) struct Fuzz {
 impl Fuzz {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let known = self.known.as_deref().map(Known::load).transpose()?.unwrap_or_default();
+        let known = stories.iter().fold(known, Known::with_those_of);
         let mut campaign = self.open(stories)?;
         if let Err(error) = run(&mut campaign, &mut self.workers.pool(), &known, self.fail_fast) {
             if campaign.done() == 0 {

@@ -165,6 +165,10 @@ fn compare(
         ));
         return Ok(INTERNAL);
     }
+    if let Some(why) = finding.why_unexplained(path, outcome).filter(|_| is_fixed(finding, outcome)) {
+        print_note(format!("undecided: {why}"));
+        return Ok(Verdict::Undecided.exit_code());
+    }
     let unused = unused_streams(finding, &mut limits.pool(1))?;
     if !unused.is_empty() {
         difference.push_str(&format!(

@@ -75,7 +75,7 @@ pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> Result<&'a Story, Co
 pub(crate) fn bugs_of<'a>(all: &'a [Story], system: &'a str) -> impl Iterator<Item = &'static str> + use<'a> {
     all.iter()
         .filter(move |story| story.system() == system)
-        .flat_map(|story| story.bugs().iter().chain(story.harmless()).copied())
+        .flat_map(|story| story.bugs().iter().chain(story.harmless()).chain(&story.plantable).copied())
 }
 
 /// Returns the chosen stories in which the bug can be planted; all of them without a bug.

@@ -68,13 +68,12 @@ struct Report<'a> {
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
 pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
-    let effort = Effort { workers, budget: 5000, time: Duration::MAX, costly: None };
+    let effort =
+        Effort { workers, budget: 5000, time: Duration::MAX, is_costly: false, locate: page::locate };
     match profile {
-        // Leave `costly` unset, because that search does not suit these profiles: a command's only
-        // faults are stalls, spread over many small streams, and a Rust story also has operations
-        // to remove.
+        // The search for costly runs does not suit a command, whose only faults are stalls in many small streams.
         Profile::Command | Profile::Executables => Effort { time: Duration::from_secs(60), ..effort },
-        Profile::Cluster => Effort { time: Duration::from_secs(60), costly: Some(page::locate), ..effort },
+        Profile::Cluster => Effort { time: Duration::from_secs(60), is_costly: true, ..effort },
         Profile::Linked | Profile::Maelstrom => effort,
     }
 }
@@ -178,7 +177,7 @@ impl Shrink {
             print_line(&report::failure(&outcome, &replay))?;
             print_line(&format!("  before:  {}", shrunk.before))?;
             print_line(&format!("  after:   {}", shrunk.after))?;
-            if effort.costly.is_some() {
+            if shrunk.is_costly {
                 report::weather(&outcome).lines().try_for_each(print_line)?;
             }
             let (_, trace) = repeat_with_trace(finding.unit(), self.workers.limits(), None)?;
@@ -188,7 +187,7 @@ impl Shrink {
             }
             let remaining = match (shrunk.finished, shrunk.environment_finished) {
                 (true, _) => "none of these can be removed",
-                (false, _) if effort.costly.is_some() && shrunk.faults_finished => {
+                (false, _) if shrunk.is_costly && shrunk.faults_finished => {
                     "the failure did not recur in any run that lacked one of these faults"
                 }
                 (false, _) if effort.time != Duration::MAX => {

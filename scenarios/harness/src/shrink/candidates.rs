@@ -134,6 +134,15 @@ pub(super) struct WorkerCandidates {
     latest: Record,
 }
 
+/// The number of events from which a Rust story with fault strategies is reduced like a cluster of real servers.
+const LARGE_RUN: u64 = 3000;
+
+fn has_large_storm(outcome: &RunResult) -> bool {
+    outcome.profile.has_code_in_worker()
+        && !outcome.tested.strategies.is_empty()
+        && outcome.events >= LARGE_RUN
+}
+
 /// A run with its decisions.
 struct Record {
     unit: Unit,
@@ -164,10 +173,15 @@ impl WorkerCandidates {
         ids: &[String],
         effort: &Effort,
     ) -> Result<WorkerCandidates, CommandError> {
-        let Effort { workers, budget, time, costly: locate } = *effort;
+        let Effort { workers, budget, time, is_costly, locate } = *effort;
         let mut pool = workers.pool();
         let began = Stopwatch::start();
-        let latest = Record::make(&mut pool, unit.clone(), locate)?;
+        let mut latest = Record::make(&mut pool, unit.clone(), is_costly.then_some(locate))?;
+        let is_large = !is_costly && has_large_storm(&latest.outcome);
+        if is_large {
+            latest = Record::make(&mut pool, unit.clone(), Some(locate))?;
+        }
+        let locate = (is_costly || is_large).then_some(locate);
         let outcome = latest.outcome.clone();
         let failure = Goal::among(&outcome, ids)?;
         let max_events = event_limit(&outcome);
@@ -187,6 +201,11 @@ impl WorkerCandidates {
             locate,
             latest,
         })
+    }
+
+    /// Returns whether there is time for only few candidates.
+    pub(super) fn is_costly(&self) -> bool {
+        self.locate.is_some()
     }
 
     /// Lets a costly run that ends right after its violation continue a little: servers often log the cause only then.

@@ -52,8 +52,9 @@ pub(crate) struct Effort {
     pub(crate) budget: u64,
     /// The real time after which no further candidate begins.
     pub(crate) time: Duration,
-    /// For runs that take seconds, the function that finds their violation.
-    pub(crate) costly: Option<Locate>,
+    /// Whether the story is known to have runs that take seconds. A large run of another story counts as costly too.
+    pub(crate) is_costly: bool,
+    pub(crate) locate: Locate,
 }
 
 /// Finds the violation of a run in its trace.
@@ -83,6 +84,8 @@ pub(crate) struct Shrunk {
     pub(crate) environment_finished: bool,
     /// Whether no single fault can be removed.
     pub(crate) faults_finished: bool,
+    /// Whether the search was the one for costly runs.
+    pub(crate) is_costly: bool,
     /// The limit that has ended the search, if one has.
     pub(crate) ended_by: Option<Limit>,
     /// How often runs similar to the shrunk one reproduce its failure, measured with the budget
@@ -114,10 +117,11 @@ pub(crate) fn shrink(
     let mut candidates = WorkerCandidates::new(unit, ids, &Effort { time: effort.time / 6 * 5, ..*effort })?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
-    let search = if effort.costly.is_some() { costly::search } else { search };
+    let search = if candidates.is_costly() { costly::search } else { search };
     let mut shrunk = search(&mut candidates, overrides, &mut |size| progress(&named(size)))?;
     (shrunk.before, shrunk.after) = (named(&shrunk.before), named(&shrunk.after));
     shrunk.finding.until_ns = shrunk.finding.until_ns.or(until_ns);
+    shrunk.is_costly = candidates.is_costly();
     shrunk.ended_by = candidates.reached_limit().filter(|_| !shrunk.finished);
     candidates.add_aftermath(&mut shrunk.finding)?;
     candidates.narrow(&mut shrunk.finding);
@@ -227,6 +231,7 @@ impl<'a> Search<'a> {
             finished: finished && is_last,
             environment_finished: environment_finished && is_last,
             faults_finished: faults_finished && is_last,
+            is_costly: false,
             ended_by: None,
             baseline: Baseline::default(),
             finding,

@@ -39,7 +39,11 @@ pub struct Story {
     claim: &'static str,
     catches: Vec<&'static str>,
     tolerates: Vec<&'static str>,
+    /// The bugs that can be planted although no story of its system must catch them.
+    pub(crate) plantable: Vec<&'static str>,
     sometimes: Vec<&'static str>,
+    /// The ids of the failures that do not fail its test or its campaigns.
+    pub(crate) known: Vec<&'static str>,
     min_seeds: u64,
     limit: Duration,
     requires_fair_schedule: bool,
@@ -96,7 +100,9 @@ impl Story {
             claim,
             catches: Vec::new(),
             tolerates: Vec::new(),
+            plantable: Vec::new(),
             sometimes: Vec::new(),
+            known: Vec::new(),
             min_seeds: 200,
             limit: Duration::from_secs(600),
             requires_fair_schedule: false,
@@ -122,6 +128,13 @@ impl Story {
     /// not too strong.
     pub fn tolerates(mut self, variants: impl IntoIterator<Item = &'static str>) -> Story {
         self.tolerates.extend(variants);
+        self
+    }
+
+    /// Adds bugs that `--bug` accepts although the story need not catch them, such as those of a system below its own.
+    #[doc(hidden)]
+    pub fn may_plant(mut self, bugs: impl IntoIterator<Item = &'static str>) -> Story {
+        self.plantable.extend(bugs);
         self
     }
 

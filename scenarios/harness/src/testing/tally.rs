@@ -8,8 +8,9 @@ use std::io::Write;
 
 use stormglass_checker::Sort;
 
-use crate::campaign::StoryTally;
+use crate::campaign::{Known, StoryTally};
 use crate::outcome::{RunResult, Verdict};
+use crate::report::title;
 use crate::support::terminal::printable;
 
 /// The maximum number of warnings shown per test. Without a limit, a message that contains varying
@@ -25,9 +26,13 @@ thread_local! {
     static SHOWN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
 }
 
-/// Returns whether this outcome alone fails the test. A run that tested nothing does not.
+/// Returns whether this outcome alone fails the test. A run that tested nothing does not, and neither does one
+/// whose failures are all known.
 pub(super) fn fails_test(outcome: &RunResult) -> bool {
     match outcome.verdict {
+        _ if !outcome.failures.is_empty() && outcome.failures.iter().all(|it| outcome.rules.knows(it)) => {
+            false
+        }
         Verdict::Undecided => outcome.tested.untested_runs() == 0,
         verdict => verdict.is_failure(),
     }
@@ -50,6 +55,19 @@ pub(super) fn show_warnings(tally: &StoryTally) {
     for (note, runs) in notes {
         show_line(&format!("{PREFIX}{test}, in {runs} of {} runs: {}", tally.runs, printable(note)));
     }
+}
+
+/// Prints how often each known failure has occurred, or that it has not.
+pub(super) fn show_known(tally: &StoryTally, known: &Known) {
+    for report in tally.failure_reports().filter(|it| it.known.is_some()) {
+        let (id, count) = (report.failure.identity.id(), report.runs.map_or(0, |it| it.count));
+        let title = printable(&title(report.failure, report.outcome));
+        show_line(&format!(
+            "{PREFIX}{}, in {count} of {} runs: the known failure {id}: {title}",
+            tally.story, tally.runs
+        ));
+    }
+    known.unseen(tally).iter().for_each(|note| show_line(&format!("{PREFIX}{note}")));
 }
 
 pub(super) fn show_line(line: &str) {

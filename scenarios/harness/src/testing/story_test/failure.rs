@@ -6,7 +6,7 @@ use super::seeds::Kept;
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
 use crate::outcome::RunResult;
-use crate::page::Page;
+use crate::page::{self, Page};
 use crate::report::{self, headline};
 use crate::run::mode;
 use crate::shrink::{Effort, shrink};
@@ -51,10 +51,26 @@ impl Failure {
             lines.extend(self.explain(settings, &replay)?);
             lines.push(format!("replay:  {replay}"));
             lines.extend(kept);
+            lines.extend(self.id_line(settings));
             return Ok(self.message(&lines));
         }
         lines.push(format!("replay:  {by_seed}"));
         Ok(self.message(&lines))
+    }
+
+    /// Returns the line with the ids by which the setting `known` can accept the failures.
+    fn id_line(&self, settings: &Settings) -> Option<String> {
+        let failures = self.outcome.failures.iter().filter(|it| !self.outcome.rules.knows(it));
+        let ids = Vec::from_iter(failures.filter_map(|it| it.listable_ids().next()));
+        let advice = match &self.kept {
+            _ if ids.is_empty() => return None,
+            Some(kept) if ids.iter().all(|id| settings.knows(id)) => format!(
+                "it is known, but a kept failure always fails the test: delete {} unless it was fixed",
+                kept.path.display()
+            ),
+            _ => format!("to tolerate it for now, set known = {ids:?} and delete the kept file"),
+        };
+        Some(format!("id:      {}; {advice}", ids.join(", ")))
     }
 
     fn message(&self, lines: &[String]) -> String {
@@ -84,7 +100,8 @@ impl Failure {
                 workers: Workers::with(settings.limits),
                 budget: BUDGET,
                 time: settings.shrink,
-                costly: None,
+                is_costly: false,
+                locate: page::locate,
             };
             match shrink(self.unit.clone(), &[], &effort, &mut |_| {}) {
                 Ok(shrunk) => {

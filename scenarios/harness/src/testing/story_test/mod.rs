@@ -64,8 +64,7 @@ impl StoryTest {
     pub fn run(&'static self) {
         self.program.adopt();
         registry::run_command(self);
-        let settings = (self.settings)(Settings::default());
-        let message = match self.check(&settings) {
+        let message = match self.check() {
             Ok(None) => return,
             Ok(Some(message)) => message,
             Err(
@@ -79,7 +78,9 @@ impl StoryTest {
     }
 
     /// Returns the message of the first failure, if there is one.
-    fn check(&self, settings: &Settings) -> Result<Option<String>, CommandError> {
+    fn check(&self) -> Result<Option<String>, CommandError> {
+        let settings = (self.settings)(Settings::default()).with_budget_of_environment();
+        let settings = &settings.map_err(CommandError::Usage)?;
         settings.validate().map_err(CommandError::Usage)?;
         match seeds::run(&self.to_story(settings), settings)? {
             seeds::End::Holds => Ok(None),

@@ -1,19 +1,25 @@
 //! The runs of a test: the failures that it has kept, then its seeds.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use stormglass_sim::Seed;
+
 use super::failure::Failure;
 use super::{Settings, registry, story_name};
-use crate::campaign::{Answer, Attachments, Finding, Pool, SEARCH_TIME, StoryTally, Unit, cores, verify};
+use crate::campaign::{
+    Answer, Attachments, Finding, Known, Pool, SEARCH_TIME, StoryTally, Unit, cores, tolerate, verify,
+};
 use crate::outcome::RunResult;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_note, printable};
+use crate::support::wall::Stopwatch;
 use crate::testing::seeds::{Seeds, VARIABLE};
-use crate::testing::tally::{fails_test, show_warnings, why_undecided};
+use crate::testing::tally::{fails_test, show_known, show_warnings, why_undecided};
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
@@ -35,22 +41,29 @@ pub(super) struct Kept {
 /// Runs a story until it fails.
 pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandError> {
     let mut pool = settings.limits.pool(cores());
-    let of_seed = |seed| Unit::new(story.name(), seed, None).under(settings.schedules.of(seed));
+    let known = Known::default().with_those_of(story);
+    let of_seed = |seed| Unit {
+        rules: known.rules(story.name()),
+        ..Unit::new(story.name(), seed, None).under(settings.schedules.of(seed))
+    };
     let is_replay = std::env::var_os(VARIABLE).is_some();
     let mut corpus = if is_replay { Vec::new() } else { read_corpus(&settings.corpus, story)? };
+    corpus.iter_mut().for_each(|kept| tolerate(&mut kept.finding, &known));
     let reduced = corpus.iter().map(|kept| kept.finding.unit());
-    if let Some(mut failure) = first_failure(&mut pool, reduced, &mut |_| {})? {
+    let mut unexplained = BTreeMap::new();
+    let mut compare = |unit: &Unit, outcome: &RunResult| {
+        let Kept { path, finding } = &corpus[unit.tag];
+        unexplained.extend(finding.why_unexplained(path, outcome).map(|why| (path.clone(), why)));
+    };
+    if let Some(mut failure) = first_failure(&mut pool, reduced, &mut compare)? {
         failure.kept = Some(corpus.swap_remove(failure.unit.tag));
         return Ok(End::Fails(failure));
     }
     // After a change of the code, the whole run may still fail where the reduced one does not.
     let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
-    let seeds = settings
-        .from
-        .map_or_else(|| Seeds::fresh(settings.seeds), |from| Seeds::counted(from, settings.seeds));
-    let units = whole.chain(seeds.or_from_environment().iter().map(|seed| of_seed(seed.0)));
+    let units = whole.chain(seeds(settings).map(of_seed));
     let mut tally = StoryTally::new(story);
-    if let Some(failure) = first_failure(&mut pool, units, &mut |outcome| _ = tally.count(outcome))? {
+    if let Some(failure) = first_failure(&mut pool, units, &mut |_, outcome| _ = tally.count(outcome))? {
         // Show warnings on failure too: one may report a caught panic that caused the failure.
         show_warnings(&tally);
         return Ok(End::Fails(failure));
@@ -71,20 +84,39 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
             })));
         }
     }
+    if let Some((path, why)) = unexplained.pop_first() {
+        let advice = "restore what differs, or delete the file if the difference is the fix";
+        return Ok(End::Undecided(format!("{}: {why}\n  {advice}", path.display())));
+    }
+    tally.accept(&known);
+    show_known(&tally, &known);
     Ok(why_undecided(tally).map_or(End::Holds, End::Undecided))
+}
+
+/// Returns the seeds of a test. If it has a time, they end after that, but not before the first.
+fn seeds(settings: &Settings) -> impl Iterator<Item = u64> {
+    let count = settings.max_seeds();
+    let seeds = settings.from.map_or_else(|| Seeds::fresh(count), |from| Seeds::counted(from, count));
+    let (time, began) = (settings.time, OnceCell::new());
+    let has_time = move |_: &Seed| {
+        let is_over = began.get().zip(time).is_some_and(|(began, time)| Stopwatch::elapsed(*began) >= time);
+        began.get_or_init(Stopwatch::start);
+        !is_over
+    };
+    seeds.or_from_environment().iter().take_while(has_time).map(|seed| seed.0)
 }
 
 /// Returns the first of the units that fails, however many workers run them. Its tag is its index.
 fn first_failure(
     pool: &mut Pool,
     units: impl Iterator<Item = Unit>,
-    count: &mut dyn FnMut(&RunResult),
+    count: &mut dyn FnMut(&Unit, &RunResult),
 ) -> Result<Option<Box<Failure>>, CommandError> {
     let first = RefCell::<Option<Box<Failure>>>::default();
-    let mut units = units.enumerate().map(|(tag, unit)| Unit { tag, ..unit });
+    let mut units = units.enumerate().map(|(tag, unit)| Unit { tag, ..unit }).fuse();
     let mut next = || if first.borrow().is_none() { units.next() } else { None };
     pool.drive(&mut next, &mut |unit, outcome| {
-        count(&outcome);
+        count(unit, &outcome);
         let mut first = first.borrow_mut();
         if fails_test(&outcome) && first.as_ref().is_none_or(|first| unit.tag < first.unit.tag) {
             *first = Some(Box::new(Failure { unit: unit.clone(), outcome, kept: None }));

@@ -5,15 +5,25 @@ use std::time::Duration;
 
 use stormglass_sim::Schedule;
 
-use crate::campaign::{Limits, Schedules};
+use crate::campaign::{Known, Limits, Schedules};
 use crate::story::edition::{Edition, Rules};
 use crate::story::{Story, Threads};
 use crate::support::units::{date, duration};
 
+/// The number of seeds of a test that sets neither that nor a time.
+const SEEDS: u64 = 100;
+
+/// The environment variables that replace the budget of every test.
+const SEEDS_VARIABLE: &str = "STORMGLASS_SEEDS";
+const TIME_VARIABLE: &str = "STORMGLASS_TIME";
+
 /// The settings of a test. Each method is an argument of the attribute.
 #[derive(Debug)]
 pub struct Settings {
-    pub(super) seeds: u64,
+    seeds: Option<u64>,
+    /// The real time after which no further seed is started.
+    pub(super) time: Option<Duration>,
+    known: Vec<&'static str>,
     pub(super) from: Option<u64>,
     pub(super) schedules: Schedules,
     pub(super) corpus: PathBuf,
@@ -33,7 +43,9 @@ pub struct Settings {
 impl Default for Settings {
     fn default() -> Settings {
         Settings {
-            seeds: 100,
+            seeds: None,
+            time: None,
+            known: Vec::new(),
             from: None,
             schedules: Schedules::default(),
             corpus: "stormglass-corpus".into(),
@@ -65,8 +77,21 @@ impl Settings {
 
     /// The number of seeds.
     pub fn seeds(self, seeds: u64) -> Settings {
-        let seeds = if seeds == 0 { Err("a test needs at least one".to_owned()) } else { Ok(seeds) };
-        self.set("seeds", seeds, |settings, seeds| settings.seeds = seeds)
+        self.set("seeds", at_least_one(seeds), |settings, seeds| settings.seeds = Some(seeds))
+    }
+
+    /// The real time for trying seeds.
+    pub fn time(self, time: &str) -> Settings {
+        self.set("time", duration(time), |settings, time| settings.time = Some(time))
+    }
+
+    /// The ids of the failures that do not fail the test.
+    pub fn known(self, ids: impl IntoIterator<Item = &'static str>) -> Settings {
+        let check = |id| match Known::is_id(id) {
+            true => Ok(id),
+            false => Err(format!("{id:?} is not the id of a failure, which the failing test prints")),
+        };
+        self.set("known", ids.into_iter().map(check).collect(), |settings, ids| settings.known = ids)
     }
 
     /// The first seed.
@@ -136,6 +161,23 @@ impl Settings {
         self.error.clone().map_or(Ok(()), Err)
     }
 
+    /// Replaces the number of seeds and the time by those of the environment, if it has either.
+    pub(super) fn with_budget_of_environment(self) -> Result<Settings, String> {
+        let count =
+            |text: &str| text.parse().map_err(|_| "expected a number".to_owned()).and_then(at_least_one);
+        let (seeds, time) = (variable(SEEDS_VARIABLE, count)?, variable(TIME_VARIABLE, duration)?);
+        Ok(if seeds.is_some() || time.is_some() { Settings { seeds, time, ..self } } else { self })
+    }
+
+    /// Returns the most seeds that the test runs.
+    pub(super) fn max_seeds(&self) -> u64 {
+        self.seeds.unwrap_or(if self.time.is_some() { u64::MAX } else { SEEDS })
+    }
+
+    pub(super) fn knows(&self, id: &str) -> bool {
+        self.known.iter().any(|known| known.eq_ignore_ascii_case(id))
+    }
+
     pub(super) fn has_threads(&self) -> bool {
         !self.native
     }
@@ -144,9 +186,10 @@ impl Settings {
         let story = story
             .catches(self.catches.clone())
             .tolerates(self.tolerates.clone())
-            .min_seeds(self.seeds.max(2));
+            .min_seeds(if self.time.is_some() { 2 } else { self.max_seeds().max(2) });
         let mut story = self.sometimes.iter().copied().fold(story, Story::sometimes);
         story.rules = self.rules.clone();
+        story.known.clone_from(&self.known);
         if let Some(limit) = self.limit {
             story = story.limit(limit);
         }
@@ -159,4 +202,15 @@ impl Settings {
         }
         story.with_threads(if self.native { Threads::Never } else { Threads::Always })
     }
+}
+
+fn at_least_one(seeds: u64) -> Result<u64, String> {
+    if seeds == 0 { Err("a test needs at least one seed".to_owned()) } else { Ok(seeds) }
+}
+
+/// Parses an environment variable. An empty one counts as not set.
+fn variable<T>(name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<Option<T>, String> {
+    let text = std::env::var_os(name).unwrap_or_default();
+    let text = Some(text.to_string_lossy()).filter(|text| !text.trim().is_empty());
+    text.map(|text| parse(text.trim()).map_err(|why| format!("{name}={text:?}: {why}"))).transpose()
 }

@@ -1,0 +1,78 @@
+//! Remembers the environment variables of a failed Rust test, to explain why the same program later passes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::support::inputs::hash_text;
+use crate::support::terminal::printable;
+
+/// The number of hexadecimal digits that are kept of a value's hash. Findings are committed and shared, so they must be too
+/// few to reveal a secret.
+const DIGITS: usize = 3;
+
+/// The variables that shells, test runners and Stormglass change from one start to the next.
+const VOLATILE: [&str; 4] = ["_", "OLDPWD", "PWD", "SHLVL"];
+const VOLATILE_PREFIXES: [&str; 4] = ["CARGO_", "NEXTEST", "__NEXTEST", "STORMGLASS_"];
+
+/// The most names in a message.
+const MAX_NAMED: usize = 20;
+
+/// A short hash of each variable's value, by name.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Environment(BTreeMap<String, String>);
+
+impl Environment {
+    pub(crate) fn current() -> Environment {
+        let variables = std::env::vars_os();
+        Environment::of(
+            variables.map(|(name, value)| (name.to_string_lossy().into(), value.to_string_lossy().into())),
+        )
+    }
+
+    fn of(variables: impl Iterator<Item = (String, String)>) -> Environment {
+        let is_volatile =
+            |name: &str| VOLATILE.contains(&name) || VOLATILE_PREFIXES.iter().any(|it| name.starts_with(it));
+        let hashed =
+            |(name, value): (String, String)| (name, format!("{:.DIGITS$}", hash_text(value.as_bytes())));
+        Environment(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect())
+    }
+
+    /// Lists the variables that differ `now`. Returns `None` if none does.
+    pub(crate) fn differences(&self, now: &Environment) -> Option<String> {
+        let names = BTreeSet::from_iter(self.0.keys().chain(now.0.keys()));
+        let describe = |name: &String| match (self.0.get(name), now.0.get(name)) {
+            (Some(_), None) => Some(format!("{name} is no longer set")),
+            (None, _) => Some(format!("{name} is set now")),
+            (then, now) => (then != now).then(|| format!("{name} has another value")),
+        };
+        let mut all = Vec::from_iter(names.into_iter().filter_map(describe));
+        if all.len() > MAX_NAMED {
+            let more = all.split_off(MAX_NAMED).len();
+            all.push(format!("and {more} more"));
+        }
+        (!all.is_empty()).then(|| printable(&all.join(", ")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn environment(variables: &[&str]) -> Environment {
+        let split = |it: &&str| it.split_once('=').map(|(name, value)| (name.into(), value.into()));
+        Environment::of(variables.iter().filter_map(split))
+    }
+
+    #[test]
+    fn differences_are_named_and_values_are_not_stored() {
+        let then = environment(&["GONE=1", "MODE=secret-one", "SAME=1", "PWD=/a", "NEXTEST_RUN_ID=1"]);
+        let now = environment(&["MODE=secret-two", "NEW=1", "SAME=1", "PWD=/b"]);
+        assert_eq!(
+            then.differences(&now).unwrap(),
+            "GONE is no longer set, MODE has another value, NEW is set now"
+        );
+        assert_eq!(then.differences(&then), None);
+        assert!(then.0.values().all(|hash| hash.len() == DIGITS), "{then:?}");
+    }
+}
