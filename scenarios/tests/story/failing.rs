@@ -93,6 +93,12 @@ async fn a_coin_decides(stage: Stage) {
 
 #[stormglass::story(seeds = 1, from = 1, native = true)]
 #[ignore = "part of other tests"]
+async fn fails_in_one_mode(_: Stage) {
+    assert!(!std::env::var("MODE").is_ok_and(|mode| mode.starts_with("hunter")), "the mode is wrong");
+}
+
+#[stormglass::story(seeds = 1, from = 1, native = true)]
+#[ignore = "part of other tests"]
 async fn fails_after_many_outages(stage: Stage) {
     let world = stage.world();
     let server = world.node("server", std::future::pending::<()>);

@@ -12,6 +12,13 @@ fn test(folder: &Path, variables: &[&str], name: &str) -> Ran {
     run(folder, &[variables, &["--ignored", name]].concat())
 }
 
+/// Makes a kept finding look as if another build had saved it. These tests imitate an edit by an environment variable.
+fn as_if_edited(file: &Path) {
+    let mut finding: serde_json::Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    finding["stormglass"] = "0.2.1+0000000000000000".into();
+    fs::write(file, finding.to_string()).unwrap();
+}
+
 #[test]
 fn a_failure_is_reduced_explained_and_kept() {
     let folder = tempfile::tempdir().unwrap();
@@ -33,6 +40,7 @@ fn a_failure_is_reduced_explained_and_kept() {
     assert!(link.is_symlink() && fs::read_to_string(link).unwrap().contains("power off"));
     let by_seed = [variable];
     test(&by_seed).has(FAILED, &[first.after("NOT LINEARIZABLE")]);
+    as_if_edited(&folder.path().join(file));
     test(&["SYNCS_FOLDER=1"]).has(0, &["1 passed"]);
 }
 
@@ -62,6 +70,21 @@ fn a_kept_failure_outlives_an_edit_and_is_not_lost_with_its_test() {
     let orphan = fs::read_to_string(&kept).unwrap().replace("a_coin_decides", "former");
     fs::write(kept.with_file_name("orphan.json"), orphan).unwrap();
     test(&[]).has(FAILED, &["orphan.json: not run: there is no test `story/failing/former`"]);
+}
+
+#[test]
+fn a_kept_failure_that_the_same_program_passes_is_undecided() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = "stormglass-corpus/story.failing.fails_in_one_mode-1.json";
+    test(folder.path(), &["MODE=hunter2"], "fails_in_one_mode").has(FAILED, &[file]);
+    assert!(!fs::read_to_string(folder.path().join(file)).unwrap().contains("hunter2"));
+    test(folder.path(), &[], "fails_in_one_mode").has(FAILED, &["UNDECIDED", file, "MODE is no longer set"]);
+    run(folder.path(), &["MODE=other", "stormglass", "replay", file]).has(3, &["MODE has another value"]);
+    let campaign = ["stormglass", "fuzz", "story/failing/fails_in_one_mode", "--seeds", "1"];
+    run(folder.path(), &[&campaign[..], &["--corpus", "stormglass-corpus"]].concat())
+        .has(0, &["not shown to be fixed", "MODE is no longer set"]);
+    as_if_edited(&folder.path().join(file));
+    test(folder.path(), &[], "fails_in_one_mode").has(0, &["1 passed"]);
 }
 
 #[test]

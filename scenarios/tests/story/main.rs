@@ -2,10 +2,14 @@
 #![forbid(unsafe_code)]
 #![cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 
+mod budgets;
+mod cluster_sabotage;
+mod clusters;
 mod commands;
 mod editions;
 mod failing;
 mod failures;
+mod native_store;
 mod passing;
 mod sabotage;
 mod sharing;
@@ -31,6 +35,8 @@ fn run(folder: &Path, words: &[&str]) -> Ran {
     command
         .args(&words[variables.len()..])
         .env_remove("STORMGLASS_SEED")
+        .env_remove("STORMGLASS_SEEDS")
+        .env_remove("STORMGLASS_TIME")
         .env("RUST_BACKTRACE", "0")
         .envs(variables);
     let output = command.current_dir(folder).output().unwrap();

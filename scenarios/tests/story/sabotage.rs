@@ -14,7 +14,7 @@ use super::store::{call, serve};
 const SECOND: Duration = Duration::from_secs(1);
 const KEYS: u32 = 12;
 
-const SABOTAGES: [&str; 23] = [
+pub(crate) const SABOTAGES: [&str; 23] = [
     "never-starts",
     "exits-at-once",
     "exits-quietly",

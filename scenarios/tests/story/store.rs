@@ -16,15 +16,27 @@ use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-struct Store {
+/// The state of a server, without its disk and network.
+pub(crate) struct Store {
     sabotage: &'static str,
     is_primary: bool,
-    has_restarted: bool,
+    pub(crate) has_restarted: bool,
     writes: Vec<String>,
 }
 
+/// What a server does with a request.
+pub(crate) enum Response {
+    Ignore,
+    /// Replies with `=VALUE` or `refused`.
+    Reply(String),
+    /// Saves the state, and then acknowledges the write.
+    Save,
+    Forward,
+}
+
 pub(crate) async fn serve(sabotage: &'static str, is_primary: bool) -> io::Result<()> {
-    let mut store = Store::open(sabotage, is_primary)?;
+    let mut store = Store::open(sabotage, is_primary, fs::read("state"))?;
+    save(&store)?;
     match sabotage {
         "never-starts" => return Err(io::Error::other("no settings")),
         "exits-at-once" => return Ok(()),
@@ -48,10 +60,23 @@ pub(crate) async fn serve(sabotage: &'static str, is_primary: bool) -> io::Resul
     loop {
         let Ok((mut stream, _)) = listener.accept().await else { continue };
         let Ok(request) = read_line(&mut stream).await else { continue };
-        if let Some(answer) = store.answer(&request).await? {
+        let answer = match store.respond(&request) {
+            Response::Ignore => None,
+            Response::Reply(answer) => Some(answer),
+            Response::Save => Some(save(&store).map(|()| "=".to_owned())?),
+            Response::Forward => exchange("primary", &request).await.ok(),
+        };
+        if let Some(answer) = answer {
             _ = stream.write_all(format!("{answer}\n").as_bytes()).await;
         }
     }
+}
+
+fn save(store: &Store) -> io::Result<()> {
+    fs::write("state.new", store.text())?;
+    File::open("state.new")?.sync_all()?;
+    fs::rename("state.new", "state")?;
+    File::open(".")?.sync_all()
 }
 
 fn exit_later(code: i32) {
@@ -62,8 +87,12 @@ fn exit_later(code: i32) {
 }
 
 impl Store {
-    fn open(sabotage: &'static str, is_primary: bool) -> io::Result<Store> {
-        let saved = match fs::read("state") {
+    pub(crate) fn open(
+        sabotage: &'static str,
+        is_primary: bool,
+        saved: io::Result<Vec<u8>>,
+    ) -> io::Result<Store> {
+        let saved = match saved {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             bytes => Some(String::from_utf8_lossy(&bytes?).into_owned()),
         };
@@ -77,38 +106,32 @@ impl Store {
         }
         // Add a dummy entry, so that the file always has content that disk faults can damage.
         writes.push("started".to_owned());
-        let store = Store { sabotage, is_primary, has_restarted: saved.is_some(), writes };
-        store.save()?;
-        Ok(store)
+        Ok(Store { sabotage, is_primary, has_restarted: saved.is_some(), writes })
     }
 
-    fn save(&self) -> io::Result<()> {
-        fs::write("state.new", self.writes.join("\n"))?;
-        File::open("state.new")?.sync_all()?;
-        fs::rename("state.new", "state")?;
-        File::open(".")?.sync_all()
+    /// Returns the content of its file.
+    pub(crate) fn text(&self) -> String {
+        self.writes.join("\n")
     }
 
-    /// Handles a request. Returns the reply (`=VALUE` or `refused`), or `None` to send no reply.
-    async fn answer(&mut self, request: &str) -> io::Result<Option<String>> {
+    pub(crate) fn respond(&mut self, request: &str) -> Response {
         let is_write = request.contains(' ');
         let answer = match self.sabotage {
-            "never-answers" => return Ok(None),
-            "silent-after-restart" if self.has_restarted => return Ok(None),
+            "never-answers" => return Response::Ignore,
+            "silent-after-restart" if self.has_restarted => return Response::Ignore,
             "refuses-writes" if is_write => "refused".to_owned(),
             "refuses-reads" if !is_write => "refused".to_owned(),
             "read-only-after-restart" if is_write && self.has_restarted => "refused".to_owned(),
             "drops-writes" if is_write && request.ends_with('2') => "=".to_owned(),
             "stale-replica" if !is_write => self.read(request),
-            _ if !self.is_primary => return Ok(exchange("primary", request).await.ok()),
+            _ if !self.is_primary => return Response::Forward,
             _ if is_write => {
                 self.writes.push(request.to_owned());
-                self.save()?;
-                "=".to_owned()
+                return Response::Save;
             }
             _ => self.read(request),
         };
-        Ok(Some(answer))
+        Response::Reply(answer)
     }
 
     fn read(&self, wanted: &str) -> String {
@@ -124,7 +147,7 @@ async fn read_line(stream: &mut TcpStream) -> io::Result<String> {
     Ok(line.strip_suffix('\n').ok_or(io::ErrorKind::UnexpectedEof)?.to_owned())
 }
 
-async fn exchange(server: &str, request: &str) -> io::Result<String> {
+pub(crate) async fn exchange(server: &str, request: &str) -> io::Result<String> {
     let mut stream = timeout(SECOND / 2, TcpStream::connect((server, 7000))).await??;
     stream.write_all(format!("{request}\n").as_bytes()).await?;
     read_line(&mut stream).await

@@ -34,6 +34,15 @@ async fn a_log_message_triggers_a_fault(stage: Stage) {
     assert_eq!(stage.world().starts(server), 2);
 }
 
+#[story(seeds = 2, from = 1, shrink = "1ms", native = true)]
+async fn lines_trigger_faults_without_threads(stage: Stage) {
+    let announce: fn() =
+        if stage.seed().0 == 1 { || println!("leads term 1") } else { || tracing::info!("leads term 1") };
+    let server = stage.world().node("server", move || candidate(announce));
+    strike_leader(&stage, Kind::Crashes, server).await;
+    assert_eq!(stage.world().starts(server), 2);
+}
+
 #[story(seeds = 2, from = 1, shrink = "1ms")]
 #[expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
 async fn a_process_is_held_at_the_end_of_its_line(stage: Stage) {
