@@ -3,6 +3,7 @@
 mod clerks;
 mod cluster;
 mod costs;
+mod generic;
 mod handlers;
 mod lab;
 mod lab_rsm;
@@ -26,6 +27,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(handlers::stories());
     stories.extend(costs::stories());
     stories.extend(swarm::stories());
+    stories.extend(generic::stories());
     stories.extend(lab_rsm::stories());
     stories.extend(lab::stories());
     stories

@@ -9,6 +9,7 @@ mod costs;
 mod decrees;
 mod diagnostics;
 mod followers;
+mod generic;
 mod give_up;
 mod lab;
 mod lab_challenges;
@@ -53,6 +54,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(diagnostics::stories());
     stories.extend(setups::stories());
     stories.extend(swarm::stories());
+    stories.extend(generic::stories());
     stories.extend(lab_controller::stories());
     stories.extend(lab_groups::stories());
     stories.extend(lab_challenges::stories());
