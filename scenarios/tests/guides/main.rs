@@ -27,6 +27,11 @@ mod counted_once_fixed {
     use super::fixed as turnstile;
     include!("../../../docs/examples/turnstile_test.rs");
 }
+#[cfg(target_os = "linux")]
+mod front_page {
+    #![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
+    include!("../../../docs/examples/files.rs");
+}
 mod numbers {
     use super::dispenser as numbers;
     include!("../../../docs/examples/numbers_stories.rs");
@@ -51,7 +56,7 @@ fn guides() -> Vec<(String, String)> {
             .filter(|path| path.extension().is_some_and(|ending| ending == "md"))
             .map(|path| (path.display().to_string(), fs::read_to_string(&path).expect("a text")))
             .collect();
-    for readme in ["README.md", "checker/README.md"] {
+    for readme in ["README.md", "checker/README.md", "scenarios/harness/README.md"] {
         guides.push((readme.to_owned(), fs::read_to_string(root().join(readme)).expect("a text")));
     }
     guides.sort();
@@ -93,6 +98,10 @@ fn every_snippet_of_a_guide_is_compiled() {
         "docs/examples/visits.rs",
         "docs/examples/visits_fixed.rs",
         "docs/examples/visits_test.rs",
+        "docs/examples/files.rs",
+        "docs/examples/store/lib.rs",
+        "docs/examples/store/lib_fixed.rs",
+        "docs/examples/store/test.rs",
         "systems/counter/src/protocol.rs",
         "systems/counter/src/spec.rs",
         "systems/counter/src/bugs.rs",
@@ -106,7 +115,9 @@ fn every_snippet_of_a_guide_is_compiled() {
     .map(|path| bare(&fs::read_to_string(root().join(path)).expect(path)));
     let mut seen = 0;
     for (name, guide) in guides() {
-        for block in blocks(&guide, "rust") {
+        // rustdoc does not compile the body of a test, so it ignores the one on the front page of the harness.
+        let language = if name == "scenarios/harness/README.md" { "rust,ignore" } else { "rust" };
+        for block in blocks(&guide, language) {
             seen += 1;
             // `…` stands for what is left out; what is between must be there, line for line.
             for part in block.split("…\n") {

@@ -8,6 +8,10 @@ pub mod members;
 pub mod notes;
 #[cfg(feature = "all")]
 pub mod visitors;
+#[path = "../../../../../docs/examples/store/lib.rs"]
+pub mod store;
+#[path = "../../../../../docs/examples/store/lib_fixed.rs"]
+pub mod store_fixed;
 #[path = "../../../../../docs/examples/visits.rs"]
 pub mod visits;
 #[path = "../../../../../docs/examples/visits_fixed.rs"]

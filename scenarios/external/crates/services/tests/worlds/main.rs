@@ -17,6 +17,7 @@ mod notes;
 mod redis;
 #[cfg(feature = "all")]
 mod repeats;
+mod store;
 #[cfg(feature = "all")]
 mod visitors;
 #[cfg(feature = "all")]
