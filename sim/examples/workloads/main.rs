@@ -4,7 +4,8 @@
 //! w1: typed calls, one at a time. w1d: datagrams, one at a time. w2: heartbeats between n nodes for a number
 //! of seconds. w3: sleeping tasks. w4y: yields. w4r: yields with random scheduling. w4s: spawn and join, one
 //! at a time. w4b: spawn all, then join. w5: w2 with loss, partitions and crashes. w6: whole worlds. w6t:
-//! whole worlds, each on its own thread. p1, p2: w1d and w2 with processes.
+//! whole worlds, each on its own thread. p1, p2: w1d and w2 with linked processes on tokio's
+//! current-thread runtime, as in edition 1. p1m, p2m: the same on its multi-thread runtime, as in edition 2.
 //!
 //! An unknown workload ends with exit code 3.
 
@@ -21,6 +22,7 @@ use stormglass_sim::net::{Latency, LinkConfig, UdpSocket, rpc};
 use stormglass_sim::task::{spawn, yield_now};
 use stormglass_sim::time::{Instant, sleep, sleep_until};
 use stormglass_sim::{Config, NodeId, Ratio, Schedule, Seed, Sim, World, guard};
+use tokio::runtime::Builder;
 
 const MS: u64 = 1_000_000;
 const PERIOD: u64 = 10 * MS;
@@ -56,7 +58,12 @@ fn address(index: usize) -> SocketAddr {
 
 /// Runs a world and returns its virtual time in nanoseconds. Adds its digest to the checksum.
 fn run<F: Future<Output: 'static>>(seed: u64, config: Config, main: impl FnOnce(World) -> F) -> u64 {
-    let outcome = Sim::with(Seed(seed), config).run(main);
+    run_in(Sim::with(Seed(seed), config), main)
+}
+
+fn run_in<F: Future<Output: 'static>>(mut sim: Sim, main: impl FnOnce(World) -> F) -> u64 {
+    let outcome = sim.run(main);
+    drop(sim);
     let (now, digest) = (outcome.now.as_nanos() as u64, outcome.digest);
     outcome.unwrap();
     CHECK.set(CHECK.get().rotate_left(5) ^ digest);
@@ -294,7 +301,7 @@ impl Numbers {
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let Some(workload) = arguments.first() else {
-        eprintln!("usage: workloads <w1|w1d|w2|w3|w4y|w4r|w4s|w4b|w5|w6|w6t> [n…]");
+        eprintln!("usage: workloads <w1|w1d|w2|w3|w4y|w4r|w4s|w4b|w5|w6|w6t|p1|p2|p1m|p2m> [n…]");
         return ExitCode::from(64);
     };
     let number = |place: usize, default: u64| match arguments.get(place) {
@@ -317,8 +324,12 @@ fn main() -> ExitCode {
         "w4b" => ("spawn", spawns(number(1, 1_000_000), true)),
         "w6" => ("sim", whole_worlds(number(1, 5000), false)),
         "w6t" => ("sim", whole_worlds(number(1, 5000), true)),
-        "p1" => ("rpc", processes::calls(number(1, 10_000))),
-        "p2" => ("msg", processes::cluster(number(1, 5) as usize, number(2, 10))),
+        "p1" => ("rpc", processes::calls(Builder::new_current_thread, number(1, 10_000))),
+        "p2" => {
+            ("msg", processes::cluster(Builder::new_current_thread, number(1, 5) as usize, number(2, 10)))
+        }
+        "p1m" => ("rpc", processes::calls(Builder::new_multi_thread, number(1, 10_000))),
+        "p2m" => ("msg", processes::cluster(Builder::new_multi_thread, number(1, 5) as usize, number(2, 10))),
         _ => return ExitCode::from(3),
     };
     let wall = start.elapsed().as_secs_f64();
