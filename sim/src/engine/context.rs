@@ -13,6 +13,7 @@ use std::thread::AccessError;
 use super::candidates::Candidates;
 use super::executor::{Executor, Runnable, TaskKey, Wait};
 use super::state::WorldState;
+use super::statics;
 use crate::NodeId;
 use crate::model::network::{Buffer, POOLED_BYTES};
 
@@ -47,6 +48,10 @@ pub(crate) struct ThreadContext {
     pub(crate) has_backtraces: Cell<bool>,
     /// Whether a scheduling strategy is in control.
     pub(crate) has_strategy: Cell<bool>,
+    /// Whether that strategy comes from the user.
+    pub(crate) has_custom_strategy: Cell<bool>,
+    /// Set between steps, while the static variables of a linked process are still in place.
+    pub(crate) foreign_statics: Cell<Option<&'static statics::Hooks>>,
     /// Whether the running step has read or changed state that nodes share, and so can depend on the order of
     /// steps on different nodes.
     pub(crate) shared_access: Cell<bool>,
@@ -112,6 +117,8 @@ thread_local! {
             has_crash_points: Cell::new(false),
             has_backtraces: Cell::new(true),
             has_strategy: Cell::new(false),
+            has_custom_strategy: Cell::new(false),
+            foreign_statics: Cell::new(None),
             shared_access: Cell::new(false),
             buffer: Cell::new(None),
             has_woken: Cell::new(false),

@@ -27,6 +27,7 @@ pub(crate) mod real_files;
 pub(crate) mod report;
 pub(crate) mod rules;
 mod state;
+pub(crate) mod statics;
 pub(crate) mod stream;
 mod timeout;
 pub(crate) mod trace;

@@ -9,7 +9,7 @@ use super::Limits;
 use super::broken_steps::{died, panicked};
 use crate::engine::executor::{self, Executor, Picked, Runnable, Slot, TaskKey, Wait};
 use crate::engine::trace::code;
-use crate::engine::{ThreadContext, WorldState, candidates, report};
+use crate::engine::{ThreadContext, WorldState, candidates, report, statics};
 use crate::model::timers::clock::NEVER;
 use crate::model::timers::{Kind, Planned};
 use crate::{NodeId, guard, world};
@@ -19,7 +19,9 @@ use crate::{NodeId, guard, world};
 pub(super) fn drive(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, limits: Limits) {
     let turn = if limits.visit.is_some() { turn::<true> } else { turn::<false> };
     loop {
-        match catch_unwind(AssertUnwindSafe(|| turn(context, main.as_mut(), limits))) {
+        let ended = catch_unwind(AssertUnwindSafe(|| turn(context, main.as_mut(), limits)));
+        statics::restore(context);
+        match ended {
             Ok(()) if candidates::begin_next_schedule(context) => {}
             Ok(()) => return,
             Err(payload) => panicked(context, payload),
@@ -86,12 +88,16 @@ fn step(
 ) -> bool {
     *steps += 1;
     if *steps > limits.steps_at_once {
+        statics::restore(context);
         report::livelock(limits.steps_at_once);
         return false;
     }
     let waker = std::mem::ManuallyDrop::new(executor::waker(key));
     let cx = &mut Context::from_waker(&waker);
     let Some(mut task) = task else { return step_of_test(context, main, cx) };
+    if context.foreign_statics.get().is_some() && !task.swaps_statics() {
+        statics::restore(context);
+    }
     guard::enter();
     let poll = task.as_mut().poll(cx);
     guard::leave();
@@ -100,6 +106,7 @@ fn step(
     } else {
         let killed = context.executor.borrow_mut().put_back(key, Some(task), &context.wait);
         if killed.is_some() {
+            statics::restore(context);
             executor::dispose(node, (killed, None));
         }
     }
@@ -113,6 +120,7 @@ fn step_of_test(
     main: Pin<&mut dyn Future<Output = ()>>,
     cx: &mut Context<'_>,
 ) -> bool {
+    statics::restore(context);
     guard::enter();
     let poll = main.poll(cx);
     guard::leave();
@@ -126,6 +134,7 @@ fn step_of_test(
 #[inline(always)]
 fn end_step(context: &ThreadContext) -> bool {
     if context.watchers_due.get() {
+        statics::restore(context);
         world::run_watchers(context);
     }
     !context.stop.get()
@@ -141,6 +150,7 @@ fn end_task(
     task: Pin<Box<dyn Runnable>>,
     poll: Poll<()>,
 ) {
+    statics::restore(context);
     if context.fenced.get() {
         return died(context, key, node, task);
     }
@@ -211,6 +221,9 @@ fn next<'a, const VISITED: bool>(
 
 /// Like [`next`], while a scheduling strategy is in control.
 fn next_scheduled(context: &ThreadContext, limits: Limits, steps: &mut u64) -> Result<Picked, Other> {
+    if context.has_custom_strategy.get() {
+        statics::restore(context);
+    }
     context.executor.borrow_mut().admit(&mut context.woken.borrow_mut());
     if let Some(task) = candidates::pick(context) {
         let exec = &mut *context.executor.borrow_mut();
@@ -246,6 +259,7 @@ fn follow(context: &ThreadContext, next: Other, limits: Limits) -> bool {
             true
         }
         Other::Deadlock => {
+            statics::restore(context);
             report::deadlock();
             false
         }
@@ -308,6 +322,7 @@ fn exceeds(world: &WorldState, limits: Limits) -> bool {
 /// `true`, since delays by the strategy do not count.
 #[cold]
 fn reach_limit(context: &ThreadContext, limits: Limits) -> bool {
+    statics::restore(context);
     let (now, events, timeout) = {
         let world = context.world.borrow();
         (world.now, world.events, world.expired_timeout())
@@ -371,11 +386,11 @@ fn wake_all(context: &ThreadContext) {
         if wakers.len() == 1 { wakers.pop() } else { None }
     };
     if let Some(waker) = only {
-        return waker.wake();
+        return statics::wake(context, waker);
     }
     let mut wakers = std::mem::take(&mut context.world.borrow_mut().wakers);
     for waker in wakers.drain(..) {
-        waker.wake();
+        statics::wake(context, waker);
     }
     let world = &mut *context.world.borrow_mut();
     if world.wakers.is_empty() {

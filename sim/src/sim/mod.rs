@@ -102,6 +102,7 @@ impl Sim {
             context.woken.borrow_mut().clear();
             context.executor.borrow_mut().reset();
             context.shared_access.set(false);
+            context.has_custom_strategy.set(strategy.is_some());
             let world = &mut *context.world.borrow_mut();
             world.reset(seed, config);
             let candidates = strategy

@@ -22,6 +22,7 @@ mod output;
 mod preemption;
 mod same_code;
 mod statics;
+mod statics_between_turns;
 mod tcp_limits;
 mod threads;
 #[cfg(target_arch = "x86_64")]

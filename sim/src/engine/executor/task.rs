@@ -27,6 +27,11 @@ pub(crate) trait Runnable: Future<Output = ()> {
     fn cancel(self: Pin<&mut Self>) -> bool {
         true
     }
+
+    /// Returns whether the task swaps in the static variables that it needs. Any other one is polled with those of the test.
+    fn swaps_statics(&self) -> bool {
+        false
+    }
 }
 
 impl<F: Future<Output: 'static>> Runnable for MaybeDone<F> {

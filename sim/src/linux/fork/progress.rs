@@ -60,9 +60,6 @@ thread_local! {
     static OWN: OnceCell<Arc<State>> = const { OnceCell::new() };
 }
 
-/// The address of the text that the memory holds.
-static LAST: AtomicPtr<u8> = AtomicPtr::new(null_mut());
-
 impl Default for State {
     fn default() -> State {
         State {
@@ -152,6 +149,15 @@ impl State {
         let room = self.text.get(begin..).unwrap_or_default();
         room.iter().zip(text.bytes()).for_each(|(to, from)| to.store(from, Ordering::Relaxed));
         self.length.store((begin + text.len()).min(TEXT) as u32, Ordering::Relaxed);
+    }
+
+    /// Replaces the text with one copy. Only a fork may call this, whose reader is in another process.
+    fn replace_text(&self, text: &str) {
+        let length = text.len().min(TEXT);
+        // SAFETY: both have this length, and atomic bytes may be written through a shared reference. No other thread of this
+        // process uses them.
+        unsafe { self.text.as_ptr().cast::<u8>().cast_mut().copy_from_nonoverlapping(text.as_ptr(), length) };
+        self.length.store(length as u32, Ordering::Relaxed);
     }
 
     /// Asks the thread of a world for its step, with `signal`. If it does not answer at once, or is using the
@@ -261,7 +267,6 @@ extern "C" fn answer(_: c_int) {
                 state.events.store(events, Ordering::Relaxed);
             });
         }
-        LAST.store(null_mut(), Ordering::Relaxed);
         state.answers.fetch_add(1, Ordering::Release);
     });
     // SAFETY: this thread's `errno` lives as long as the thread.
@@ -307,11 +312,7 @@ pub(crate) fn blocked() -> ! {
 /// Records that a process gets its turn.
 pub(crate) fn begin(description: &str) {
     with_current(|state| {
-        let text = description.as_ptr().cast_mut();
-        if LAST.swap(text, Ordering::Relaxed) != text {
-            state.length.store(0, Ordering::Relaxed);
-            state.set_text(description);
-        }
+        state.replace_text(description);
         state.turn.fetch_add(1, Ordering::Relaxed);
     });
 }

@@ -3,15 +3,14 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::ffi::c_int;
 use std::rc::{Rc, Weak};
-use std::sync::Arc;
-use std::task::{Wake, Waker};
+use std::task::Waker;
 
 use super::epoll::{Epoll, Interest};
 use super::eventfd::Counter;
 use super::fs::{AnonymousInode, Device, InodeFile, Inotify, LockOwner, PseudoFile};
+use super::notifier;
 use super::pipe::Pipe;
 use super::process::Process;
-use super::shared::Shared;
 use super::signal::{Signal, SignalFile};
 use super::socket::Socket;
 use super::terminal::TerminalEnd;
@@ -61,23 +60,6 @@ pub(crate) enum Kind {
     Socket(Box<Socket>),
     Terminal(TerminalEnd),
     Timer(Rc<Timer>),
-}
-
-struct Notifier {
-    file: Shared<Weak<File>>,
-    events: u32,
-}
-
-impl Wake for Notifier {
-    fn wake(self: Arc<Notifier>) {
-        self.wake_by_ref();
-    }
-
-    fn wake_by_ref(self: &Arc<Notifier>) {
-        if let Some(file) = self.file.upgrade() {
-            file.notify(self.events);
-        }
-    }
 }
 
 impl File {
@@ -152,7 +134,7 @@ impl File {
     /// Returns a waker that calls [`File::notify`]. It allocates, so keep it.
     pub(crate) fn notifier(&self, events: u32) -> Waker {
         // SAFETY: the kernel gives such wakers only to the models of its own world.
-        Waker::from(Arc::new(Notifier { file: unsafe { Shared::new(self.this.clone()) }, events }))
+        unsafe { notifier::new(self.this.clone(), events) }
     }
 
     /// Wakes a thread at the next event of this file.

@@ -140,11 +140,15 @@ fn end_here(what: &str) -> ! {
 
 /// Leaves the report to the world, since the stack for signals is small.
 fn end(fatal: Fatal) -> ! {
-    thread::current().fatal.set(Some(fatal));
+    thread::current().fatal.replace(Some(fatal));
     thread::stop()
 }
 
 impl Thread {
+    pub(super) fn has_fatal(&self) -> bool {
+        self.fatal.borrow().is_some()
+    }
+
     /// Reports the abort or fault that has ended a turn, if any, and stops the node.
     pub(super) fn report_fatal(&self) {
         let Some(Fatal { what, backtrace, panic }) = self.fatal.take() else { return };

@@ -22,7 +22,7 @@ use super::thread::{self, Thread, Turns};
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::lifecycle::NodeStatus;
 use crate::engine::waits::RUNTIME_THREAD;
-use crate::engine::{CONTEXT, panics};
+use crate::engine::{CONTEXT, panics, statics};
 use crate::guard::Owner;
 use crate::linux::kernel::Shared;
 use crate::{NodeId, guard};
@@ -142,6 +142,8 @@ impl Future for Hosted {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let poll = Pin::new(&mut self.turns).poll(cx);
+        // A native node shares the test's statics, so there is nothing to swap back.
+        CONTEXT.with(statics::restore);
         if let Some((payload, note)) = self.shared.panic.take() {
             panics::put(note);
             resume_unwind(payload);

@@ -8,7 +8,6 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
 
-use futures::future::maybe_done;
 use tokio::runtime::Handle;
 
 use super::blocks::Blocks;
@@ -16,7 +15,7 @@ use super::statics::{Initial, Statics};
 use super::thread::{Thread, Turns};
 use super::waiting::answer;
 use super::{LINKED, points, thread};
-use crate::engine::executor::Runnable;
+use crate::engine::executor::{JoinError, Runnable};
 use crate::engine::lifecycle::{self, NodeAborts, NodeStatus, StopKind};
 use crate::engine::property::found;
 use crate::engine::trace::logs;
@@ -115,7 +114,7 @@ fn start(node: NodeId, command_line: Vec<u8>, main: AnyMain) -> Pin<Box<dyn Runn
     thread.await_begin();
     // It fails if the test has put a file at `/tmp`.
     _ = kernel::on_node(node, || LINKED.kernel.mount_for_linked());
-    Box::pin(maybe_done(Process { node, running, main: Turns::new(thread), handled: asked_to_end(node) }))
+    Box::pin(Process { node, running, main: Turns::new(thread), handled: asked_to_end(node) })
 }
 
 /// The task of a process: that of its main thread. Dropping it ends the process.
@@ -143,6 +142,17 @@ impl Future for Process {
             self.running.process.send(signal, None);
         }
         Pin::new(&mut self.main).poll(cx)
+    }
+}
+
+impl Runnable for Process {
+    /// Leaves the slot empty, since the task is detached.
+    fn take_output(self: Pin<&mut Self>, _: &mut dyn Any) -> Result<(), JoinError> {
+        Ok(())
+    }
+
+    fn swaps_statics(&self) -> bool {
+        true
     }
 }
 

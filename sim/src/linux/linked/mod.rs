@@ -38,7 +38,7 @@ use std::sync::{LazyLock, Once};
 use crate::linux::kernel::{self, Kernel, Shared};
 use crate::{NodeId, guard};
 use life::Running;
-use statics::Initial;
+use statics::{InPlace, Initial};
 use thread::Thread;
 
 /// The state of all linked processes of a world. A process of the operating system has at most one such world.
@@ -53,6 +53,7 @@ struct Linked {
     unknown_name: RefCell<Option<String>>,
     /// The static variables with which processes start: those at the creation of the first one.
     initial_statics: OnceCell<Initial>,
+    statics_in_place: InPlace,
     listings: calls::Listings,
     /// The key whose destructor ends the turns of a thread.
     last_key: libc::pthread_key_t,
@@ -68,6 +69,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         preempted: RefCell::default(),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
+        statics_in_place: InPlace::default(),
         listings: RefCell::default(),
         last_key: thread::create_last_key(),
     };

@@ -112,6 +112,10 @@ fn make(thread: &'static Thread, switch: Switch) {
 }
 
 impl Points {
+    pub(super) fn has_sightings(&self) -> bool {
+        !self.sightings.borrow().is_empty()
+    }
+
     fn sight(&self, switch: Option<Switch>) {
         let backtrace = guard::without_forks(Backtrace::force_capture);
         self.sightings.borrow_mut().push(Sighting { switch, backtrace });

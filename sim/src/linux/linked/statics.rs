@@ -1,9 +1,10 @@
 //! Static and environment variables. Each process has its own copy, so what it initialises once, such as a
 //! logger, is invisible to other processes and to its own next start.
 //!
-//! During a process's turn its copy is swapped in, and the test's is swapped out. The heap is shared.
+//! For a process's turn its copy is swapped in, and the test's is swapped out. It stays in place until other code
+//! [needs its own](crate::engine::statics), so consecutive turns of one process swap nothing. The heap is shared.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_void};
 use std::ops::Range;
 
@@ -31,11 +32,17 @@ pub(super) struct Initial {
     inheritance: Inheritance,
 }
 
-/// The static variables of a process; while it has its turn, those of the test.
+/// The static variables of a process; while these are in place, those of the test.
 #[derive(Default)]
 pub(super) struct Statics {
     parts: RefCell<Vec<Part>>,
+    /// Whether it has all parts of [`Initial`], so that its memory fits any other process that has all.
+    is_complete: bool,
 }
+
+/// The process whose static variables are in place; `None` for the test.
+#[derive(Default)]
+pub(super) struct InPlace(Cell<Option<&'static Statics>>);
 
 impl Part {
     fn in_place(memory: Range<usize>) -> Part {
@@ -93,11 +100,9 @@ impl Initial {
     /// Returns the variables for a process that starts.
     pub(super) fn start(&self, main: &AnyMain) -> Statics {
         let mut parts = self.parts.iter().map(|part| Part::new(part.start, part.content.clone())).collect();
-        self.inheritance
-            .borrowed_by(main)
-            .iter()
-            .for_each(|variable| leave_out(&mut parts, &variable.memory));
-        Statics { parts: RefCell::new(parts) }
+        let borrowed = self.inheritance.borrowed_by(main);
+        borrowed.iter().for_each(|variable| leave_out(&mut parts, &variable.memory));
+        Statics { parts: RefCell::new(parts), is_complete: borrowed.is_empty() }
     }
 }
 
@@ -108,13 +113,33 @@ impl Statics {
     }
 
     /// Swaps these variables with the active ones.
-    pub(super) fn exchange(&self) {
+    fn exchange(&self) {
         for part in &mut *self.parts.borrow_mut() {
             // SAFETY: the part is writable memory of this program. No other thread runs, and this function uses no static
             // variable.
             let active = unsafe { std::slice::from_raw_parts_mut(part.start as *mut u8, part.content.len()) };
             part.swapper.swap(&mut part.content, active);
         }
+    }
+}
+
+impl InPlace {
+    /// Swaps in the variables of a process, or those of the test. Returns the previous ones.
+    pub(super) fn replace(&self, next: Option<&'static Statics>) -> Option<&'static Statics> {
+        let previous = self.0.replace(next);
+        match (previous, next) {
+            (Some(previous), Some(next)) if std::ptr::eq(previous, next) => {}
+            (Some(previous), Some(next)) if previous.is_complete && next.is_complete => {
+                // One pass suffices. Afterwards each process has the memory with the values that the other must hold.
+                next.exchange();
+                next.parts.swap(&previous.parts);
+            }
+            _ => {
+                previous.inspect(|statics| statics.exchange());
+                next.inspect(|statics| statics.exchange());
+            }
+        }
+        previous
     }
 }
 

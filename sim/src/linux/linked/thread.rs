@@ -3,6 +3,7 @@
 //! Each is a task of the world's executor. Polling the task gives the thread its turn until it blocks. So at
 //! any time only one thread runs, and the executor decides which is next.
 
+use std::any::Any;
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_void};
@@ -12,7 +13,6 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::task::{Context, Poll, Waker};
 
-use futures::future::maybe_done;
 use libc::{pthread_attr_t, pthread_key_t, pthread_t};
 use tokio::runtime::Handle;
 
@@ -23,10 +23,10 @@ use super::life::Running;
 use super::points::Points;
 use super::turn::Turn;
 use crate::NodeId;
-use crate::engine::executor::{self, Runnable, TaskKey};
+use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::trace::logs;
 use crate::engine::waits::Stack;
-use crate::engine::{CONTEXT, ContextOfWorld, is_simulated};
+use crate::engine::{CONTEXT, ContextOfWorld, is_simulated, statics};
 use crate::guard::{self, Carrier, progress};
 use crate::linux::interpose::process::{CreateThread, ThreadMain, any_process, enter};
 use crate::linux::interpose::trap;
@@ -38,7 +38,7 @@ pub(super) struct Thread {
     pub(super) running: Rc<Running>,
     pub(super) in_kernel: Rc<kernel::Thread>,
     pub(super) points: Points,
-    pub(super) fatal: Cell<Option<Fatal>>,
+    pub(super) fatal: RefCell<Option<Fatal>>,
     turn: Turn,
     /// The real tid.
     id: AtomicI32,
@@ -65,7 +65,7 @@ impl Thread {
             in_kernel: LINKED.kernel.start_thread(&running.process, creator.map(|it| &*it.in_kernel)),
             running,
             points: Points::default(),
-            fatal: Cell::new(None),
+            fatal: RefCell::default(),
             turn: Turn::new(),
             id: AtomicI32::new(0),
             context: ContextOfWorld::here(),
@@ -99,13 +99,10 @@ impl Thread {
     }
 
     /// Runs the thread until it blocks or ends, within the step of other code.
-    pub(super) fn run_out_of_turn(&self) {
-        let own = try_current().map(|thread| &thread.running.statics);
-        own.inspect(|statics| statics.exchange());
-        self.running.statics.exchange();
+    pub(super) fn run_out_of_turn(&'static self) {
+        let previous = LINKED.statics_in_place.replace(Some(&self.running.statics));
         self.run();
-        self.running.statics.exchange();
-        own.inspect(|statics| statics.exchange());
+        LINKED.statics_in_place.replace(previous);
     }
 
     /// Returns how a message calls this thread.
@@ -255,18 +252,29 @@ impl Turns {
     }
 }
 
+static STATICS_HOOKS: statics::Hooks = statics::Hooks {
+    restore: || _ = LINKED.statics_in_place.replace(None),
+    is_of_kernel: kernel::is_notifier,
+};
+
 impl Future for Turns {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<()> {
+        let thread: &'static Thread = self.thread;
         let ended = guard::suspend(|| {
             progress::begin(&self.description);
-            self.thread.running.statics.exchange();
-            let ended = self.thread.run();
-            self.thread.running.statics.exchange();
+            CONTEXT.with(|context| context.foreign_statics.set(None));
+            LINKED.statics_in_place.replace(Some(&thread.running.statics));
+            let ended = thread.run();
+            CONTEXT.with(|context| context.foreign_statics.set(Some(&STATICS_HOOKS)));
             progress::end();
-            self.thread.trace_sightings();
-            self.thread.report_fatal();
+            if ended || thread.has_fatal() || thread.points.has_sightings() {
+                // Reading symbols fills a static cache, and a task that ends runs destructors.
+                CONTEXT.with(statics::restore);
+                thread.trace_sightings();
+                thread.report_fatal();
+            }
             ended
         });
         if !ended {
@@ -277,6 +285,17 @@ impl Future for Turns {
         self.thread.joiners.borrow_mut().drain_into(&mut wakers);
         wakers.into_iter().for_each(Waker::wake);
         Poll::Ready(())
+    }
+}
+
+impl Runnable for Turns {
+    /// Leaves the slot empty, since the task is detached.
+    fn take_output(self: Pin<&mut Self>, _: &mut dyn Any) -> Result<(), JoinError> {
+        Ok(())
+    }
+
+    fn swaps_statics(&self) -> bool {
+        true
     }
 }
 
@@ -316,8 +335,7 @@ pub(super) unsafe fn create(
         let node = context.node.get();
         (node, context.world.borrow().nodes[node.index()].site)
     });
-    let task: Pin<Box<dyn Runnable>> = Box::pin(maybe_done(Turns::new(thread)));
-    executor::detach(executor::spawn_boxed(node, task, site));
+    executor::detach(executor::spawn_boxed(node, Box::pin(Turns::new(thread)), site));
     0
 }
 
