@@ -31,6 +31,7 @@ impl Call {
     }
 
     /// Returns the newer call that does the same, or this one.
+    #[inline]
     pub(crate) fn modern(self) -> Call {
         #[cfg(target_arch = "x86_64")]
         return modern(self);

@@ -24,6 +24,8 @@ pub(crate) struct ProcessCalls {
     pub(crate) system_call: unsafe fn(Call) -> Option<c_long>,
     /// Does the same for other code, which may wake the threads of a process and may have its descriptors.
     pub(crate) from_outside: unsafe fn(Call) -> Option<c_long>,
+    /// Reads the monotonic clock in nanoseconds. Returns `None` if that needs the steps which other clocks take.
+    pub(crate) monotonic_now: fn() -> Option<u64>,
     /// Called before a clock is read. May advance virtual time.
     pub(crate) before_clock: fn(),
     /// `getaddrinfo`

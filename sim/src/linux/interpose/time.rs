@@ -85,7 +85,19 @@ interpose! {
 }
 
 /// Returns the clock's time in nanoseconds, or an `errno`.
+#[inline]
 pub(super) fn read(hooks: &Hooks, clock: clockid_t) -> Result<u64, c_int> {
+    // tokio reads this clock several times for each message.
+    if clock == libc::CLOCK_MONOTONIC
+        && let Some(nanos) = process().and_then(|calls| (calls.monotonic_now)())
+    {
+        return Ok(nanos.saturating_add(SKIPPED.get()));
+    }
+    read_any(hooks, clock)
+}
+
+#[inline(never)]
+fn read_any(hooks: &Hooks, clock: clockid_t) -> Result<u64, c_int> {
     if let Some(calls) = process() {
         (calls.before_clock)();
     }

@@ -29,6 +29,16 @@ pub(crate) struct Caller<'a> {
 impl Caller<'_> {
     /// Returns the file that a descriptor refers to.
     pub(crate) fn file(&self, fd: Fd) -> Result<Rc<File>> {
+        if let Some(own) = self.process.descriptors.borrow().get(&fd.0) {
+            return Ok(own.file.clone());
+        }
+        self.foreign_file(fd)
+    }
+
+    /// Does the same for a descriptor that is not in the table of the caller's process.
+    #[cold]
+    #[inline(never)]
+    fn foreign_file(&self, fd: Fd) -> Result<Rc<File>> {
         self.kernel.descriptor(self.process, fd.0).map(|descriptor| descriptor.file)
     }
 

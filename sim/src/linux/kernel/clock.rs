@@ -87,6 +87,17 @@ pub(crate) fn is_spinning() -> bool {
     CONTEXT.with(|context| context.untimed_calls.get()) > READINGS
 }
 
+/// Counts a reading of the running node's monotonic clock, and returns its nanoseconds. Returns `None` instead if the step
+/// [is spinning](is_spinning), or if the world is borrowed.
+pub(crate) fn monotonic_unless_spinning() -> Option<u64> {
+    CONTEXT.if_used(|context| {
+        let world =
+            context.world.try_borrow_mut().ok().filter(|_| context.untimed_calls.get() <= READINGS)?;
+        context.untimed_calls.update(|calls| calls + 1);
+        Some(world.local_time(context.node.get()))
+    })?
+}
+
 /// Returns whether a clock counts CPU time.
 pub(super) fn counts_use(clock: clockid_t) -> bool {
     matches!(clock, libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID | ..0)

@@ -35,6 +35,8 @@ pub(crate) struct Epoll {
     interests: RefCell<BTreeMap<Key, Rc<Interest>>>,
     /// The files that may have events, in the order in which they reported them.
     ready: RefCell<VecDeque<Rc<Interest>>>,
+    /// An empty buffer for the events of the next wait.
+    spare: Cell<Vec<Event>>,
 }
 
 /// A registration belongs to a descriptor and its file, and lasts as long as the file.
@@ -101,10 +103,10 @@ impl Epoll {
         if ready.iter().any(|interest| interest.present() != 0) { IN } else { 0 }
     }
 
-    /// Returns the events of at most `room` ready files.
-    fn collect(&self, room: usize) -> Vec<Event> {
+    /// Adds the events of ready files to `found`, until it has `room` of them.
+    #[inline]
+    fn collect(&self, room: usize, found: &mut Vec<Event>) {
         let candidates = self.ready.borrow().len();
-        let mut found = Vec::with_capacity(candidates.min(room));
         for _ in 0..candidates {
             if found.len() == room {
                 break;
@@ -123,7 +125,6 @@ impl Epoll {
                 self.queue(&interest);
             }
         }
-        found
     }
 }
 
@@ -202,24 +203,28 @@ impl Caller<'_> {
         let (file, room) = (self.file(epoll)?, room as usize);
         let epoll = epoll_of(&file)?;
         self.mask_during_call(mask)?;
-        let found = if timeout == Some(Duration::ZERO) {
+        let mut found = epoll.spare.take();
+        if timeout == Some(Duration::ZERO) {
             // The calls of an executable take time anyway.
             if self.process.is_linked() {
                 time::sleep(POLL_TIME).await;
             }
-            epoll.collect(room)
+            epoll.collect(room, &mut found);
         } else {
             let waited = self.wait(timeout, |cx| {
-                let found = epoll.collect(room);
+                epoll.collect(room, &mut found);
                 if !found.is_empty() {
-                    return Poll::Ready(Ok(found));
+                    return Poll::Ready(Ok(()));
                 }
                 file.add_waiter(cx.waker());
                 note_wait_for_events();
                 Poll::Pending
             });
-            waited.await.or(errno(libc::EINTR))?.unwrap_or_default()
-        };
-        self.memory.put_array(out, &found).map(|()| found.len() as i64)
+            waited.await.or(errno(libc::EINTR))?;
+        }
+        let result = self.memory.put_array(out, &found).map(|()| found.len() as i64);
+        found.clear();
+        epoll.spare.set(found);
+        result
     }
 }

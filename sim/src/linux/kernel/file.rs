@@ -111,14 +111,21 @@ impl File {
     /// Reports that these events may have occurred: wakes the waiting threads, and is an edge for each `epoll` instance that
     /// watches one of them. The state of the world must not be borrowed.
     pub(crate) fn notify(&self, events: u32) {
+        if !self.waiters.borrow().is_empty() {
+            self.wake_waiters();
+        }
+        for interest in &*self.watchers.borrow() {
+            interest.notify(events);
+        }
+    }
+
+    #[inline(never)]
+    fn wake_waiters(&self) {
         let mut others = Vec::new();
         let first = self.waiters.borrow_mut().take(&mut others);
         match first {
             Some(only) => only.wake(),
             None => others.into_iter().for_each(Waker::wake),
-        }
-        for interest in &*self.watchers.borrow() {
-            interest.notify(events);
         }
     }
 

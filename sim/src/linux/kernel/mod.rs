@@ -47,7 +47,7 @@ mod usage;
 use std::cell::Cell;
 
 pub(crate) use caller::Caller;
-pub(crate) use clock::is_spinning;
+pub(crate) use clock::{is_spinning, monotonic_unless_spinning};
 pub(crate) use descriptors::{FIRST, raise_file_limit};
 pub(crate) use failure::{Failure, Result, errno};
 pub(crate) use fs::is_system;

@@ -9,6 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use super::memory::OwnMemory;
 use super::statics::Statics;
+use super::thread::Thread;
 use super::waiting::{answer, answer_at_once, wait};
 use super::{LINKED, faults, life, names, points, thread};
 use crate::NodeId;
@@ -23,6 +24,7 @@ pub(super) fn install() {
     process::install(ProcessCalls {
         system_call,
         from_outside,
+        monotonic_now: kernel::monotonic_unless_spinning,
         before_clock: || {
             if kernel::is_spinning() {
                 answer(|| wait(LINKED.kernel.let_time_pass()));
@@ -43,8 +45,8 @@ pub(super) fn install() {
 ///
 /// # Safety
 /// The addresses that `call` uses must be valid.
-pub(super) unsafe fn as_caller(call: impl AsyncFn(&Caller<'_>) -> Result) -> Result {
-    let own = thread::current();
+#[inline]
+pub(super) unsafe fn as_caller(own: &Thread, call: impl Fn(&Caller<'_>) -> Result) -> Result {
     // SAFETY: only `call` uses it, whose addresses are valid.
     let memory = unsafe { OwnMemory::new(own.running.process.node, &own.running.statics) };
     let caller = Caller {
@@ -54,14 +56,13 @@ pub(super) unsafe fn as_caller(call: impl AsyncFn(&Caller<'_>) -> Result) -> Res
         memory: &memory,
     };
     loop {
-        // Pinned here, since the future is large and would be copied.
-        let result = wait(pin!(call(&caller)));
+        let result = call(&caller);
         // An allocator may hold its lock.
         if matches!(result, Err(Failure::Native)) {
             return result;
         }
         let was_interrupted = matches!(result, Err(Failure::Restart | Failure::Errno(libc::EINTR)));
-        let may_restart = handle_signals(&caller, was_interrupted);
+        let may_restart = !caller.needs_delivery() || handle_signals(&caller, was_interrupted);
         match result {
             Err(Failure::Restart) if may_restart => {}
             Err(Failure::Restart) => return kernel::errno(libc::EINTR),
@@ -71,6 +72,7 @@ pub(super) unsafe fn as_caller(call: impl AsyncFn(&Caller<'_>) -> Result) -> Res
 }
 
 /// Runs the handlers of the pending signals. Returns whether all of them let a call start again.
+#[cold]
 fn handle_signals(caller: &Caller<'_>, was_interrupted: bool) -> bool {
     let mut may_restart = true;
     while let Some(delivery) = caller.next_delivery(was_interrupted) {
@@ -129,53 +131,64 @@ unsafe fn system_call(call: Call) -> Option<c_long> {
     if call.number == libc::SYS_openat && second != 0 && path() == OVERCOMMIT {
         return Some(-c_long::from(libc::ENOENT));
     }
-    let counted = async |caller: &Caller<'_>| {
-        // A native node must not stop while it prints, because it shares the lock of the stream with the test.
-        let may_be_held = matches!(call.number, libc::SYS_write | libc::SYS_writev)
-            && matches!(first as c_int, libc::STDOUT_FILENO | libc::STDERR_FILENO)
-            && CONTEXT.with(|context| {
-                context
-                    .world
-                    .try_borrow()
-                    .is_ok_and(|world| world.nodes[caller.process.node.index()].observed.is_linked)
-            });
-        if may_be_held {
-            // These belong to earlier lines.
-            events::take_line_holds();
+    let answered = as_number(answer_at_once(|| {
+        let own = thread::current();
+        if !FOR_MEMORY.contains(&call.number) {
+            own.await_turn();
         }
-        let result = caller.call(call).await;
-        if may_be_held {
-            for released in events::take_line_holds() {
-                _ = released.await;
-            }
-        }
-        if matches!(call.number, libc::SYS_futex | libc::SYS_sched_yield)
-            || result == kernel::errno(libc::EAGAIN)
-        {
-            caller.count_fruitless_call().await;
-        }
-        result
-    };
-    // SAFETY: the pointers in the call are valid for it, as this function requires.
-    let make = || unsafe { as_caller(counted) };
-    let answered =
-        as_number(if FOR_MEMORY.contains(&call.number) { answer_at_once(make) } else { answer(make) });
+        // SAFETY: the pointers in the call are valid for it, as this function requires.
+        unsafe { as_caller(own, |caller| make(caller, &call)) }
+    }));
     // SAFETY: the process has asked for this change of its own memory.
     answered.or_else(|| suspend(|| unsafe { thread::current().running.blocks.change(call) }))
 }
 
+/// Makes a call once, and blocks the running thread until it has a result.
+#[inline]
+fn make(caller: &Caller<'_>, call: &Call) -> Result {
+    // A native node must not stop while it prints, because it shares the lock of the stream with the test.
+    let may_be_held = matches!(call.number, libc::SYS_write | libc::SYS_writev)
+        && matches!(call.arguments[0] as c_int, libc::STDOUT_FILENO | libc::STDERR_FILENO)
+        && is_linked(caller.process.node);
+    if may_be_held {
+        // These belong to earlier lines.
+        events::take_line_holds();
+    }
+    // Pinned here, since the future is large and would be copied.
+    let result = wait(pin!(caller.call(*call)));
+    if may_be_held {
+        events::take_line_holds().into_iter().for_each(|released| _ = wait(released));
+    }
+    if matches!(call.number, libc::SYS_futex | libc::SYS_sched_yield)
+        || matches!(result, Err(Failure::Errno(libc::EAGAIN)))
+    {
+        wait(caller.count_fruitless_call());
+    }
+    result
+}
+
+fn is_linked(node: NodeId) -> bool {
+    CONTEXT.with(|context| {
+        context.world.try_borrow().is_ok_and(|world| world.nodes[node.index()].observed.is_linked)
+    })
+}
+
 /// Returns a result as Linux does, and reports a refusal. `None` passes the call to Linux.
+#[inline]
 fn as_number(result: Result) -> Option<c_long> {
-    let error = match result {
-        Ok(number) => return Some(number),
-        Err(Failure::Native) => return None,
-        Err(Failure::Errno(error)) => error,
-        Err(Failure::Restart) => libc::EINTR,
-        Err(Failure::Absent { feature, errno }) => {
+    result.map_or_else(failure_as_number, Some)
+}
+
+fn failure_as_number(failure: Failure) -> Option<c_long> {
+    let error = match failure {
+        Failure::Native => return None,
+        Failure::Errno(error) => error,
+        Failure::Restart => libc::EINTR,
+        Failure::Absent { feature, errno } => {
             refuse_confined(format!("{feature}: it is not simulated").leak());
             errno
         }
-        Err(Failure::Refused(what)) => {
+        Failure::Refused(what) => {
             refuse_confined(Box::leak(what));
             libc::ENOSYS
         }

@@ -152,6 +152,7 @@ impl Thread {
     }
 
     /// Keeps a thread that has run on waiting until its next turn.
+    #[inline]
     pub(super) fn await_turn(&self) {
         while self.points.run_on.get().is_some() {
             thread::pause();

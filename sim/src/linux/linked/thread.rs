@@ -22,6 +22,7 @@ use super::faults::Fatal;
 use super::life::Running;
 use super::points::Points;
 use super::turn::Turn;
+use super::waiting::wait;
 use crate::NodeId;
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::trace::logs;
@@ -156,6 +157,7 @@ impl Shared<Thread> {
 ///
 /// # Panics
 /// If the caller is not a thread of a process.
+#[inline]
 pub(super) fn current() -> &'static Thread {
     CURRENT.get().expect("only threads of a process can wait in a call of libc")
 }
@@ -358,7 +360,7 @@ pub(super) fn join(number: pthread_t) {
         Poll::Pending
     };
     // SAFETY: uses no memory.
-    while unsafe { as_caller(async |caller| caller.wait(None, has_ended).await.map(|_| 0)) }.is_err() {}
+    while unsafe { as_caller(current(), |caller| wait(caller.wait(None, has_ended)).map(|_| 0)) }.is_err() {}
     LINKED.threads.borrow_mut().remove(&number);
 }
 

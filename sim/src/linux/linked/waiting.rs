@@ -12,6 +12,7 @@ use crate::engine::{CONTEXT, executor};
 use crate::guard;
 
 /// Waits for a future of the simulator on the running thread of a process.
+#[inline]
 pub(super) fn wait<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     loop {
@@ -39,6 +40,7 @@ pub(super) fn answer<R>(f: impl FnOnce() -> R) -> R {
 
 /// Does the same, also for a thread that [runs on](super::points) out of turn. This is for the calls of allocators, which may
 /// hold a lock.
+#[inline]
 pub(super) fn answer_at_once<R>(f: impl FnOnce() -> R) -> R {
     let answered: Result<R, Box<dyn Any + Send>> = guard::suspend(|| catch_unwind(AssertUnwindSafe(f)));
     answered.unwrap_or_else(|payload| guard::suspend(|| life::end_by_panic(payload)))

@@ -19,6 +19,12 @@ impl Waiters {
         }
     }
 
+    #[cfg(has_kernel)]
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.first.is_none()
+    }
+
     #[cold]
     fn add_other(&mut self, waker: &Waker) {
         if !self.others.iter().any(|other| other.will_wake(waker)) {

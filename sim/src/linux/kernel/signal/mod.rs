@@ -276,6 +276,12 @@ impl Caller<'_> {
         self.process.signals.pending_for(self.thread.tid) & !self.thread.signals.mask.get() != 0
     }
 
+    /// Returns whether [`next_delivery`](Self::next_delivery) has anything to do.
+    #[inline]
+    pub(crate) fn needs_delivery(&self) -> bool {
+        self.thread.signals.saved_mask.get().is_some() || !self.process.signals.pending.borrow().is_empty()
+    }
+
     /// Takes the next signal that the caller must handle before its call returns. Call it until it returns `None`.
     pub(crate) fn next_delivery(&self, was_interrupted: bool) -> Option<Delivery> {
         let (signals, own) = (&self.process.signals, &self.thread.signals);

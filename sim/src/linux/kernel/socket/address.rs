@@ -33,16 +33,25 @@ impl LocalName {
 
 /// Returns the `sockaddr` of an address, for a socket of this family. One of `AF_INET6` sees IPv4 as mapped addresses.
 pub(crate) fn encode(address: SocketAddr, family: c_int) -> Vec<u8> {
+    encode_in(Vec::new(), address, family)
+}
+
+/// Does the same in an empty buffer.
+pub(super) fn encode_in(mut buffer: Vec<u8>, address: SocketAddr, family: c_int) -> Vec<u8> {
     let port = address.port().to_be_bytes();
     let v6 = match address.ip() {
         IpAddr::V4(ip) if family != libc::AF_INET6 => {
             let ([a, b], [c, d]) = ((libc::AF_INET as u16).to_ne_bytes(), port);
-            return [[a, b, c, d], ip.octets(), [0; 4], [0; 4]].as_flattened().to_vec();
+            buffer.extend_from_slice([[a, b, c, d], ip.octets(), [0; 4], [0; 4]].as_flattened());
+            return buffer;
         }
         IpAddr::V4(ip) => ip.to_ipv6_mapped(),
         IpAddr::V6(ip) => ip,
     };
-    [&(libc::AF_INET6 as u16).to_ne_bytes()[..], &port, &[0; 4], &v6.octets(), &[0; 4]].concat()
+    for field in [&(libc::AF_INET6 as u16).to_ne_bytes()[..], &port, &[0; 4], &v6.octets(), &[0; 4]] {
+        buffer.extend_from_slice(field);
+    }
+    buffer
 }
 
 /// The bytes of a `sockaddr` that a caller has passed.
@@ -51,7 +60,8 @@ pub(crate) struct RawAddress(pub(crate) Vec<u8>);
 impl RawAddress {
     pub(super) fn read(caller: &Caller<'_>, address: Ptr<u8>, length: c_int) -> Result<RawAddress> {
         ensure((0..=LONGEST as c_int).contains(&length), libc::EINVAL)?;
-        caller.memory.bytes(address, length as usize).map(RawAddress)
+        let mut bytes = caller.kernel.sockets.pool.take();
+        caller.memory.read(address.address(), length as usize, &mut bytes).map(|()| RawAddress(bytes))
     }
 
     pub(crate) fn family(&self) -> Result<c_int> {

@@ -51,9 +51,16 @@ pub(in crate::linux::kernel) async fn sendto(
     let file = caller.file(fd)?;
     let socket = socket_of(&file)?;
     let to = (!to.is_null()).then(|| RawAddress::read(caller, to, to_length)).transpose()?;
-    let bytes = caller.memory.gather(&[buffer])?;
-    let message = Outgoing { bytes: &bytes, to, flags, control: Control::default() };
-    Ok(socket.send(caller, &file, message).await? as i64)
+    let pool = &caller.kernel.sockets.pool;
+    let mut bytes = pool.take();
+    caller.memory.read(buffer.address, total(&[buffer]), &mut bytes)?;
+    let mut message = Outgoing { bytes: &bytes, to, flags, control: Control::default() };
+    let sent = socket.send(caller, &file, &mut message).await;
+    if let Some(RawAddress(to)) = message.to {
+        pool.keep(to);
+    }
+    pool.keep(bytes);
+    Ok(sent? as i64)
 }
 
 pub(in crate::linux::kernel) async fn sendmsg(
@@ -71,7 +78,7 @@ pub(in crate::linux::kernel) async fn sendmsg(
         .transpose()?;
     let bytes = caller.memory.gather(&caller.memory.buffers(header.parts, header.part_count)?)?;
     let control = Control::read(caller, socket, header.control, header.control_length)?;
-    Ok(socket.send(caller, &file, Outgoing { bytes: &bytes, to, flags, control }).await? as i64)
+    Ok(socket.send(caller, &file, &mut Outgoing { bytes: &bytes, to, flags, control }).await? as i64)
 }
 
 /// Copies what was received to the caller. Returns the result of the call.
@@ -105,6 +112,8 @@ pub(in crate::linux::kernel) async fn recvfrom(
     if !from.is_null() {
         address::write(caller, &received.from, from, from_length)?;
     }
+    caller.kernel.sockets.pool.keep(received.from);
+    caller.kernel.sockets.pool.keep(received.bytes);
     Ok(count)
 }
 

@@ -13,6 +13,7 @@ mod listing;
 mod local;
 pub(super) mod messages;
 pub(super) mod options;
+mod pool;
 mod route;
 mod tcp;
 mod transfer;
@@ -27,6 +28,7 @@ use super::failure::{Result, absent, errno};
 use super::file::{File, Kind};
 use local::Local;
 use options::Options;
+use pool::Pool;
 use route::Route;
 use tcp::Tcp;
 use transfer::{Outgoing, Request};
@@ -38,6 +40,7 @@ pub(crate) struct Sockets {
     names: Rc<local::Names>,
     /// The number of messages that nodes have sent to themselves.
     sent_within: Cell<u32>,
+    pool: Pool,
 }
 
 pub(crate) struct Socket {
@@ -125,7 +128,8 @@ impl Socket {
 
     /// Answers `write`, `writev` and `sendfile`.
     pub(crate) async fn write(&self, caller: &Caller<'_>, file: &Rc<File>, bytes: &[u8]) -> Result<usize> {
-        self.send(caller, file, Outgoing { bytes, to: None, flags: 0, control: Default::default() }).await
+        self.send(caller, file, &mut Outgoing { bytes, to: None, flags: 0, control: Default::default() })
+            .await
     }
 
     /// Answers `ioctl`, except for `FIONBIO`, `FIOCLEX` and the requests of terminals.

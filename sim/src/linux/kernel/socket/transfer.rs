@@ -76,7 +76,7 @@ impl Socket {
         &self,
         caller: &Caller<'_>,
         file: &Rc<File>,
-        mut message: Outgoing<'_>,
+        message: &mut Outgoing<'_>,
     ) -> Result<usize> {
         check_flags(message.flags)?;
         if message.flags & libc::MSG_FASTOPEN != 0 && matches!(self.protocol, Protocol::Tcp(_)) {
@@ -86,9 +86,9 @@ impl Socket {
         let result = caller.block_on(file, flags & MSG_DONTWAIT != 0, timeout, || {
             loop {
                 let count = ready!(match &self.protocol {
-                    Protocol::Tcp(tcp) => tcp.send(&message, sent > 0, &self.options.borrow()),
-                    Protocol::Udp(udp) => Poll::Ready(udp.send(file, &message, &self.options.borrow())),
-                    Protocol::Local(local) => local.send(caller, &mut message),
+                    Protocol::Tcp(tcp) => tcp.send(message, sent > 0, &self.options.borrow()),
+                    Protocol::Udp(udp) => Poll::Ready(udp.send(file, message, &self.options.borrow())),
+                    Protocol::Local(local) => local.send(caller, message),
                     Protocol::Route(route) => Poll::Ready(route.send(caller, file, message.bytes)),
                 })?;
                 sent += count;
@@ -177,9 +177,10 @@ impl Socket {
     }
 
     fn try_receive(&self, caller: &Caller<'_>, request: Request) -> Poll<Result<Received>> {
+        let pool = &caller.kernel.sockets.pool;
         let received = match &self.protocol {
-            Protocol::Tcp(tcp) => tcp.receive(request),
-            Protocol::Udp(udp) => udp.receive(request, &self.options.borrow()),
+            Protocol::Tcp(tcp) => tcp.receive(request, pool),
+            Protocol::Udp(udp) => udp.receive(request, &self.options.borrow(), pool),
             Protocol::Local(local) => {
                 local.receive(request, self.options.borrow().is_on(Name::PassCredentials))
             }

@@ -9,6 +9,7 @@ use super::address::{self, RawAddress};
 use super::control::Delivered;
 use super::inet::{self, Origin, Path, with_network};
 use super::options::{Name, Options};
+use super::pool::Pool;
 use super::transfer::{Outgoing, Received, Request};
 use super::{Shutdown, dns, event_if};
 use crate::NodeId;
@@ -268,11 +269,11 @@ impl Udp {
         Packet { route: path.route, source: self.local().port(), target: path.target.port(), class, hops }
     }
 
-    pub(super) fn receive(&self, request: Request, options: &Options) -> Poll<Result<Received>> {
+    pub(super) fn receive(&self, request: Request, options: &Options, pool: &Pool) -> Poll<Result<Received>> {
         if let Some(error) = self.take_error() {
             return Poll::Ready(errno(error));
         }
-        match with_world(|world| self.take(world, request, options)) {
+        match with_world(|world| self.take(world, request, options, pool)) {
             Some(received) => Poll::Ready(Ok(received)),
             None if self.shutdown.get().read && !request.is_nonblocking() => {
                 Poll::Ready(Ok(Received::default()))
@@ -300,17 +301,28 @@ impl Udp {
         })
     }
 
-    fn take(&self, world: &mut WorldState, request: Request, options: &Options) -> Option<Received> {
+    fn take(
+        &self,
+        world: &mut WorldState,
+        request: Request,
+        options: &Options,
+        pool: &Pool,
+    ) -> Option<Received> {
         let Origin { node, family, .. } = self.origin.get();
         let port = world.net.ports.get(self.port.get()?)?;
         let message = world.net.messages.first(&port.inbox)?;
         let (sender, packet, length) = (message.header.from, message.packet(), message.payload.len());
-        let bytes = message.payload[..length.min(request.limit)].to_vec();
+        let mut bytes = pool.take();
+        bytes.extend_from_slice(&message.payload[..length.min(request.limit)]);
         if !request.peeks() {
             world.net.messages.consume(&mut port.inbox, |_| ());
             port.buffer.as_mut()?.used -= ReceiveBuffer::cost(length);
         }
-        let from = address::encode(world.address_of(sender, packet.route.from, packet.source), family);
+        let from = address::encode_in(
+            pool.take(),
+            world.address_of(sender, packet.route.from, packet.source),
+            family,
+        );
         let control =
             Delivered::of_datagram(packet, world.address_of(node, packet.route.to, 0).ip(), options);
         Some(Received { cut: length - bytes.len(), bytes, from, control, is_final: true })

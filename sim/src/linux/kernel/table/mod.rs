@@ -67,22 +67,8 @@ impl Caller<'_> {
     pub(crate) async fn call(&self, call: Call) -> Result {
         let call = call.modern();
         let Some((part, row)) = find(call) else { return errno(libc::ENOSYS) };
-        let is_linked = self.process.is_linked();
-        match row.support {
-            Support::Full | Support::Partial => {}
-            Support::Exec if !is_linked => {}
-            _ if self.process.is_test() => return Err(Failure::Native),
-            Support::Exec => {
-                return refuse(format!(
-                    "the system call {}: a linked process cannot make it; use `World::exec`",
-                    row.call
-                ));
-            }
-            Support::Optional(number) => return errno(number),
-            Support::Absent(_) if is_linked => {
-                return refuse(format!("the system call {}: it is not simulated.{}", row.call, row.note));
-            }
-            Support::Absent(number) => return absent(format!("the system call {}", row.call), number),
+        if !matches!(row.support, Support::Full | Support::Partial) {
+            self.check_support(row)?;
         }
         let began = self.kernel.files.time_if_mapped();
         let result = match part {
@@ -96,5 +82,25 @@ impl Caller<'_> {
             self.kernel.files.write_back_mappings(began);
         }
         result
+    }
+
+    /// Fails unless a call is simulated for this kind of process.
+    #[cold]
+    fn check_support(&self, row: &Row) -> Result<()> {
+        let is_linked = self.process.is_linked();
+        match row.support {
+            Support::Full | Support::Partial => Ok(()),
+            Support::Exec if !is_linked => Ok(()),
+            _ if self.process.is_test() => Err(Failure::Native),
+            Support::Exec => refuse(format!(
+                "the system call {}: a linked process cannot make it; use `World::exec`",
+                row.call
+            )),
+            Support::Optional(number) => errno(number),
+            Support::Absent(_) if is_linked => {
+                refuse(format!("the system call {}: it is not simulated.{}", row.call, row.note))
+            }
+            Support::Absent(number) => absent(format!("the system call {}", row.call), number),
+        }
     }
 }

@@ -9,6 +9,7 @@ use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::{ERROR, HANG_UP, IN, OUT};
 use crate::linux::kernel::socket::inet::with_network;
 use crate::linux::kernel::socket::options::{Name, Options};
+use crate::linux::kernel::socket::pool::Pool;
 use crate::linux::kernel::socket::transfer::{Outgoing, Received, Request};
 use crate::linux::kernel::socket::{Shutdown, event_if};
 use crate::model::network::tcp::Break;
@@ -159,7 +160,11 @@ impl Tcp {
         with_world(|world| self.endpoint(world).map(|it| it.connection.sending.corked_until = None));
     }
 
-    pub(in crate::linux::kernel::socket) fn receive(&self, request: Request) -> Poll<Result<Received>> {
+    pub(in crate::linux::kernel::socket) fn receive(
+        &self,
+        request: Request,
+        pool: &Pool,
+    ) -> Poll<Result<Received>> {
         pending_if_none(with_network(|world| {
             let Status { shutdown, error, .. } = self.status(world);
             let now = world.now;
@@ -179,7 +184,10 @@ impl Tcp {
             let count = connection.receiving.available().min(request.limit);
             let (one, two) = connection.receiving.unread();
             let split = count.min(one.len());
-            let bytes = [&one[..split], &two[..count - split]].concat();
+            let mut bytes = pool.take();
+            bytes.reserve(count);
+            bytes.extend_from_slice(&one[..split]);
+            bytes.extend_from_slice(&two[..count - split]);
             if !request.peeks() && connection.consume_and_grow(count, now) {
                 world.nudge(ends);
                 world.settle(key.index);
