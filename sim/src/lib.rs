@@ -192,7 +192,9 @@ pub mod chance {
 pub mod activity {
     pub use crate::engine::activity::{Activity, Operations, Phase, count_operation};
     pub use crate::engine::caught::CaughtPanic;
-    pub use crate::engine::events::{Action, DiskOperation, Event, Occurrence, next_event};
+    pub use crate::engine::events::{
+        Action, DiskOperation, Event, LogLevel, Occurrence, next_event, next_event_down_to,
+    };
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::rules::SimulatorRules;
 }

@@ -73,7 +73,17 @@ pub struct Occurrence {
     _hold: oneshot::Sender<()>,
 }
 
+/// The lowest level of the messages of `log` and `tracing` that count as printed lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogLevel {
+    /// `INFO` and above.
+    Info,
+    /// `DEBUG` and above. Processes must then format all these messages, which can double the time of a run.
+    Debug,
+}
+
 struct Waiter {
+    level: LogLevel,
     matches: Box<dyn Fn(&Event) -> bool>,
     found: RefCell<Option<Occurrence>>,
     waker: Cell<Option<Waker>>,
@@ -91,12 +101,24 @@ pub(crate) struct Waiters {
 
 impl Waiters {
     pub(crate) const NONE: Waiters = Waiters { waiting: Vec::new(), is_used: false, line_holds: Vec::new() };
+
+    pub(crate) fn want_debug_lines(&self) -> bool {
+        self.waiting.iter().filter_map(Weak::upgrade).any(|waiter| waiter.level == LogLevel::Debug)
+    }
 }
 
 /// Waits for the first matching event after this call. `matches` runs while the world is borrowed,
-/// so it must not use the world.
+/// so it must not use the world. It sees no log messages below the level `INFO`.
 pub fn next_event(matches: Box<dyn Fn(&Event) -> bool>) -> impl Future<Output = Occurrence> {
-    let waiter = Rc::new(Waiter { matches, found: RefCell::default(), waker: Cell::default() });
+    next_event_down_to(LogLevel::Info, matches)
+}
+
+/// Does the same, with the log messages down to `level`.
+pub fn next_event_down_to(
+    level: LogLevel,
+    matches: Box<dyn Fn(&Event) -> bool>,
+) -> impl Future<Output = Occurrence> {
+    let waiter = Rc::new(Waiter { level, matches, found: RefCell::default(), waker: Cell::default() });
     with_world(|world| {
         world.event_waiters.is_used = true;
         world.event_waiters.waiting.push(Rc::downgrade(&waiter));
@@ -117,11 +139,11 @@ fn shape_of(text: &str, max_words: usize) -> u64 {
 impl WorldState {
     /// Delivers an event to the waiters that match it. Returns one future per matching waiter,
     /// which completes when that waiter drops its `Occurrence`.
-    fn announce(&mut self, event: &Event) -> Vec<oneshot::Receiver<()>> {
+    fn announce(&mut self, event: &Event, level: LogLevel) -> Vec<oneshot::Receiver<()>> {
         let mut holds = Vec::new();
         self.event_waiters.waiting.retain(|waiter| {
             let Some(waiter) = waiter.upgrade() else { return false };
-            let is_match = (waiter.matches)(event);
+            let is_match = (level == LogLevel::Info || waiter.level == level) && (waiter.matches)(event);
             if is_match {
                 let (hold, released) = oneshot::channel();
                 waiter.found.replace(Some(Occurrence { event: event.clone(), _hold: hold }));
@@ -145,14 +167,17 @@ impl WorldState {
             // Hash the size on a logarithmic scale, so that messages of similar size count as
             // similar events. Each bucket spans a factor of about 1.4.
             let shape = mix(bytes.saturating_mul(bytes).checked_ilog2().unwrap_or(0).into());
-            self.announce(&Event { node, action: Action::Sent { to, bytes }, shape });
+            self.announce(&Event { node, action: Action::Sent { to, bytes }, shape }, LogLevel::Info);
         }
     }
 
     /// Notifies the matching waiters that a program has called `connect` to reach another node.
     pub(crate) fn announce_connect(&mut self, node: NodeId, to: NodeId) {
         if self.event_waiters.is_used && node != to {
-            self.announce(&Event { node, action: Action::Connects(to), shape: name_hash("connect") });
+            self.announce(
+                &Event { node, action: Action::Connects(to), shape: name_hash("connect") },
+                LogLevel::Info,
+            );
         }
     }
 }
@@ -162,19 +187,24 @@ pub(crate) fn are_awaited() -> bool {
     CONTEXT.with(|context| !context.fenced.get() && context.world.borrow().event_waiters.is_used)
 }
 
-fn announce_and_wake(event: &Event) -> Vec<oneshot::Receiver<()>> {
+fn announce_and_wake(event: &Event, level: LogLevel) -> Vec<oneshot::Receiver<()>> {
     let earlier = with_world(|world| world.wakers.len());
-    let holds = with_world(|world| world.announce(event));
+    let holds = with_world(|world| world.announce(event, level));
     with_world(|world| world.wakers.split_off(earlier)).into_iter().for_each(Waker::wake);
     holds
 }
 
 /// Notifies the matching waiters that a program has printed a line.
 pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
+    announce_log(node, LogLevel::Info, line);
+}
+
+/// Does the same for a log message, which only the waiters for its level see.
+pub(crate) fn announce_log(node: NodeId, level: LogLevel, line: &[u8]) {
     if with_world(|world| !world.event_waiters.waiting.is_empty()) {
         let line = String::from_utf8_lossy(line).into_owned();
         let shape = shape_of(&line, WORDS_OF_LINE);
-        let holds = announce_and_wake(&Event { node, action: Action::Printed(line), shape });
+        let holds = announce_and_wake(&Event { node, action: Action::Printed(line), shape }, level);
         with_world(|world| world.event_waiters.line_holds.extend(holds));
     }
 }
@@ -221,7 +251,7 @@ pub(crate) async fn announce_change(node: NodeId, operation: DiskOperation, path
     let previous =
         with_world(|world| std::mem::replace(&mut world.nodes[node.index()].observed.last_change, own));
     let event = Event { node, action: Action::Changes { operation, path }, shape: mix(own ^ mix(previous)) };
-    for released in announce_and_wake(&event) {
+    for released in announce_and_wake(&event, LogLevel::Info) {
         _ = released.await;
     }
 }

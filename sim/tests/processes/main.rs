@@ -9,6 +9,7 @@
 mod calls;
 #[cfg(target_arch = "x86_64")]
 mod counter;
+mod debug_lines;
 mod failed_syncs;
 mod faults;
 mod files;

@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::{Action, DiskOperation, Event};
+use stormglass_sim::activity::{Action, DiskOperation, Event, LogLevel};
 
 use super::partition::Shape;
 use super::strike::{Drawn, Roles};
@@ -258,6 +258,15 @@ impl Rule {
             scale,
             weather: *weather,
         })
+    }
+
+    /// Returns the lowest level of log messages that the rule sees. A text that the user has named may be in any line.
+    pub(super) fn log_level(&self) -> LogLevel {
+        if self.source == Source::Leader && self.weather.leader_line.is_some() {
+            LogLevel::Debug
+        } else {
+            LogLevel::Info
+        }
     }
 
     pub(super) fn selects(&self, event: &Event, past: &Past, servers: &[NodeId]) -> bool {

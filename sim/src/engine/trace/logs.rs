@@ -1,11 +1,13 @@
 //! Adds the events of `tracing` and the records of `log` to the trace, for programs without a subscriber or logger of their own.
 //! What those print arrives as [output](super::output).
 //!
-//! A thread of a process may be preempted in any of its code, so it must run the same code with and without a trace. There,
-//! messages are always formatted, down to the level `DEBUG`.
+//! A trace must not change the run of a process. So its threads format all messages down to the level `INFO` in every run, and
+//! [`debug_lines`] decides about those of the level `DEBUG`. A program with preemption points may be preempted in any of its
+//! code, so it formats all of these, too.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::fmt::{Debug, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing::dispatcher::{self, DefaultGuard};
@@ -15,14 +17,18 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
+use super::debug_lines::{self, Site};
 use super::is_written;
-use crate::engine::{CONTEXT, events, is_simulated};
+use crate::engine::events::{self, LogLevel};
+use crate::engine::{CONTEXT, is_simulated};
 use crate::{NodeId, guard};
 
 thread_local! {
     /// Keeps a [`Capture`] the subscriber of this thread.
     static INSTALLED: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
     static IS_IN_PROCESS: Cell<bool> = const { Cell::new(false) };
+    /// Whether [`debug_lines`] decides which messages of the level `DEBUG` this thread formats.
+    static SAMPLES_DEBUG: Cell<bool> = const { Cell::new(false) };
     /// Whether this thread is creating a [`Capture`].
     static IS_CREATING: Cell<bool> = const { Cell::new(false) };
 }
@@ -30,7 +36,7 @@ thread_local! {
 /// Captures the logs of the thread on which a world runs, until [`end_on_world_thread`].
 pub(crate) fn begin_on_world_thread() {
     if has_no_subscriber() {
-        install(&dispatch(LevelFilter::TRACE));
+        install(&dispatch(LevelFilter::TRACE, Arc::default()));
     }
     // There is no way to replace a logger, so this one is only for executables that contain no other.
     if !guard::may_have_logger() && log::set_logger(&Logger).is_ok() {
@@ -44,25 +50,38 @@ pub(crate) fn end_on_world_thread() {
 
 /// The subscriber that the threads of a process share.
 #[derive(Default)]
-pub(crate) struct OfProcess(std::cell::OnceCell<Dispatch>);
+pub(crate) struct OfProcess {
+    dispatch: OnceCell<Dispatch>,
+    /// Whether the program has created a subscriber of its own.
+    is_replaced: Arc<AtomicBool>,
+}
 
 impl OfProcess {
-    /// Captures the logs of the running thread, which has just begun.
-    pub(crate) fn begin_thread(&self) {
+    /// Captures the logs of the running thread, which has just begun. `has_points` says whether the program has preemption points.
+    pub(crate) fn begin_thread(&self, has_points: bool) {
         IS_IN_PROCESS.set(true);
+        SAMPLES_DEBUG.set(!has_points);
         if !has_no_subscriber() {
             return;
         }
         // Another thread may run in between.
-        if self.0.get().is_none() {
-            _ = self.0.set(dispatch(LevelFilter::DEBUG));
+        if self.dispatch.get().is_none() {
+            _ = self.dispatch.set(dispatch(LevelFilter::DEBUG, self.is_replaced.clone()));
         }
-        self.0.get().filter(|dispatch| !is_replaced(dispatch)).inspect(|dispatch| install(dispatch));
+        self.dispatch.get().filter(|dispatch| !is_replaced(dispatch)).inspect(|dispatch| install(dispatch));
+    }
+
+    /// Leaves the running thread to a subscriber that another thread has created while this one waited.
+    #[inline]
+    pub(crate) fn continue_thread(&self) {
+        if self.is_replaced.load(Ordering::Relaxed) {
+            guard::suspend(give_way);
+        }
     }
 }
 
 /// Leaves this thread to the program's own subscriber, if it has created one.
-pub(crate) fn give_way() {
+fn give_way() {
     // Within a call of a subscriber, `tracing` reports none.
     if dispatcher::get_default(is_replaced) {
         _ = INSTALLED.try_with(RefCell::take);
@@ -77,9 +96,9 @@ fn is_replaced(dispatch: &Dispatch) -> bool {
     dispatch.downcast_ref::<Capture>().is_some_and(|capture| capture.is_replaced.load(Ordering::Relaxed))
 }
 
-fn dispatch(level: LevelFilter) -> Dispatch {
+fn dispatch(level: LevelFilter, is_replaced: Arc<AtomicBool>) -> Dispatch {
     IS_CREATING.set(true);
-    let dispatch = Dispatch::new(Capture { level, is_replaced: AtomicBool::new(false) });
+    let dispatch = Dispatch::new(Capture { level, is_replaced });
     IS_CREATING.set(false);
     dispatch
 }
@@ -92,18 +111,34 @@ fn is_wanted() -> bool {
     IS_IN_PROCESS.get() || is_written()
 }
 
-fn write(level: &str, target: &str, message: &str) {
+/// Returns whether to evaluate and format a statement of a captured level.
+fn begin_statement(level: LogLevel, site: Site) -> bool {
+    if !SAMPLES_DEBUG.get() {
+        return is_wanted();
+    }
+    debug_lines::count_statement();
+    level == LogLevel::Info || debug_lines::begin(site)
+}
+
+/// Ends a statement that has been formatted.
+fn end_statement(level: LogLevel, site: Site, file: Option<&str>) {
+    if level == LogLevel::Debug && SAMPLES_DEBUG.get() {
+        debug_lines::end(site, file.unwrap_or("an unknown file"));
+    }
+}
+
+fn write(level: LogLevel, level_name: &str, target: &str, message: &str) {
     guard::suspend(|| {
         CONTEXT.if_used(|context| {
             // The simulator may log while it borrows the state of the world; such events are dropped.
             let Ok(mut world) = context.world.try_borrow_mut() else { return };
             world.annotate("log", context.node.get(), |line| {
-                line.text("level", level).text("target", target).text("message", message);
+                line.text("level", level_name).text("target", target).text("message", message);
             });
             drop(world);
             // Other threads format their messages only for a trace, which must not change the run.
             if IS_IN_PROCESS.get() && context.node.get() != NodeId::WORLD && events::are_awaited() {
-                events::announce_line(context.node.get(), message.as_bytes());
+                events::announce_log(context.node.get(), level, message.as_bytes());
             }
         })
     });
@@ -113,13 +148,13 @@ fn write(level: &str, target: &str, message: &str) {
 struct Capture {
     level: LevelFilter,
     /// Whether the program has created a subscriber of its own.
-    is_replaced: AtomicBool,
+    is_replaced: Arc<AtomicBool>,
 }
 
 impl Subscriber for Capture {
-    fn register_callsite(&self, _: &'static Metadata<'static>) -> Interest {
+    fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         // The answer is cached for the whole process, including later worlds.
-        Interest::sometimes()
+        if metadata.is_event() { Interest::sometimes() } else { Interest::never() }
     }
 
     /// `tracing` asks all subscribers whenever one is created. That of a thread would hide the global one that follows.
@@ -132,7 +167,9 @@ impl Subscriber for Capture {
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.is_event() && *metadata.level() <= self.level && is_wanted()
+        metadata.is_event()
+            && *metadata.level() <= self.level
+            && begin_statement(level_of(metadata), site_of(metadata))
     }
 
     fn new_span(&self, _: &Attributes<'_>) -> Id {
@@ -147,12 +184,22 @@ impl Subscriber for Capture {
     fn event(&self, event: &Event<'_>) {
         let mut message = Message(String::new());
         event.record(&mut message);
-        write(Level::as_str(event.metadata().level()), event.metadata().target(), &message.0);
+        let metadata = event.metadata();
+        end_statement(level_of(metadata), site_of(metadata), metadata.file());
+        write(level_of(metadata), metadata.level().as_str(), metadata.target(), &message.0);
     }
 
     fn enter(&self, _: &Id) {}
 
     fn exit(&self, _: &Id) {}
+}
+
+fn level_of(metadata: &Metadata<'_>) -> LogLevel {
+    if *metadata.level() <= Level::INFO { LogLevel::Info } else { LogLevel::Debug }
+}
+
+fn site_of(metadata: &Metadata<'_>) -> Site {
+    Site { address: std::ptr::from_ref(metadata).addr(), line: metadata.line().unwrap_or(0) }
 }
 
 /// Formats the message of an event, followed by `name=value` for its other fields.
@@ -179,10 +226,14 @@ impl log::Log for Logger {
     }
 
     fn log(&self, record: &log::Record<'_>) {
-        if is_wanted() {
+        let level = if record.level() <= log::Level::Info { LogLevel::Info } else { LogLevel::Debug };
+        let address = record.file_static().map_or(0, |file| file.as_ptr().addr());
+        let site = Site { address, line: record.line().unwrap_or(0) };
+        if begin_statement(level, site) {
             let mut message = String::new();
             _ = message.write_fmt(*record.args());
-            write(record.level().as_str(), record.target(), &message);
+            end_statement(level, site, record.file());
+            write(level, record.level().as_str(), record.target(), &message);
         }
     }
 

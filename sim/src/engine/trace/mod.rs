@@ -5,6 +5,7 @@
 //! run.
 
 mod annotate;
+mod debug_lines;
 mod line;
 pub(crate) mod logs;
 pub(crate) mod output;

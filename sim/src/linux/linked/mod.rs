@@ -30,7 +30,7 @@ pub(crate) use life::add_process;
 pub use points::point;
 pub(crate) use thread::stacks;
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{LazyLock, Once};
@@ -49,6 +49,8 @@ struct Linked {
     threads: RefCell<BTreeMap<libc::pthread_t, &'static Thread>>,
     /// The threads that wait at a preemption point.
     preempted: RefCell<Vec<&'static Thread>>,
+    /// Whether the program was built with preemption points.
+    has_points: Cell<bool>,
     /// Why the last look-up of a name failed.
     unknown_name: RefCell<Option<String>>,
     /// The static variables with which processes start: those at the creation of the first one.
@@ -67,6 +69,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         processes: RefCell::default(),
         threads: RefCell::default(),
         preempted: RefCell::default(),
+        has_points: Cell::new(false),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
         statics_in_place: InPlace::default(),

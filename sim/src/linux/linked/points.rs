@@ -49,6 +49,7 @@ pub(super) fn install() {
     };
     if let Some(hook) = hook {
         hook.store(point as *mut (), Ordering::Relaxed);
+        LINKED.has_points.set(true);
     }
 }
 

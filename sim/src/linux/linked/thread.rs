@@ -25,7 +25,6 @@ use super::turn::Turn;
 use super::waiting::wait;
 use crate::NodeId;
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
-use crate::engine::trace::logs;
 use crate::engine::waits::Stack;
 use crate::engine::{CONTEXT, ContextOfWorld, is_simulated, statics};
 use crate::guard::{self, Carrier, progress};
@@ -149,7 +148,7 @@ impl Shared<Thread> {
         LINKED.threads.borrow_mut().insert(unsafe { libc::pthread_self() }, self);
         self.note_continuation();
         enter();
-        self.running.logs.begin_thread();
+        self.running.logs.begin_thread(LINKED.has_points.get());
     }
 }
 
@@ -194,7 +193,7 @@ pub(super) fn pause() {
         thread.turn.pause();
     }
     thread.paused.set(None);
-    guard::suspend(logs::give_way);
+    thread.running.logs.continue_thread();
     thread.note_continuation();
 }
 

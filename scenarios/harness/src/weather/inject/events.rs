@@ -9,7 +9,9 @@ use std::time::Duration;
 use futures::future::{Either, OptionFuture, join, join_all, select};
 use futures::stream::{self, StreamExt};
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::{Action, DiskOperation, Event, Occurrence, next_event};
+use stormglass_sim::activity::{
+    Action, DiskOperation, Event, LogLevel, Occurrence, next_event, next_event_down_to,
+};
 use stormglass_sim::chance::Ratio;
 
 use super::{Cause, Due, Injector};
@@ -79,7 +81,8 @@ impl Injector<'_> {
         let began = self.now();
         let text = trigger.text.clone();
         let has_text = move |it: &Event| matches!(&it.action, Action::Printed(line) if line.contains(&text));
-        let occurrence = self.before(began + TRIGGER_TIMEOUT, next_event(Box::new(has_text))).await;
+        let printed = next_event_down_to(LogLevel::Debug, Box::new(has_text));
+        let occurrence = self.before(began + TRIGGER_TIMEOUT, printed).await;
         self.printer.set(occurrence.as_ref().map(|it| it.event.node));
         let holds_printer =
             strike.kind == Kind::Holds && strike.targets == [Target::Printer] && trigger.delay.is_zero();
@@ -110,10 +113,11 @@ impl Injector<'_> {
         self.before(rule.from.min(end), next_event(Box::new(learn))).await;
         let subject = OptionFuture::from(rule.subject.map(|roles| self.ranking(roles))).await;
         let subject = subject.and_then(|ranking| ranking.first().copied());
+        let level = rule.log_level();
         let next = |_| {
             let (rule, history, servers) = (rule.clone(), history.clone(), self.targets.servers.clone());
             let past = self.past.clone();
-            next_event(Box::new(move |event| {
+            let is_selected = move |event: &Event| {
                 let has_room = |it: &Responses| it.count < rule.repeats && !it.busy.contains(&event.node);
                 if !servers.contains(&event.node) {
                     return false;
@@ -126,7 +130,8 @@ impl Injector<'_> {
                 rule.selects(event, &past.borrow(), &servers)
                     && subject.is_none_or(is_free)
                     && history.borrow().get(&event.shape).is_none_or(has_room)
-            }))
+            };
+            next_event_down_to(level, Box::new(is_selected))
         };
         let respond = |occurrence: Occurrence| {
             let Event { node, shape, .. } = occurrence.event;

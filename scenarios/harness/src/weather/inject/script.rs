@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::future::{OptionFuture, join_all};
 use serde::{Deserialize, Serialize};
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::{Action, Event, next_event};
+use stormglass_sim::activity::{Action, Event, LogLevel, next_event_down_to};
 
 use super::{Cause, Due, Injector};
 use crate::weather::partition::Shape;
@@ -203,7 +203,7 @@ impl Injector<'_> {
             Some(event.node) == printer
                 && matches!(&event.action, Action::Printed(line) if constant_words(line).eq(constant_words(&text)))
         };
-        if self.before(latest, next_event(Box::new(is_alike))).await.is_some() {
+        if self.before(latest, next_event_down_to(LogLevel::Debug, Box::new(is_alike))).await.is_some() {
             self.until(self.now() + delay).await;
         }
     }
