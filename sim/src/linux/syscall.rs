@@ -31,7 +31,7 @@ impl Call {
     }
 
     /// Returns the newer call that does the same, or this one.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn modern(self) -> Call {
         #[cfg(target_arch = "x86_64")]
         return modern(self);
@@ -46,6 +46,7 @@ impl Call {
 
 /// Returns the newer call that does the same, or the call itself.
 #[cfg(target_arch = "x86_64")]
+#[inline(always)]
 fn modern(call: Call) -> Call {
     const HERE: u64 = libc::AT_FDCWD as u64;
     const KEEP_LINK: u64 = libc::AT_SYMLINK_NOFOLLOW as u64;

@@ -31,7 +31,7 @@ pub(crate) unsafe fn answer(call: Call, origin: Origin) -> Option<c_long> {
     }
     let simulated = match process() {
         // SAFETY: the pointers in the call are valid for it, as this function requires.
-        Some(calls) => unsafe { (calls.system_call)(call) },
+        Some(calls) => unsafe { (calls.system_call)(&call) },
         // SAFETY: the pointers in the call are valid for it, as this function requires.
         None => any_process().and_then(|calls| unsafe { (calls.from_outside)(call) }),
     };

@@ -21,7 +21,7 @@ pub(crate) type CreateThread =
 /// Arguments that are pointers must be valid for the function of libc to which they were passed.
 pub(crate) struct ProcessCalls {
     /// Answers a system call of a process: returns its result, or a negated error number. `None` passes it to Linux.
-    pub(crate) system_call: unsafe fn(Call) -> Option<c_long>,
+    pub(crate) system_call: unsafe fn(&Call) -> Option<c_long>,
     /// Does the same for other code, which may wake the threads of a process and may have its descriptors.
     pub(crate) from_outside: unsafe fn(Call) -> Option<c_long>,
     /// Reads the monotonic clock in nanoseconds. Returns `None` if that needs the steps which other clocks take.

@@ -119,7 +119,7 @@ const FOR_MEMORY: [c_long; 6] = [
 
 /// # Safety
 /// The arguments must be valid for the call.
-unsafe fn system_call(call: Call) -> Option<c_long> {
+unsafe fn system_call(call: &Call) -> Option<c_long> {
     /// `free` of glibc reads it while it holds the lock of the heap, so the answer must not allocate.
     const OVERCOMMIT: &CStr = c"/proc/sys/vm/overcommit_memory";
     let [first, second, ..] = call.arguments;
@@ -137,10 +137,10 @@ unsafe fn system_call(call: Call) -> Option<c_long> {
             own.await_turn();
         }
         // SAFETY: the pointers in the call are valid for it, as this function requires.
-        unsafe { as_caller(own, |caller| make(caller, &call)) }
+        unsafe { as_caller(own, |caller| make(caller, call)) }
     }));
     // SAFETY: the process has asked for this change of its own memory.
-    answered.or_else(|| suspend(|| unsafe { thread::current().running.blocks.change(call) }))
+    answered.or_else(|| suspend(|| unsafe { thread::current().running.blocks.change(*call) }))
 }
 
 /// Makes a call once, and blocks the running thread until it has a result.
@@ -155,7 +155,7 @@ fn make(caller: &Caller<'_>, call: &Call) -> Result {
         events::take_line_holds();
     }
     // Pinned here, since the future is large and would be copied.
-    let result = wait(pin!(caller.call(*call)));
+    let result = wait(pin!(caller.call(call)));
     if may_be_held {
         events::take_line_holds().into_iter().for_each(|released| _ = wait(released));
     }
@@ -174,11 +174,15 @@ fn is_linked(node: NodeId) -> bool {
 }
 
 /// Returns a result as Linux does, and reports a refusal. `None` passes the call to Linux.
-#[inline]
+#[inline(always)]
 fn as_number(result: Result) -> Option<c_long> {
-    result.map_or_else(failure_as_number, Some)
+    match result {
+        Ok(number) => Some(number),
+        Err(failure) => failure_as_number(failure),
+    }
 }
 
+#[inline(never)]
 fn failure_as_number(failure: Failure) -> Option<c_long> {
     let error = match failure {
         Failure::Native => return None,
@@ -252,7 +256,7 @@ unsafe fn from_outside(call: Call) -> Option<c_long> {
         let caller =
             Caller { kernel: &LINKED.kernel, process: &process, thread: &Rc::default(), memory: &memory };
         kernel::on_node(process.node, || {
-            match pin!(caller.call(call)).poll(&mut Context::from_waker(Waker::noop())) {
+            match pin!(caller.call(&call)).poll(&mut Context::from_waker(Waker::noop())) {
                 Poll::Ready(result) => result,
                 Poll::Pending => kernel::errno(libc::EAGAIN),
             }

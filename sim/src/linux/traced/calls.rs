@@ -153,7 +153,7 @@ impl Thread {
             }
             _ => {
                 let _working = self.machine.naps.begin(call);
-                let value = match self.caller(memory).call(self.machine.naps.delay_poll(call)).await {
+                let value = match self.caller(memory).call(&self.machine.naps.delay_poll(call)).await {
                     Err(Failure::Native) => memory.change(call.number, call.arguments),
                     result => result,
                 }?;

@@ -19,7 +19,7 @@ impl Pool {
     }
 
     /// Keeps a buffer for reuse, unless it is large or the pool is full.
-    #[inline]
+    #[inline(always)]
     pub(super) fn keep(&self, mut buffer: Vec<u8>) {
         let mut buffers = self.0.borrow_mut();
         if (1..=POOLED_BYTES).contains(&buffer.capacity()) && buffers.len() < MAX_BUFFERS {

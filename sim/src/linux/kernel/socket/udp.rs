@@ -80,7 +80,12 @@ impl Udp {
     }
 
     pub(super) fn take_error(&self) -> Option<c_int> {
-        with_world(|world| std::mem::take(&mut self.port(world)?.is_refused).then_some(libc::ECONNREFUSED))
+        with_world(|world| self.take_refusal(world)).then_some(libc::ECONNREFUSED)
+    }
+
+    /// Returns whether a peer has refused a datagram since the last call.
+    fn take_refusal(&self, world: &mut WorldState) -> bool {
+        self.port(world).is_some_and(|port| std::mem::take(&mut port.is_refused))
     }
 
     /// Returns the length of the first unread datagram.
@@ -225,10 +230,7 @@ impl Udp {
                 (false, false) => 65_527,
             };
             ensure(bytes.len() + message.bytes.len() <= largest, libc::EMSGSIZE)?;
-            ensure(
-                !self.port(world).is_some_and(|port| std::mem::take(&mut port.is_refused)),
-                libc::ECONNREFUSED,
-            )?;
+            ensure(!self.take_refusal(world), libc::ECONNREFUSED)?;
             ensure(!self.shutdown.get().write, libc::EPIPE)?;
             let continues = message.flags & libc::MSG_MORE != 0;
             if continues || !bytes.is_empty() {
@@ -270,16 +272,18 @@ impl Udp {
     }
 
     pub(super) fn receive(&self, request: Request, options: &Options, pool: &Pool) -> Poll<Result<Received>> {
-        if let Some(error) = self.take_error() {
-            return Poll::Ready(errno(error));
-        }
-        match with_world(|world| self.take(world, request, options, pool)) {
-            Some(received) => Poll::Ready(Ok(received)),
-            None if self.shutdown.get().read && !request.is_nonblocking() => {
-                Poll::Ready(Ok(Received::default()))
+        with_world(|world| {
+            if self.take_refusal(world) {
+                return Poll::Ready(errno(libc::ECONNREFUSED));
             }
-            None => Poll::Pending,
-        }
+            match self.take(world, request, options, pool) {
+                Some(received) => Poll::Ready(Ok(received)),
+                None if self.shutdown.get().read && !request.is_nonblocking() => {
+                    Poll::Ready(Ok(Received::default()))
+                }
+                None => Poll::Pending,
+            }
+        })
     }
 
     /// Takes the oldest entry of the queue of errors.

@@ -64,7 +64,7 @@ pub(crate) fn argument_count(call: Call) -> Option<usize> {
 
 impl Caller<'_> {
     /// Answers a system call. Those that allocators make, such as `mmap` without a file, do not allocate.
-    pub(crate) async fn call(&self, call: Call) -> Result {
+    pub(crate) async fn call(&self, call: &Call) -> Result {
         let call = call.modern();
         let Some((part, row)) = find(call) else { return errno(libc::ENOSYS) };
         if !matches!(row.support, Support::Full | Support::Partial) {
@@ -72,11 +72,11 @@ impl Caller<'_> {
         }
         let began = self.kernel.files.time_if_mapped();
         let result = match part {
-            Part::Files => files::answer(self, row.call, call.arguments).await,
-            Part::Sockets => sockets::answer(self, row.call, call.arguments).await,
-            Part::Waiting => waiting::answer(self, row.call, call.arguments).await,
-            Part::Processes => processes::answer(self, row.call, call.arguments).await,
-            Part::Absent => absent::answer(self, row.call, call.arguments).await,
+            Part::Files => files::answer(self, row.call, &call.arguments).await,
+            Part::Sockets => sockets::answer(self, row.call, &call.arguments).await,
+            Part::Waiting => waiting::answer(self, row.call, &call.arguments).await,
+            Part::Processes => processes::answer(self, row.call, &call.arguments).await,
+            Part::Absent => absent::answer(self, row.call, &call.arguments).await,
         };
         if let Some(began) = began {
             self.kernel.files.write_back_mappings(began);

@@ -74,12 +74,12 @@ macro_rules! calls {
         pub(super) async fn answer(
             $sys: &$crate::linux::kernel::Caller<'_>,
             call: syscalls::Sysno,
-            _registers: $crate::linux::kernel::Arguments,
+            _registers: &$crate::linux::kernel::Arguments,
         ) -> $crate::linux::kernel::Result {
             match call {
                 $($(#[cfg($condition)])? $(syscalls::Sysno::$name)|+ => {
                     $(
-                        let [$($argument,)* ..] = _registers;
+                        let [$($argument,)* ..] = *_registers;
                         $(let $argument $(: $type)? = $crate::linux::kernel::abi::Argument::from_register($argument);)*
                     )?
                     calls!(@handler $sys [$($name)+] [$(($($argument),*))?] [$($wait)?] $($handler)?)
