@@ -7,7 +7,7 @@ use super::instructions::row;
 use super::{Peer, example, result_line, whole};
 use crate::{median, page};
 
-/// The workloads W1 to W6: calls, heartbeats, timers, yields, faults, whole worlds; p1 and p2 with processes
+/// The workloads W1 to W6: calls, heartbeats, timers, yields, faults, whole worlds; p1, p2, p1m and p2m with linked processes
 #[derive(clap::Args)]
 pub(super) struct Sim {
     /// Runs per workload; the median is printed
@@ -32,7 +32,7 @@ struct Workload {
     theirs: &'static [&'static str],
 }
 
-const WORKLOADS: [Workload; 14] = [
+const WORKLOADS: [Workload; 16] = [
     workload("W1 calls", ["w1"; 2], &["1000000"], &["200000"]),
     workload("W1 datagrams", ["w1d"; 2], &["1000000"], &["200000"]),
     workload("W2 5 nodes", ["w2"; 2], &["5", "3000"], &["5", "600"]),
@@ -45,8 +45,10 @@ const WORKLOADS: [Workload; 14] = [
     workload("W5 faults", ["w5"; 2], &["5", "3000"], &["5", "600"]),
     workload("W6 worlds", ["w6"; 2], &["50000"], &["5000"]),
     workload("W6 worlds, threads", ["w6t"; 2], &["5000"], &["5000"]),
-    workload("W1, processes", ["p1", "w1"], &["40000"], &["40000"]),
-    workload("W2, processes", ["p2", "w2"], &["5", "60"], &["5", "60"]),
+    workload("W1, linked, edition 2", ["p1m", "w1"], &["40000"], &["40000"]),
+    workload("W2, linked, edition 2", ["p2m", "w2"], &["5", "60"], &["5", "60"]),
+    workload("W1, linked, edition 1", ["p1", "w1"], &["40000"], &["40000"]),
+    workload("W2, linked, edition 1", ["p2", "w2"], &["5", "60"], &["5", "60"]),
 ];
 
 const fn workload(
