@@ -63,6 +63,11 @@ fn a_run_formats_a_sample_and_a_trace_has_all() {
     }
 }
 
+fn return_from_argument(counted: &Counted) -> Option<()> {
+    tracing::debug!(text = counted.to_string().strip_prefix('?')?);
+    Some(())
+}
+
 #[test]
 fn statements_with_effects_are_formatted_in_every_run() {
     let statements: [fn(u32, &Counted); 6] = [
@@ -70,7 +75,7 @@ fn statements_with_effects_are_formatted_in_every_run() {
         |_, counted| tracing::debug!(id = rand::random_u64(), "{counted}"),
         |_, counted| tracing::debug!(slept = ?thread::sleep(SECOND / 1000), "{counted}"),
         |_, counted| tracing::debug!(logged = ?tracing::info!("inner"), "{counted}"),
-        |_, counted| _ = (|| Some(tracing::debug!(text = counted.to_string().strip_prefix('?')?)))(),
+        |_, counted| _ = return_from_argument(counted),
         |_, counted| _ = tracing::event_enabled!(tracing::Level::DEBUG).then(|| counted.to_string()),
     ];
     for (index, log) in statements.into_iter().enumerate() {
