@@ -193,7 +193,8 @@ pub mod activity {
     pub use crate::engine::activity::{Activity, Operations, Phase, count_operation};
     pub use crate::engine::caught::CaughtPanic;
     pub use crate::engine::events::{
-        Action, DiskOperation, Event, LineListener, Occurrence, include_native_nodes, next_event, on_line,
+        Action, DiskOperation, Event, LineListener, LogLevel, Occurrence, include_native_nodes, next_event,
+        next_event_down_to, on_line,
     };
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::rules::SimulatorRules;

@@ -8,10 +8,11 @@ use std::task::{Poll, Waker};
 
 use futures::channel::oneshot;
 
+use super::trace::logs;
 use super::{CONTEXT, ThreadContext, WorldState, mark_shared_access, with_world};
-use crate::NodeId;
 use crate::model::disk::{Change, Request};
 use crate::model::random::{mix, name_hash};
+use crate::{NodeId, guard};
 
 /// Only this many leading words of a log line are hashed into `Event::shape`. Later words tend to
 /// be variable data.
@@ -73,7 +74,19 @@ pub struct Occurrence {
     _hold: oneshot::Sender<()>,
 }
 
+/// The lowest level of the messages of `log` and `tracing` that count as printed lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogLevel {
+    /// `INFO` and above.
+    Info,
+    /// `DEBUG` and above. Processes must then format all these messages, which can double the time of a run.
+    Debug,
+    /// The messages that only a trace gets.
+    Trace,
+}
+
 struct Waiter {
+    level: LogLevel,
     matches: Box<dyn Fn(&Event) -> bool>,
     found: RefCell<Option<Occurrence>>,
     waker: Cell<Option<Waker>>,
@@ -103,6 +116,11 @@ impl Waiters {
         covers_native: false,
         line_holds: Vec::new(),
     };
+
+    pub(crate) fn want_debug_lines(&self) -> bool {
+        !self.line_listeners.is_empty()
+            || self.waiting.iter().filter_map(Weak::upgrade).any(|waiter| waiter.level == LogLevel::Debug)
+    }
 }
 
 /// Makes native nodes announce their messages, disk changes and lines from now on. Without this call, only programs that
@@ -112,18 +130,27 @@ pub fn include_native_nodes() {
         world.event_waiters.is_used = true;
         world.event_waiters.covers_native = true;
     });
+    guard::suspend(logs::begin_on_world_thread);
 }
 
-/// Calls `listener` with each later line of any node, while the node prints it. The listener may use the world.
+/// Calls `listener` with each later line of any node, down to the level `DEBUG`, while the node prints it. The listener may use the world.
 pub fn on_line(listener: LineListener) {
     include_native_nodes();
     with_world(|world| world.event_waiters.line_listeners.push(listener));
 }
 
 /// Waits for the first matching event after this call. `matches` runs while the world is borrowed,
-/// so it must not use the world.
+/// so it must not use the world. It sees no log messages below the level `INFO`.
 pub fn next_event(matches: Box<dyn Fn(&Event) -> bool>) -> impl Future<Output = Occurrence> {
-    let waiter = Rc::new(Waiter { matches, found: RefCell::default(), waker: Cell::default() });
+    next_event_down_to(LogLevel::Info, matches)
+}
+
+/// Does the same, with the log messages down to `level`.
+pub fn next_event_down_to(
+    level: LogLevel,
+    matches: Box<dyn Fn(&Event) -> bool>,
+) -> impl Future<Output = Occurrence> {
+    let waiter = Rc::new(Waiter { level, matches, found: RefCell::default(), waker: Cell::default() });
     with_world(|world| {
         world.event_waiters.is_used = true;
         world.event_waiters.waiting.push(Rc::downgrade(&waiter));
@@ -144,11 +171,11 @@ fn shape_of(text: &str, max_words: usize) -> u64 {
 impl WorldState {
     /// Delivers an event to the waiters that match it. Returns one future per matching waiter,
     /// which completes when that waiter drops its `Occurrence`.
-    fn announce(&mut self, event: &Event) -> Vec<oneshot::Receiver<()>> {
+    fn announce(&mut self, event: &Event, level: LogLevel) -> Vec<oneshot::Receiver<()>> {
         let mut holds = Vec::new();
         self.event_waiters.waiting.retain(|waiter| {
             let Some(waiter) = waiter.upgrade() else { return false };
-            let is_match = (waiter.matches)(event);
+            let is_match = (level == LogLevel::Info || waiter.level == level) && (waiter.matches)(event);
             if is_match {
                 let (hold, released) = oneshot::channel();
                 waiter.found.replace(Some(Occurrence { event: event.clone(), _hold: hold }));
@@ -172,7 +199,7 @@ impl WorldState {
             // Hash the size on a logarithmic scale, so that messages of similar size count as
             // similar events. Each bucket spans a factor of about 1.4.
             let shape = mix(bytes.saturating_mul(bytes).checked_ilog2().unwrap_or(0).into());
-            self.announce(&Event { node, action: Action::Sent { to, bytes }, shape });
+            self.announce(&Event { node, action: Action::Sent { to, bytes }, shape }, LogLevel::Info);
         }
     }
 
@@ -192,7 +219,10 @@ impl WorldState {
     /// Notifies the matching waiters that a program has called `connect` to reach another node.
     pub(crate) fn announce_connect(&mut self, node: NodeId, to: NodeId) {
         if self.event_waiters.is_used && node != to {
-            self.announce(&Event { node, action: Action::Connects(to), shape: name_hash("connect") });
+            self.announce(
+                &Event { node, action: Action::Connects(to), shape: name_hash("connect") },
+                LogLevel::Info,
+            );
         }
     }
 }
@@ -211,22 +241,27 @@ pub(crate) fn are_awaited_of_native_nodes() -> bool {
     CONTEXT.if_used(is_wanted).unwrap_or_default()
 }
 
-fn announce_and_wake(event: &Event) -> Vec<oneshot::Receiver<()>> {
+fn announce_and_wake(event: &Event, level: LogLevel) -> Vec<oneshot::Receiver<()>> {
     let earlier = with_world(|world| world.wakers.len());
-    let holds = with_world(|world| world.announce(event));
+    let holds = with_world(|world| world.announce(event, level));
     with_world(|world| world.wakers.split_off(earlier)).into_iter().for_each(Waker::wake);
     holds
 }
 
 /// Notifies the matching waiters that a program has printed a line.
 pub(crate) fn announce_line(node: NodeId, line: &[u8]) {
+    announce_log(node, LogLevel::Info, line);
+}
+
+/// Does the same for a log message, which only the waiters for its level see.
+pub(crate) fn announce_log(node: NodeId, level: LogLevel, line: &[u8]) {
     for listener in with_world(|world| world.event_waiters.line_listeners.clone()) {
         listener(node, &String::from_utf8_lossy(line));
     }
     if with_world(|world| !world.event_waiters.waiting.is_empty()) {
         let line = String::from_utf8_lossy(line).into_owned();
         let shape = shape_of(&line, WORDS_OF_LINE);
-        let holds = announce_and_wake(&Event { node, action: Action::Printed(line), shape });
+        let holds = announce_and_wake(&Event { node, action: Action::Printed(line), shape }, level);
         with_world(|world| world.event_waiters.line_holds.extend(holds));
     }
 }
@@ -277,7 +312,7 @@ pub(crate) fn announce_change(
     let previous =
         with_world(|world| std::mem::replace(&mut world.nodes[node.index()].observed.last_change, own));
     let event = Event { node, action: Action::Changes { operation, path }, shape: mix(own ^ mix(previous)) };
-    let holds = announce_and_wake(&event);
+    let holds = announce_and_wake(&event, LogLevel::Info);
     async move {
         for released in holds {
             _ = released.await;

@@ -9,6 +9,7 @@
 mod calls;
 #[cfg(target_arch = "x86_64")]
 mod counter;
+mod debug_lines;
 mod failed_syncs;
 mod faults;
 mod files;
@@ -22,6 +23,7 @@ mod output;
 mod preemption;
 mod same_code;
 mod statics;
+mod statics_between_turns;
 mod tcp_limits;
 mod threads;
 #[cfg(target_arch = "x86_64")]

@@ -30,7 +30,7 @@ pub(crate) use life::add_process;
 pub use points::point;
 pub(crate) use thread::stacks;
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{LazyLock, Once};
@@ -38,7 +38,7 @@ use std::sync::{LazyLock, Once};
 use crate::linux::kernel::{self, Kernel, Shared};
 use crate::{NodeId, guard};
 use life::Running;
-use statics::Initial;
+use statics::{InPlace, Initial};
 use thread::Thread;
 
 /// The state of all linked processes of a world. A process of the operating system has at most one such world.
@@ -49,10 +49,13 @@ struct Linked {
     threads: RefCell<BTreeMap<libc::pthread_t, &'static Thread>>,
     /// The threads that wait at a preemption point.
     preempted: RefCell<Vec<&'static Thread>>,
+    /// Whether the program was built with preemption points.
+    has_points: Cell<bool>,
     /// Why the last look-up of a name failed.
     unknown_name: RefCell<Option<String>>,
     /// The static variables with which processes start: those at the creation of the first one.
     initial_statics: OnceCell<Initial>,
+    statics_in_place: InPlace,
     listings: calls::Listings,
     /// The key whose destructor ends the turns of a thread.
     last_key: libc::pthread_key_t,
@@ -66,8 +69,10 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         processes: RefCell::default(),
         threads: RefCell::default(),
         preempted: RefCell::default(),
+        has_points: Cell::new(false),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
+        statics_in_place: InPlace::default(),
         listings: RefCell::default(),
         last_key: thread::create_last_key(),
     };

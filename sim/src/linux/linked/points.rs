@@ -49,6 +49,7 @@ pub(super) fn install() {
     };
     if let Some(hook) = hook {
         hook.store(point as *mut (), Ordering::Relaxed);
+        LINKED.has_points.set(true);
     }
 }
 
@@ -112,6 +113,10 @@ fn make(thread: &'static Thread, switch: Switch) {
 }
 
 impl Points {
+    pub(super) fn has_sightings(&self) -> bool {
+        !self.sightings.borrow().is_empty()
+    }
+
     fn sight(&self, switch: Option<Switch>) {
         let backtrace = guard::without_forks(Backtrace::force_capture);
         self.sightings.borrow_mut().push(Sighting { switch, backtrace });
@@ -148,6 +153,7 @@ impl Thread {
     }
 
     /// Keeps a thread that has run on waiting until its next turn.
+    #[inline]
     pub(super) fn await_turn(&self) {
         while self.points.run_on.get().is_some() {
             thread::pause();

@@ -9,6 +9,7 @@ use super::address::{self, RawAddress};
 use super::control::Delivered;
 use super::inet::{self, Origin, Path, with_network};
 use super::options::{Name, Options};
+use super::pool::Pool;
 use super::transfer::{Outgoing, Received, Request};
 use super::{Shutdown, dns, event_if};
 use crate::NodeId;
@@ -79,7 +80,12 @@ impl Udp {
     }
 
     pub(super) fn take_error(&self) -> Option<c_int> {
-        with_world(|world| std::mem::take(&mut self.port(world)?.is_refused).then_some(libc::ECONNREFUSED))
+        with_world(|world| self.take_refusal(world)).then_some(libc::ECONNREFUSED)
+    }
+
+    /// Returns whether a peer has refused a datagram since the last call.
+    fn take_refusal(&self, world: &mut WorldState) -> bool {
+        self.port(world).is_some_and(|port| std::mem::take(&mut port.is_refused))
     }
 
     /// Returns the length of the first unread datagram.
@@ -224,10 +230,7 @@ impl Udp {
                 (false, false) => 65_527,
             };
             ensure(bytes.len() + message.bytes.len() <= largest, libc::EMSGSIZE)?;
-            ensure(
-                !self.port(world).is_some_and(|port| std::mem::take(&mut port.is_refused)),
-                libc::ECONNREFUSED,
-            )?;
+            ensure(!self.take_refusal(world), libc::ECONNREFUSED)?;
             ensure(!self.shutdown.get().write, libc::EPIPE)?;
             let continues = message.flags & libc::MSG_MORE != 0;
             if continues || !bytes.is_empty() {
@@ -268,17 +271,19 @@ impl Udp {
         Packet { route: path.route, source: self.local().port(), target: path.target.port(), class, hops }
     }
 
-    pub(super) fn receive(&self, request: Request, options: &Options) -> Poll<Result<Received>> {
-        if let Some(error) = self.take_error() {
-            return Poll::Ready(errno(error));
-        }
-        match with_world(|world| self.take(world, request, options)) {
-            Some(received) => Poll::Ready(Ok(received)),
-            None if self.shutdown.get().read && !request.is_nonblocking() => {
-                Poll::Ready(Ok(Received::default()))
+    pub(super) fn receive(&self, request: Request, options: &Options, pool: &Pool) -> Poll<Result<Received>> {
+        with_world(|world| {
+            if self.take_refusal(world) {
+                return Poll::Ready(errno(libc::ECONNREFUSED));
             }
-            None => Poll::Pending,
-        }
+            match self.take(world, request, options, pool) {
+                Some(received) => Poll::Ready(Ok(received)),
+                None if self.shutdown.get().read && !request.is_nonblocking() => {
+                    Poll::Ready(Ok(Received::default()))
+                }
+                None => Poll::Pending,
+            }
+        })
     }
 
     /// Takes the oldest entry of the queue of errors.
@@ -300,17 +305,28 @@ impl Udp {
         })
     }
 
-    fn take(&self, world: &mut WorldState, request: Request, options: &Options) -> Option<Received> {
+    fn take(
+        &self,
+        world: &mut WorldState,
+        request: Request,
+        options: &Options,
+        pool: &Pool,
+    ) -> Option<Received> {
         let Origin { node, family, .. } = self.origin.get();
         let port = world.net.ports.get(self.port.get()?)?;
         let message = world.net.messages.first(&port.inbox)?;
         let (sender, packet, length) = (message.header.from, message.packet(), message.payload.len());
-        let bytes = message.payload[..length.min(request.limit)].to_vec();
+        let mut bytes = pool.take();
+        bytes.extend_from_slice(&message.payload[..length.min(request.limit)]);
         if !request.peeks() {
             world.net.messages.consume(&mut port.inbox, |_| ());
             port.buffer.as_mut()?.used -= ReceiveBuffer::cost(length);
         }
-        let from = address::encode(world.address_of(sender, packet.route.from, packet.source), family);
+        let from = address::encode_in(
+            pool.take(),
+            world.address_of(sender, packet.route.from, packet.source),
+            family,
+        );
         let control =
             Delivered::of_datagram(packet, world.address_of(node, packet.route.to, 0).ip(), options);
         Some(Received { cut: length - bytes.len(), bytes, from, control, is_final: true })
