@@ -177,7 +177,7 @@ impl Shrink {
             print_line(&report::failure(&outcome, &replay))?;
             print_line(&format!("  before:  {}", shrunk.before))?;
             print_line(&format!("  after:   {}", shrunk.after))?;
-            if shrunk.is_costly {
+            if effort.is_costly {
                 report::weather(&outcome).lines().try_for_each(print_line)?;
             }
             let (_, trace) = repeat_with_trace(finding.unit(), self.workers.limits(), None)?;
@@ -187,7 +187,7 @@ impl Shrink {
             }
             let remaining = match (shrunk.finished, shrunk.environment_finished) {
                 (true, _) => "none of these can be removed",
-                (false, _) if shrunk.is_costly && shrunk.faults_finished => {
+                (false, _) if effort.is_costly && shrunk.faults_finished => {
                     "the failure did not recur in any run that lacked one of these faults"
                 }
                 (false, _) if effort.time != Duration::MAX => {

@@ -208,6 +208,11 @@ impl WorkerCandidates {
         self.locate.is_some()
     }
 
+    /// Stops looking for the violation in the traces of candidates.
+    pub(super) fn treat_as_cheap(&mut self) {
+        self.locate = None;
+    }
+
     /// Lets a costly run that ends right after its violation continue a little: servers often log the cause only then.
     pub(super) fn add_aftermath(&mut self, finding: &mut Finding) -> Result<(), CommandError> {
         let until_ns = self.violation().map(|violation| violation.at_ns + AFTERMATH);

@@ -17,7 +17,8 @@
 //! budget is reserved for the environment: if the system uses up the rest, every fault and operation that can
 //! be removed is still removed.
 //!
-//! Runs that take seconds are reduced in another order: see [`costly`].
+//! Runs that take seconds are reduced in another order: see [`costly`]. A large run of a Rust story gets that
+//! search first, and then this one.
 
 mod candidates;
 mod costly;
@@ -52,7 +53,7 @@ pub(crate) struct Effort {
     pub(crate) budget: u64,
     /// The real time after which no further candidate begins.
     pub(crate) time: Duration,
-    /// Whether the story is known to have runs that take seconds. A large run of another story counts as costly too.
+    /// Whether the story is known to have runs that take seconds. A large run of another story begins as a costly one.
     pub(crate) is_costly: bool,
     pub(crate) locate: Locate,
 }
@@ -84,8 +85,6 @@ pub(crate) struct Shrunk {
     pub(crate) environment_finished: bool,
     /// Whether no single fault can be removed.
     pub(crate) faults_finished: bool,
-    /// Whether the search was the one for costly runs.
-    pub(crate) is_costly: bool,
     /// The limit that has ended the search, if one has.
     pub(crate) ended_by: Option<Limit>,
     /// How often runs similar to the shrunk one reproduce its failure, measured with the budget
@@ -94,6 +93,19 @@ pub(crate) struct Shrunk {
 }
 
 impl Shrunk {
+    /// Combines this result with that of a search that began where this one ended.
+    fn continued_by(self, mut second: Shrunk) -> Shrunk {
+        if second.after.faults() > self.after.faults() {
+            return Shrunk { runs: second.runs, ..self };
+        }
+        second.finding.until_ns = second.finding.until_ns.or(self.finding.until_ns);
+        Shrunk {
+            before: self.before,
+            faults_finished: self.faults_finished || second.faults_finished,
+            ..second
+        }
+    }
+
     /// Returns all that the failure takes; `None` if it may need fewer faults.
     pub(crate) fn summary(&self) -> Option<String> {
         self.faults_finished.then(|| self.after.to_string())
@@ -117,11 +129,17 @@ pub(crate) fn shrink(
     let mut candidates = WorkerCandidates::new(unit, ids, &Effort { time: effort.time / 6 * 5, ..*effort })?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
-    let search = if candidates.is_costly() { costly::search } else { search };
-    let mut shrunk = search(&mut candidates, overrides, &mut |size| progress(&named(size)))?;
+    let mut progress = |size: &Size| progress(&named(size));
+    let first = if candidates.is_costly() { costly::search } else { search };
+    let mut shrunk = first(&mut candidates, overrides, &mut progress)?;
+    // What remains of a large run of a Rust story is often cheap enough for the thorough search.
+    if candidates.is_costly() && !effort.is_costly && !candidates.is_exhausted() {
+        candidates.treat_as_cheap();
+        let second = search(&mut candidates, shrunk.finding.overrides.clone(), &mut progress)?;
+        shrunk = shrunk.continued_by(second);
+    }
     (shrunk.before, shrunk.after) = (named(&shrunk.before), named(&shrunk.after));
     shrunk.finding.until_ns = shrunk.finding.until_ns.or(until_ns);
-    shrunk.is_costly = candidates.is_costly();
     shrunk.ended_by = candidates.reached_limit().filter(|_| !shrunk.finished);
     candidates.add_aftermath(&mut shrunk.finding)?;
     candidates.narrow(&mut shrunk.finding);
@@ -231,7 +249,6 @@ impl<'a> Search<'a> {
             finished: finished && is_last,
             environment_finished: environment_finished && is_last,
             faults_finished: faults_finished && is_last,
-            is_costly: false,
             ended_by: None,
             baseline: Baseline::default(),
             finding,
