@@ -205,7 +205,10 @@ impl Test {
             self.stage.assign_roles(&self.server_nodes(), &self.client_nodes());
             let answered = join_all(std::mem::take(&mut self.first_answers));
             let describe = || {
-                let errors = describe_errors(&self.last_errors.borrow());
+                let attempts =
+                    self.clients.iter().filter_map(|it| self.stage.world().failed_attempt(it.host));
+                let attempt = attempts.take(1).map(|attempt| format!("\n{}", attempt.text));
+                let errors = String::from_iter(attempt) + &describe_errors(&self.last_errors.borrow());
                 format!(
                     "a client has had no answer, although there was no fault (`deadline` gives more time){errors}"
                 )

@@ -4,9 +4,7 @@ use stormglass_sim::process::Exit;
 
 use super::text::event;
 use super::values::{cut, without_runs};
-use crate::outcome::{
-    Failure, HistorySymptom, Identity, Origin, RunResult, Verdict, Violation, ViolationKind,
-};
+use crate::outcome::{Failure, Identity, Origin, RunResult, Verdict, Violation, ViolationKind};
 use crate::support::terminal::printable;
 
 /// The maximum number of characters of a headline.
@@ -31,7 +29,7 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         Identity::Assertion { message } => format!("assertion failed: {message}"),
         Identity::NotInitialized => "a node did not answer `init`".to_owned(),
         Identity::Anomaly { class } => format!("the history has the anomaly {class}"),
-        Identity::History { symptom } => format!("{}: {}", of_claim(), of_symptom(*symptom)),
+        Identity::History { symptom } => format!("{}: {}", of_claim(), symptom.sentence()),
         Identity::Stall { role, error, .. } => {
             let mut text = of_claim();
             text.extend(
@@ -48,15 +46,6 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
 /// Returns the titles of all failures of a run.
 pub fn titles(outcome: &RunResult) -> String {
     Vec::from_iter(outcome.failures.iter().map(|failure| title(failure, outcome))).join("; ")
-}
-
-fn of_symptom(symptom: HistorySymptom) -> &'static str {
-    match symptom {
-        HistorySymptom::NeverWritten => "a read returned what was never written",
-        HistorySymptom::Lost => "an acknowledged write is lost at the final read",
-        HistorySymptom::Stale => "a read is stale",
-        HistorySymptom::Misordered => "no order explains all answers",
-    }
 }
 
 fn ended(role: &str, exit: Exit, origin: &Origin) -> String {

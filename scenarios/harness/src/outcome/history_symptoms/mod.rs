@@ -28,6 +28,15 @@ pub enum HistorySymptom {
 }
 
 impl HistorySymptom {
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            HistorySymptom::NeverWritten => "a read returned what was never written",
+            HistorySymptom::Lost => "an acknowledged write is lost at the final read",
+            HistorySymptom::Stale => "a read is stale",
+            HistorySymptom::Misordered => "no order explains all answers",
+        }
+    }
+
     /// Returns the name that is part of the failure's id, and so must not change.
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -78,7 +87,7 @@ impl Failure {
         for (symptom, read) in examples.iter().filter(|_| examples.len() > 1) {
             self.violation.witness.push_str(&format!(
                 "\n{}, for example in: {:.120}",
-                symptom.name(),
+                symptom.sentence(),
                 describe(*read)
             ));
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::seeds::Kept;
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
-use crate::outcome::RunResult;
+use crate::outcome::{RunResult, ViolationKind};
 use crate::page::{self, Page};
 use crate::report::{self, headline};
 use crate::run::mode;
@@ -36,7 +36,7 @@ impl Failure {
             Vec::from_iter(report::other_failures(&self.outcome).map(|title| format!("also: {title}")));
         if mode::needs_fork(&self.outcome) && !settings.has_threads() {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
-        } else if !test.should_panic {
+        } else if !test.should_panic && self.outcome.violation_kind() != Some(ViolationKind::Harness) {
             let is_plain_seed = self.kept.is_none()
                 && self.unit.is_plain()
                 && self.unit.schedule == settings.schedules.of(self.unit.seed);
@@ -70,7 +70,8 @@ impl Failure {
             ),
             _ => format!("to tolerate it for now, set known = {ids:?} and delete the kept file"),
         };
-        Some(format!("id:      {}; {advice}", ids.join(", ")))
+        let each = if ids.len() > 1 { " (one for each symptom)" } else { "" };
+        Some(format!("id:      {}{each}; {advice}", ids.join(", ")))
     }
 
     fn message(&self, lines: &[String]) -> String {
@@ -105,7 +106,7 @@ impl Failure {
             };
             match shrink(self.unit.clone(), &[], &effort, &mut |_| {}) {
                 Ok(shrunk) => {
-                    let rest = if shrunk.environment_finished { "" } else { ", as far as time allowed" };
+                    let rest = if shrunk.environment_finished { "" } else { ", or less: the setting `shrink` gives more time" };
                     finding = Finding { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };
                     saved = save(&finding, shrunk.baseline);
 self.outcome = finding.expected.clone()?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
 
 use stormglass_sim::Seed;
 
@@ -20,6 +21,9 @@ use crate::support::terminal::{print_note, printable};
 use crate::support::wall::Stopwatch;
 use crate::testing::seeds::{Seeds, VARIABLE};
 use crate::testing::tally::{fails_test, show_known, show_warnings, why_undecided};
+
+/// The real time between two notes on the progress of a long test.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
@@ -63,7 +67,15 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
     let units = whole.chain(seeds(settings).map(of_seed));
     let mut tally = StoryTally::new(story);
-    if let Some(failure) = first_failure(&mut pool, units, &mut |_, outcome| _ = tally.count(outcome))? {
+    let mut latest_note = Stopwatch::start();
+    let mut count = |_: &Unit, outcome: &RunResult| {
+        tally.count(outcome);
+        if latest_note.elapsed() >= PROGRESS_INTERVAL {
+            latest_note = Stopwatch::start();
+            print_note(format!("{}: {} seeds so far", story.name(), tally.runs));
+        }
+    };
+    if let Some(failure) = first_failure(&mut pool, units, &mut count)? {
         // Show warnings on failure too: one may report a caught panic that caused the failure.
         show_warnings(&tally);
         return Ok(End::Fails(failure));
@@ -73,8 +85,14 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     for Kept { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
         let answer =
             verify(finding, &Attachments::read(path).reproduction, None, &mut pool, SEARCH_TIME, &drop)?;
-        if !matches!(answer, Answer::NotSeen { .. }) {
-            print_note(format!("{}: {answer}", path.display()));
+        match &answer {
+            Answer::NotSeen { .. } => println!("{}: {answer}", path.display()),
+            Answer::Undecided { .. } => print_note(format!(
+                "{}: {answer}. This does not fail the test, but the fix is not verified: run more seeds with \
+                 STORMGLASS_SEEDS",
+                path.display()
+            )),
+            _ => print_note(format!("{}: {answer}", path.display())),
         }
         if let Some(fresh @ Finding { expected: Some(outcome), .. }) = answer.finding() {
             return Ok(End::Fails(Box::new(Failure {
@@ -89,6 +107,8 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
         return Ok(End::Undecided(format!("{}: {why}\n  {advice}", path.display())));
     }
     tally.accept(&known);
+    // The test runner shows this only on request.
+    println!("{} seeds, of which {} tested something", tally.runs, tally.tested_runs());
     show_known(&tally, &known);
     Ok(why_undecided(tally).map_or(End::Holds, End::Undecided))
 }
