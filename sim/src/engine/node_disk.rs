@@ -8,6 +8,7 @@ use crate::engine::trace::code;
 use crate::engine::{CONTEXT, WorldState, fenced_error};
 use crate::model::disk::{Disk, DiskConfig, DiskEvent, Draw, Fault};
 use crate::model::link::Latency;
+use crate::model::os_error;
 use crate::model::random::{Chance, DecisionKind, Ratio, StreamId, StreamName, mix};
 
 /// The name of a disk's decision, as [`Draw`] passes it.
@@ -103,8 +104,7 @@ impl WorldState {
         if event.fault.is_some() {
             self.activity.add_fault("disk fault");
         }
-        let is_full =
-            |errno| std::io::Error::from_raw_os_error(errno).kind() == std::io::ErrorKind::StorageFull;
+        let is_full = |errno| os_error::from_linux(errno).kind() == std::io::ErrorKind::StorageFull;
         let is_harmful =
             |fault: &Fault| !matches!(fault, Fault::ShortRead | Fault::ShortWrite | Fault::Stall(_));
         if event.fault.as_ref().is_some_and(is_harmful) || event.result.is_err_and(is_full) {
@@ -121,7 +121,7 @@ impl WorldState {
                 // That of `open` is a handle.
                 Ok(_) if event.op == "open" => line.field("result", 0),
                 Ok(count) => line.field("result", count),
-                Err(errno) => line.text("error", &std::io::Error::from_raw_os_error(errno).to_string()),
+                Err(errno) => line.text("error", &os_error::from_linux(errno).to_string()),
             };
             if let Some(detail) = detail {
                 line.text(if matches!(event.op, "read" | "write") { "payload" } else { "message" }, detail);

@@ -6,5 +6,6 @@ pub(crate) mod disk;
 pub(crate) mod exit;
 pub(crate) mod link;
 pub(crate) mod network;
+pub(crate) mod os_error;
 pub(crate) mod random;
 pub(crate) mod timers;

@@ -14,6 +14,7 @@ use crate::engine::net::ports::{close_port, open_port};
 use crate::engine::net::transmit::Loss;
 use crate::engine::{CONTEXT, ThreadContext, WorldState, fenced_error, is_simulated, with_world};
 use crate::model::network::{Content, Host, Message, Packet, PortKey, PortName, Protocol, Route};
+use crate::model::os_error;
 
 /// The maximum size of a datagram.
 const LARGEST: usize = 65_507;
@@ -133,7 +134,7 @@ impl UdpSocket {
                 if is_refused {
                     return Err(refused());
                 }
-                let peer = peer.ok_or_else(|| errno(DESTINATION_REQUIRED))?;
+                let peer = peer.ok_or_else(|| os_error::from_linux(DESTINATION_REQUIRED))?;
                 send(bytes, bound, &peer)
             }
             Inner::Real(socket) => socket.send(bytes).await,
@@ -218,7 +219,7 @@ impl Future for Receiving<'_> {
 #[inline(never)]
 fn send(bytes: &[u8], bound: &Bound, target: &SocketAddr) -> io::Result<usize> {
     if bytes.len() > LARGEST {
-        return Err(errno(TOO_LARGE));
+        return Err(os_error::from_linux(TOO_LARGE));
     }
     CONTEXT.with(
         #[inline(always)]
@@ -257,7 +258,7 @@ fn send_within_node(
     target: &SocketAddr,
 ) -> io::Result<usize> {
     if world.node_at(target.ip(), node) != Some(node) {
-        return Err(errno(INVALID));
+        return Err(os_error::from_linux(INVALID));
     }
     let packet = Packet::plain(Route::between(bound.ip, target.ip()), bound.number, target.port());
     world.send_packet(node, node, packet, bytes);
@@ -268,11 +269,6 @@ fn send_within_node(
 const INVALID: i32 = 22;
 const TOO_LARGE: i32 = 90;
 const DESTINATION_REQUIRED: i32 = 89;
-
-#[cold]
-fn errno(number: i32) -> io::Error {
-    io::Error::from_raw_os_error(number)
-}
 
 #[cold]
 fn refused() -> io::Error {

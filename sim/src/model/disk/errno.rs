@@ -1,9 +1,11 @@
-//! The errors of a disk. They are real `errno` values, so that code under test can match on `kind()` or on
-//! `raw_os_error()`, as with a real disk.
+//! The errors of a disk. They have the host's error numbers, so that code under test can match on `kind()`
+//! or on `raw_os_error()`, as with a real disk.
 
 use std::io;
 
-/// The `errno` values that a disk returns.
+use crate::model::os_error;
+
+/// The `errno` values that a disk returns, as Linux numbers them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(i32)]
 pub(crate) enum Errno {
@@ -29,16 +31,12 @@ pub(crate) enum Errno {
     NoSpace = 28,
     /// EROFS
     ReadOnly = 30,
-    /// ENOTEMPTY, the one value on which Linux and the BSD family differ.
-    #[cfg(not(any(target_os = "macos", target_os = "ios", target_os = "freebsd")))]
-    NotEmpty = 39,
     /// ENOTEMPTY
-    #[cfg(any(target_os = "macos", target_os = "ios", target_os = "freebsd"))]
-    NotEmpty = 66,
+    NotEmpty = 39,
 }
 
 impl From<Errno> for io::Error {
     fn from(errno: Errno) -> io::Error {
-        io::Error::from_raw_os_error(errno as i32)
+        os_error::from_linux(errno as i32)
     }
 }

@@ -1,6 +1,7 @@
 //! The events of a disk, for traces and digests.
 
 use super::faults::Fault;
+use crate::model::os_error;
 use std::io;
 use std::rc::Rc;
 
@@ -16,7 +17,7 @@ pub struct DiskEvent {
     /// The number of bytes requested, the new length of a `set_len`, or the number of blocks, lengths and
     /// directory changes that a power loss destroyed.
     pub len: u64,
-    /// The result: a count (of bytes, entries, or synced blocks or changes; otherwise 0), or the `errno`.
+    /// The result: a count (of bytes, entries, or synced blocks or changes; otherwise 0), or Linux's `errno`.
     pub result: Result<u64, i32>,
     /// The fault, for events with op `"fault"`. The event of the affected operation follows.
     pub fault: Option<Fault>,
@@ -75,7 +76,7 @@ impl Recorder {
         if self.on {
             let outcome = match &result {
                 Ok(value) => Ok(count(value)),
-                Err(error) => Err(error.raw_os_error().unwrap_or(-1)),
+                Err(error) => Err(os_error::to_linux(error).unwrap_or(-1)),
             };
             let path = Rc::clone(path);
             self.events.push(DiskEvent { op, path, offset, len, result: outcome, fault: None });

@@ -50,7 +50,7 @@ fn inode(disk: &Disk, path: &str) -> Inode {
 
 #[track_caller]
 fn fails(result: io::Result<()>, errno: Errno) {
-    assert_eq!(result.unwrap_err().raw_os_error(), Some(errno as i32));
+    assert_eq!(crate::model::os_error::to_linux(&result.unwrap_err()), Some(errno as i32));
 }
 
 /// Returns all paths with their inodes, and checks link counts, current paths and the space in use.

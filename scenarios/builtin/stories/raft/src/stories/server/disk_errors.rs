@@ -12,9 +12,14 @@ use super::follower::{catch_up, restart};
 use super::host::{DISK_WORK, answer};
 use super::scripted_leader::ScriptedLeader;
 
-/// The faults of a simulated disk, with the numbers of their errors: EIO and ENOSPC.
+/// The host's number of the error, which on Windows is `ERROR_IO_DEVICE`.
+const EIO: i32 = if cfg!(windows) { 1117 } else { 5 };
+/// The host's number of the error, which on Windows is `ERROR_DISK_FULL`.
+const ENOSPC: i32 = if cfg!(windows) { 112 } else { 28 };
+
+/// The faults of a simulated disk, with the numbers of their errors.
 const FAULTS: [(Fault, i32); 4] =
-    [(Fault::WriteError, 5), (Fault::SyncError, 5), (Fault::ReadError, 5), (Fault::NoSpace, 28)];
+    [(Fault::WriteError, EIO), (Fault::SyncError, EIO), (Fault::ReadError, EIO), (Fault::NoSpace, ENOSPC)];
 
 pub(super) fn stories() -> Vec<Story> {
     vec![
