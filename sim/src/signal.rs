@@ -3,13 +3,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Mutex;
 
+use self::host::Signal;
 use crate::engine::executor::Wait;
 use crate::engine::{CONTEXT, is_simulated};
 
-/// Completes when the process is asked to end: by SIGTERM, or in a world by `World::terminate`.
+/// Completes when the process is asked to end: by SIGTERM, on Windows by Ctrl-Break, or in a world by
+/// `World::terminate`.
 ///
 /// # Errors
 /// Outside of a world, if the signal's handler cannot be installed.
@@ -18,7 +19,7 @@ pub async fn terminate() -> std::io::Result<()> {
         asked().await;
         return Ok(());
     }
-    static SIGNAL: Listener = Listener::new(SignalKind::terminate);
+    static SIGNAL: Listener = Listener::new(host::terminate);
     SIGNAL.wait().await
 }
 
@@ -31,21 +32,21 @@ pub async fn ctrl_c() -> std::io::Result<()> {
         asked().await;
         return Ok(());
     }
-    static SIGNAL: Listener = Listener::new(SignalKind::interrupt);
+    static SIGNAL: Listener = Listener::new(host::interrupt);
     SIGNAL.wait().await
 }
 
 /// Listens for a signal outside of a world, from the first call until the process ends, so that none is lost
 /// between two waits.
 struct Listener {
-    kind: fn() -> SignalKind,
+    listen: fn() -> std::io::Result<Signal>,
     signal: Mutex<Option<Signal>>,
     received: AtomicU64,
 }
 
 impl Listener {
-    const fn new(kind: fn() -> SignalKind) -> Listener {
-        Listener { kind, signal: Mutex::const_new(None), received: AtomicU64::new(0) }
+    const fn new(listen: fn() -> std::io::Result<Signal>) -> Listener {
+        Listener { listen, signal: Mutex::const_new(None), received: AtomicU64::new(0) }
     }
 
     async fn wait(&self) -> std::io::Result<()> {
@@ -55,7 +56,7 @@ impl Listener {
         if self.received.load(Ordering::Relaxed) == before {
             let signal = match &mut *kept {
                 Some(signal) => signal,
-                none => none.insert(signal((self.kind)())?),
+                none => none.insert((self.listen)()?),
             };
             signal.recv().await;
             self.received.fetch_add(1, Ordering::Relaxed);
@@ -81,4 +82,45 @@ async fn asked() {
         })
     })
     .await;
+}
+
+#[cfg(unix)]
+mod host {
+    pub(super) use tokio::signal::unix::Signal;
+    use tokio::signal::unix::{SignalKind, signal};
+
+    pub(super) fn terminate() -> std::io::Result<Signal> {
+        signal(SignalKind::terminate())
+    }
+
+    pub(super) fn interrupt() -> std::io::Result<Signal> {
+        signal(SignalKind::interrupt())
+    }
+}
+
+#[cfg(windows)]
+mod host {
+    use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
+
+    pub(super) enum Signal {
+        Break(CtrlBreak),
+        Interrupt(CtrlC),
+    }
+
+    impl Signal {
+        pub(super) async fn recv(&mut self) -> Option<()> {
+            match self {
+                Signal::Break(events) => events.recv().await,
+                Signal::Interrupt(events) => events.recv().await,
+            }
+        }
+    }
+
+    pub(super) fn terminate() -> std::io::Result<Signal> {
+        ctrl_break().map(Signal::Break)
+    }
+
+    pub(super) fn interrupt() -> std::io::Result<Signal> {
+        ctrl_c().map(Signal::Interrupt)
+    }
 }

@@ -22,6 +22,7 @@ pub(crate) mod net;
 pub(crate) mod node_disk;
 pub(crate) mod observed;
 pub(crate) mod panics;
+mod place;
 pub(crate) mod property;
 pub(crate) mod real_files;
 pub(crate) mod report;

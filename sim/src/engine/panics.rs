@@ -5,6 +5,7 @@ use std::backtrace::Backtrace;
 use std::cell::RefCell;
 use std::sync::OnceLock;
 
+use crate::engine::place::place;
 use crate::engine::{CONTEXT, is_simulated};
 use crate::guard;
 
@@ -54,7 +55,7 @@ pub(crate) fn install() {
             }
             return;
         }
-        let location = info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string);
+        let location = info.location().map_or_else(|| "an unknown place".to_owned(), |at| place(at));
         let capture = || guard::without_forks(|| Backtrace::force_capture().to_string());
         let backtrace =
             CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();

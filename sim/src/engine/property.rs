@@ -124,7 +124,7 @@ pub fn observe(name: &'static str, held: bool) {
 #[track_caller]
 pub fn violated(name: &str, detail: &str) {
     let detail = if detail.is_empty() { String::new() } else { format!(": {detail}") };
-    let message = format!("{name}{detail} ({})", Location::caller());
+    let message = format!("{name}{detail} ({})", super::place::place(Location::caller()));
     if !is_simulated() {
         panic!("{message}");
     }
@@ -216,7 +216,8 @@ macro_rules! stated {
                 target_vendor = "apple",
                 unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs")
             )]
-            #[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".init_array"))]
+            #[cfg_attr(windows, unsafe(link_section = ".CRT$XCU"))]
+            #[cfg_attr(not(any(target_vendor = "apple", windows)), unsafe(link_section = ".init_array"))]
             static REGISTER: extern "C" fn() = register;
         };
     };

@@ -257,7 +257,8 @@ impl Frame<'_> {
 }
 
 pub(super) fn describe(world: &WorldState, task: &TaskInfo) -> String {
-    let site = task.site.map_or_else(String::new, |site| format!(" (spawned at {site})"));
+    let site =
+        task.site.map_or_else(String::new, |site| format!(" (spawned at {})", super::place::place(site)));
     format!("task {} of node '{}'{site}", task.serial, world.node_name(task.node))
 }
 

@@ -56,6 +56,8 @@ mod ops;
 mod real;
 mod simulated;
 mod stream;
+#[cfg(windows)]
+mod windows;
 
 pub(crate) use crate::model::disk::normalized;
 pub use file::File;

@@ -210,5 +210,5 @@ pub async fn sync_dir(path: impl AsRef<Path>) -> io::Result<()> {
         return simulated::change(Change::SyncDir(path.to_path_buf())).await.map(drop);
     }
     let path = path.to_path_buf();
-    real::blocking(move || std::fs::File::open(path)?.sync_all()).await
+    real::blocking(move || real::sync_dir(&path)).await
 }

@@ -1,9 +1,12 @@
 //! Real files. Tokio's file serves the stream, and a second handle to the same file serves the reads and
 //! writes at an offset, which tokio does not have.
 
+#[cfg(windows)]
+use super::windows::FileExt;
 use crate::model::disk::OpenOptions;
 use std::fs;
 use std::io;
+#[cfg(unix)]
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -21,7 +24,13 @@ pub(super) struct RealFile {
 impl RealFile {
     pub(super) async fn open(path: &Path, options: &OpenOptions) -> io::Result<RealFile> {
         let stream = options.to_tokio().open(path).await?;
-        let positioned = Arc::new(stream.try_clone().await?.into_std().await);
+        let positioned = if cfg!(windows) {
+            // There, an access at an offset moves the position, which a clone would share with the stream.
+            options.to_tokio().create(false).create_new(false).truncate(false).open(path).await?
+        } else {
+            stream.try_clone().await?
+        };
+        let positioned = Arc::new(positioned.into_std().await);
         let stream = tokio::sync::Mutex::new(stream);
         Ok(RealFile { stream, positioned, appending: tokio::sync::Mutex::new(()) })
     }
@@ -74,6 +83,15 @@ impl RealFile {
         let file = Arc::clone(&self.positioned);
         blocking(move || act(&file)).await
     }
+}
+
+/// Makes the entries of a directory durable.
+pub(super) fn sync_dir(path: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    let directory = fs::File::open(path)?;
+    #[cfg(windows)]
+    let directory = super::windows::open_directory(path)?;
+    directory.sync_all()
 }
 
 /// Runs a blocking operation on tokio's thread pool.

@@ -6,16 +6,12 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use super::{Answer, Query};
-
-/// The file mode that marks a journal as incomplete. Changing the mode works even on a full disk.
-const INCOMPLETE: u32 = 0o700;
 
 pub(super) struct Journal {
     /// It is opened for each use, since forks would share the position of an open file.
@@ -67,13 +63,20 @@ impl Journal {
                 .open(&self.path)
                 .and_then(|mut it| it.write_all(text.as_bytes()));
             if written.is_err() {
-                _ = fs::set_permissions(&self.path, fs::Permissions::from_mode(INCOMPLETE));
+                _ = self.mark_incomplete();
             }
         }
     }
 
+    /// Makes the file read-only, which works even on a full disk.
+    fn mark_incomplete(&self) -> io::Result<()> {
+        let mut permissions = self.path.metadata()?.permissions();
+        permissions.set_readonly(true);
+        fs::set_permissions(&self.path, permissions)
+    }
+
     pub(super) fn has_gaps(&self) -> bool {
-        self.path.metadata().is_ok_and(|found| found.permissions().mode() & 0o777 == INCOMPLETE)
+        self.path.metadata().is_ok_and(|found| found.permissions().readonly())
     }
 
     /// Reads the complete lines that were added since the last call.

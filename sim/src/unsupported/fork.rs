@@ -66,6 +66,8 @@ pub fn static_variables(_: &dyn Fn(&str) -> bool) -> Vec<std::ops::Range<usize>>
 pub(crate) mod progress {
     use std::fmt::Arguments;
 
+    type Report = fn(&mut dyn FnMut(u64, bool, Arguments<'_>));
+
     /// Does nothing: on this platform worlds are not watched.
-    pub(crate) fn report_with(_: fn(&mut dyn FnMut(u64, bool, Arguments<'_>)), _: fn() -> String) {}
+    pub(crate) fn report_with(_: Report, _: fn() -> String) {}
 }

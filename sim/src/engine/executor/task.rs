@@ -97,7 +97,7 @@ pub(crate) fn spawn_boxed(
         let (key, serial) =
             context.executor.borrow_mut().insert(node, task, site, context.cause.get(), parent);
         context.world.borrow_mut().record(code::SPAWN, node, serial, 0, |line, _| {
-            line.field("task", serial).text("site", &site.to_string());
+            line.field("task", serial).text("site", &crate::engine::place::place(site));
         });
         key
     })
