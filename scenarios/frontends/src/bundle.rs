@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -14,7 +13,7 @@ use stormglass_harness::Finding;
 use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash};
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, FileKind, Inputs, Limits, Named, command_line, is_bundle,
-    is_stdout, manifest_of, output_file, output_or, print_line, printable, shell_word,
+    is_stdout, manifest_of, os, output_file, output_or, print_line, printable, shell_word,
 };
 use stormglass_sim::inputs::{Answer, Kind};
 
@@ -103,8 +102,8 @@ fn check_replaceable(output: &Path) -> io::Result<()> {
 fn pack(finding: &Path, output: &Path) -> io::Result<()> {
     let output = output.canonicalize().or_else(|_| std::path::absolute(output))?;
     let folder = output.with_file_name("");
-    let file =
-        tempfile::Builder::new().permissions(fs::Permissions::from_mode(PRIVATE)).tempfile_in(folder)?;
+    // Only the owner can read a temporary file.
+    let file = tempfile::NamedTempFile::new_in(folder)?;
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::fast()));
     for name in members(&manifest(finding)?) {
         let (content, mut header) = (File::open(finding.with_file_name(&name))?, tar::Header::new_ustar());
@@ -152,10 +151,7 @@ fn extract(bundle: &Path, folder: &Path) -> io::Result<BTreeSet<String>> {
             return Err(io::Error::other(format!("with {name} it is too large")));
         }
         room -= entry.size();
-        io::copy(
-            &mut entry,
-            &mut File::options().write(true).create_new(true).mode(PRIVATE).open(folder.join(&name))?,
-        )?;
+        io::copy(&mut entry, &mut os::create_new(&folder.join(&name), PRIVATE)?)?;
         names.insert(name);
     }
     // The checksum comes last.

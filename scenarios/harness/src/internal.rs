@@ -29,6 +29,7 @@ pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::file_kind::FileKind;
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::log_line::{Level as LogLevel, Line as LogLine};
+pub use crate::support::os;
 pub use crate::support::prefix::set_prefix;
 pub use crate::support::shell::shell_word;
 pub use crate::support::terminal::{print_json, print_line, print_note, printable};

@@ -39,7 +39,8 @@ macro_rules! story_test_with {
                 }
                 #[used]
                 #[cfg_attr(target_vendor = "apple", unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs"))]
-                #[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".init_array"))]
+                #[cfg_attr(windows, unsafe(link_section = ".CRT$XCU"))]
+                #[cfg_attr(not(any(target_vendor = "apple", windows)), unsafe(link_section = ".init_array"))]
                 static REGISTER: extern "C" fn() = register;
             };
             TEST.run();

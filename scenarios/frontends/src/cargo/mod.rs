@@ -6,16 +6,14 @@ pub(super) use rustc::Rustc;
 
 use std::env;
 use std::ffi::OsString;
-use std::fs::{self, Permissions};
+use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
 use serde::Deserialize;
-use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_harness::internal::{CommandError, CommandResult, os};
 
 /// The environment variable that gives the rustc wrapper the path of this program.
 const PROGRAM: &str = "STORMGLASS_POINTS_PROGRAM";
@@ -34,7 +32,7 @@ pub(crate) struct Cargo {
 impl Cargo {
     pub(crate) fn execute(self) -> CommandResult {
         if !cfg!(target_os = "linux") {
-            return Err(CommandError::usage("preemption points need Linux, as processes do"));
+            return Err(CommandError::usage(os::needs_linux("`stormglass cargo`").to_string()));
         }
         if !self.values_of("--target-dir").is_empty() {
             return Err(CommandError::usage(
@@ -60,7 +58,7 @@ impl Cargo {
             cargo.env(name, &folder);
         }
         link_doctests(&mut cargo, &runtime);
-        let error = cargo.args(&self.arguments[usize::from(self.toolchain().is_some())..]).exec();
+        let error = os::exec(cargo.args(&self.arguments[usize::from(self.toolchain().is_some())..]));
         Err(CommandError::usage(format!("cargo does not start: {error}")))
     }
 
@@ -120,7 +118,7 @@ fn write_wrapper(folder: &Path) -> io::Result<PathBuf> {
     if !path.exists() {
         let mut file = tempfile::NamedTempFile::new_in(folder)?;
         writeln!(file, "#!/bin/sh\nexec \"${PROGRAM}\" rustc -- \"$@\"")?;
-        file.as_file().set_permissions(Permissions::from_mode(0o755))?;
+        os::set_mode(file.path(), 0o755)?;
         file.into_temp_path().persist(&path)?;
     }
     Ok(path)

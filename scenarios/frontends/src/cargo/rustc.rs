@@ -7,12 +7,11 @@ use std::env;
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io::Write;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::Args;
-use stormglass_harness::internal::{CommandError, CommandResult, seed_of};
+use stormglass_harness::internal::{CommandError, CommandResult, os, seed_of};
 
 use super::{FOLDER, WRAPPER, values_of};
 
@@ -65,7 +64,7 @@ impl Rustc {
             link.push(runtime);
             command.args(self.flags()).arg(link).arg(EXPORT);
         }
-        let error = command.exec();
+        let error = os::exec(&mut command);
         Err(CommandError::usage(format!("{} does not start: {error}", words[0].display())))
     }
 

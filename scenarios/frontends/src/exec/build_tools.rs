@@ -6,14 +6,12 @@
 
 use std::ffi::OsStr;
 use std::io::{self, Write};
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 use std::{env, fs};
 
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::{command_line, hash_text, print_note, shell_word, write_atomically};
+use stormglass_harness::internal::{command_line, hash_text, os, print_note, shell_word, write_atomically};
 
 use super::story::{Command, Variable};
 
@@ -189,7 +187,7 @@ fn record(
     // Refer to the hook through `/proc`, because go and cargo split the hook's command at spaces
     // and the folder's path may contain spaces.
     let opened = fs::File::open(folder.path())?;
-    prepare(&mut tool, &fs::canonicalize("/proc/self/fd")?.join(format!("{}/hook", opened.as_raw_fd())));
+    prepare(&mut tool, &os::shared_path(&opened)?.join("hook"));
     // Hide the build tool's stdout unless it fails. It would claim that the tests have passed,
     // although none has run yet.
     let built = tool.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?;
@@ -251,5 +249,5 @@ fn preserve(program: &Path, command: &Command) -> io::Result<PathBuf> {
     if fs::read(&path).ok().as_ref() != Some(&content) {
         write_atomically(&path, &content)?;
     }
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).map(|()| path)
+    os::set_mode(&path, 0o755).map(|()| path)
 }

@@ -188,8 +188,8 @@ impl Exec {
     }
 
     fn commands(&self, first_seed: u64) -> Result<Vec<Command>, Box<dyn Error>> {
-        let program = Program::new(&self.command[0]).find()?;
         check_tracing()?;
+        let program = Program::new(&self.command[0]).find()?;
         let find = |path| std::fs::canonicalize(path).map_err(|error| format!("--readable {path}: {error}"));
         let input =
             input::read(self.stdin.as_deref()).map_err(|error| format!("the standard input: {error}"))?;

@@ -64,8 +64,8 @@ pub(super) fn needs_shell(bin: &Path) -> bool {
 
 /// Checks that the host can run the program.
 pub(super) fn check(settings: &Settings) -> Result<(), String> {
-    Program::new(&settings.bin).find().map_err(|error| format!("--bin: {error}"))?;
-    process::check_tracing()
+    process::check_tracing()?;
+    Program::new(&settings.bin).find().map(drop).map_err(|error| format!("--bin: {error}"))
 }
 
 impl Node {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::{write_below, write_private};
+use stormglass_harness::internal::{os, write_below, write_private};
 
 use super::settings::Settings;
 
@@ -92,5 +92,5 @@ fn link(target: &Path, name: &Path) {
     if name.is_symlink() {
         _ = fs::remove_file(name);
     }
-    _ = std::os::unix::fs::symlink(target, name);
+    _ = os::symlink(target, name);
 }

@@ -62,8 +62,9 @@ fn load(name: &str) -> Result<&'static Loaded, String> {
 /// # Errors
 /// If the file is not valid, one of its programs is missing, or the host cannot run executables.
 pub(crate) fn story(name: &str) -> Result<&'static Story, String> {
-    let loaded = load(name)?;
+    // First, because another platform would fail to find the programs, which is not the reason.
     process::check_tracing()?;
+    let loaded = load(name)?;
     // Before the runs, during which a program may be built again.
     hashes(name);
     Ok(&loaded.story)

@@ -1,11 +1,11 @@
 //! Why a worker process ended, and the violation that follows from it.
 
-use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
 use super::Unit;
 use crate::outcome::{Profile, RunResult, Verdict, Violation, ViolationKind};
+use crate::support::os;
 
 /// What Rust's runtime prints before it aborts for lack of memory.
 const ALLOCATION_FAILED: &str = "memory allocation of ";
@@ -21,7 +21,7 @@ pub(super) enum Cause {
 /// Returns whether the process was killed by an external signal: SIGHUP, SIGINT, SIGQUIT, SIGKILL, SIGTERM,
 /// or SIGXCPU, whose limit counts all runs of the process together.
 pub(super) fn is_from_outside(status: ExitStatus) -> bool {
-    matches!(status.signal(), Some(1 | 2 | 3 | 9 | 15 | 24))
+    matches!(os::fatal_signal(status), Some(1 | 2 | 3 | 9 | 15 | 24))
 }
 
 /// Returns the outcome of a run whose worker has died. `output` is the end of its stderr.
@@ -102,7 +102,7 @@ pub(super) fn ended(status: ExitStatus, output: &str) -> Violation {
     let (oracle, claim, mut witness) = if output.contains("overflowed its stack") {
         let witness = "a thread overflowed its stack, which ended the process".to_owned();
         ("stack overflow", "the stack suffices", witness)
-    } else if let Some(signal) = status.signal() {
+    } else if let Some(signal) = os::fatal_signal(status) {
         let oracle = if signal == 6 { "abort" } else { "signal" };
         (oracle, "the process survives", format!("the process was ended by {status}"))
     } else {

@@ -2,11 +2,11 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::support::claims::refuse_link;
+use crate::support::os;
 use crate::support::wall::Stopwatch;
 
 /// How long to wait for the lock. A worker that is being spawned shares the locked file until `exec`, so a
@@ -33,7 +33,7 @@ impl Lock {
             let file = File::options().write(true).create(true).truncate(false).open(&path)?;
             match file.try_lock() {
                 // Another process may have removed the file before it released its lock.
-                Ok(()) if is_at(&file, &path) => return lock(Some(file)),
+                Ok(()) if os::is_at(&file, &path) => return lock(Some(file)),
                 Err(TryLockError::Error(_)) => return lock(None),
                 Ok(()) | Err(TryLockError::WouldBlock) => std::thread::park_timeout(TIMEOUT / 50),
             }
@@ -50,13 +50,6 @@ impl Drop for Lock {
             _ = fs::remove_file(self.state.with_extension("lock"));
         }
     }
-}
-
-/// Returns whether the file still has this path.
-fn is_at(file: &File, path: &Path) -> bool {
-    let identity = |metadata: fs::Metadata| (metadata.dev(), metadata.ino());
-    let there = fs::metadata(path).map(identity).ok();
-    there.is_some() && there == file.metadata().map(identity).ok()
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use stormglass_sim::inputs::hash;
 /// program itself, even if the file was replaced or deleted since.
 pub(super) fn file() -> io::Result<PathBuf> {
     let running = PathBuf::from("/proc/self/exe");
-    if running.exists() { Ok(running) } else { std::env::current_exe() }
+    if cfg!(target_os = "linux") && running.exists() { Ok(running) } else { std::env::current_exe() }
 }
 
 /// Returns the version of Stormglass with a hash of this program: `0.1.0+5f3a9c0d12ab34cd`. A seed means the

@@ -1,10 +1,10 @@
 //! How a worker process is started, and the marks in its output.
 
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
 use super::limits::Limits;
+use crate::support::os;
 use crate::support::test_program::pass_arguments;
 
 /// Begins every message from a worker on stdout. The code under test may print to stdout, too, even without a
@@ -37,6 +37,6 @@ pub(super) fn command(program: &Path, limits: Limits) -> Command {
     let mut command = Command::new(program);
     pass_arguments(&mut command, &arguments);
     crate::recording::pass_to(&mut command);
-    command.arg0(std::env::args_os().next().unwrap_or_else(|| "stormglass".into()));
+    os::pass_program_name(&mut command);
     command
 }

@@ -24,7 +24,7 @@ use crate::run::mode::{self, Attempt, ExecutionMode};
 use crate::run::{Fork, Unit};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
-use crate::support::wall::cpu_time;
+use crate::support::os::{self, cpu_time};
 
 /// The interval at which the CPU time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -297,10 +297,7 @@ fn send(message: &str) -> io::Result<()> {
 
 /// Limits the memory of this process, so that a run that exceeds it aborts only its own worker.
 fn limit_memory(bytes: u64) -> Result<(), CommandError> {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let maximum = getrlimit(Resource::As).maximum;
-    let current = Some(maximum.map_or(bytes, |maximum| bytes.min(maximum)));
-    match setrlimit(Resource::As, Rlimit { current, maximum }) {
+    match os::limit_memory(bytes) {
         // Some hosts refuse any useful limit. That must not stop a user who has not asked for one.
         Err(error) if bytes != Limits::default().memory => Err(CommandError::Internal(format!(
             "the memory of a worker cannot be limited: {error}; leave out --memory"

@@ -2,11 +2,11 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
 use crate::support::claims::refuse_link;
 use crate::support::file_kind::FileKind;
+use crate::support::os;
 
 /// Writes a file atomically, creating its folder if necessary. If `bytes` is a recognised kind of
 /// output (a finding, trace or report), refuses to overwrite a file of a different kind.
@@ -14,7 +14,7 @@ pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
     match fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file) {
         Some(old) => {
             FileKind::of(bytes).map_or(Ok(()), |kind| kind.check_replaceable(path))?;
-            replace(path, bytes, old.mode() & 0o666)
+            replace(path, bytes, os::mode(&old) & 0o666)
         }
         None => replace(path, bytes, 0o666),
     }
@@ -37,7 +37,7 @@ fn create_afresh(path: &Path, mode: u32) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     // Ignore a failure to remove the old file: `create_new` below then fails and reports it.
     _ = fs::remove_file(path);
-    File::options().write(true).create_new(true).mode(mode).open(path)
+    os::create_new(path, mode)
 }
 
 fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
@@ -54,8 +54,6 @@ fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::symlink;
-
     use super::*;
 
     #[test]
@@ -70,12 +68,13 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn no_link_is_followed() {
         let folder = tempfile::tempdir().unwrap();
         let at = |name| folder.path().join(name);
         fs::write(at("mine"), "mine").unwrap();
         for (link, target) in [("a", "mine"), ("b", "mine"), ("here", ".")] {
-            symlink(target, at(link)).unwrap();
+            os::symlink(Path::new(target), &at(link)).unwrap();
         }
         write_atomically(&at("a"), b"new").unwrap();
         write_below(folder.path(), Path::new("b"), b"new").unwrap();

@@ -2,7 +2,6 @@
 
 use std::ffi::OsString;
 use std::io::ErrorKind;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -20,6 +19,7 @@ use crate::run::catalog::Catalog;
 use crate::run::{self, mode};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
+use crate::support::os;
 use crate::support::prefix::prefix;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_line, printable};
@@ -85,7 +85,7 @@ impl Debug {
             gdb.args(["-ex", "run"]);
         }
         pass_arguments(gdb.arg("--args").arg(std::env::current_exe()?), &arguments);
-        Ok(no_gdb(&gdb.exec()))
+        Ok(no_gdb(&os::exec(&mut gdb)))
     }
 
     /// Makes the run that gdb watches.

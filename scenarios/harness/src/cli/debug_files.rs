@@ -2,13 +2,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use stormglass_sim::inputs::{Answer, Kind};
 
 use super::subject::Source;
 use crate::recording::Manifest;
+use crate::support::os;
 
 /// One folder with each file under its hash and its last name. So no recorded path decides where a file is written.
 pub(super) struct Copies<'a> {
@@ -56,7 +56,7 @@ impl<'a> Copies<'a> {
             return Ok(());
         };
         fs::remove_file(link)?;
-        symlink(self.folder.join(file.hash), link)
+        os::symlink(&self.folder.join(file.hash), link)
     }
 
     pub(super) fn gdb_arguments(&self) -> Vec<String> {

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -20,6 +18,7 @@ use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
+use crate::support::os::{self, FileId};
 use crate::support::terminal::{print_line, print_note};
 use crate::support::test_program::TestProgram;
 
@@ -178,12 +177,9 @@ impl Mutants {
             Ok(built) => built,
             Err(error) => return error,
         };
-        let mut arguments = std::env::args_os();
         let mut command = Command::new(&program);
-        if let Some(name) = arguments.next() {
-            command.arg0(name);
-        }
-        let error = command.args(arguments).env(CATALOGUE, catalogue).exec();
+        os::pass_program_name(&mut command);
+        let error = os::exec(command.args(std::env::args_os().skip(1)).env(CATALOGUE, catalogue));
         CommandError::Internal(format!("{}: {error}", program.display()))
     }
 
@@ -193,6 +189,9 @@ impl Mutants {
         struct Built {
             program: PathBuf,
             catalogue: PathBuf,
+        }
+        if cfg!(windows) {
+            return Err(CommandError::usage(os::needs_unix("`mutants`").to_string()));
         }
         let this = std::env::current_exe()?;
         let (mut kind, mut profile) = origin(&this);
@@ -241,8 +240,8 @@ impl Mutants {
 /// Restores this program at its path, where cargo has put the mutated build.
 fn restore(path: &Path) -> io::Result<()> {
     let running = Path::new("/proc/self/exe");
-    let (Ok(own), Ok(found)) = (running.metadata(), path.metadata()) else { return Ok(()) };
-    if (own.dev(), own.ino()) == (found.dev(), found.ino()) {
+    let (Ok(own), Ok(found)) = (FileId::of_path(running), FileId::of_path(path)) else { return Ok(()) };
+    if own == found {
         return Ok(());
     }
     let copy = path.with_extension("restored");

@@ -12,8 +12,7 @@ mod trust;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::{MutexGuard, PoisonError};
 
@@ -24,6 +23,7 @@ pub(crate) use self::store::Store;
 pub use self::store::{FOLDER, Manifest, is_hash};
 pub(crate) use self::trust::Trust;
 use crate::support::claims::{Role, claim};
+use crate::support::os;
 use crate::support::terminal::{print_note, printable};
 
 /// The environment variable that gives a worker the path of the journal, the file that lists the
@@ -69,16 +69,10 @@ fn state() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns a path through which other processes can open the journal. It resolves `/proc/self`
-/// because our PID names another process if `/proc` belongs to an outer PID namespace.
-fn path_of(journal: &File) -> io::Result<PathBuf> {
-    Ok(std::fs::canonicalize("/proc/self/fd")?.join(journal.as_raw_fd().to_string()))
-}
-
 impl State {
     fn start(&mut self, replayed: Option<Manifest>) -> io::Result<()> {
         let journal = tempfile::tempfile()?;
-        inputs::start(&path_of(&journal)?, replayed.as_ref().map(Manifest::recording));
+        inputs::start(&os::shared_path(&journal)?, replayed.as_ref().map(Manifest::recording));
         self.journal = Some(journal);
         self.replayed = replayed;
         Ok(())
@@ -188,7 +182,7 @@ pub fn end() {
 
 pub(crate) fn pass_to(worker: &mut Command) {
     let state = state();
-    worker.envs(state.journal.as_ref().and_then(|journal| Some((JOURNAL, path_of(journal).ok()?))));
+    worker.envs(state.journal.as_ref().and_then(|journal| Some((JOURNAL, os::shared_path(journal).ok()?))));
     worker.envs(state.replayed.as_ref().map(|manifest| (MANIFEST, manifest.path())));
     let trusted = match &state.trust {
         Trust::Any => None,

@@ -1,9 +1,8 @@
 //! The folder of recorded inputs: contents and manifests, each in a file that is named by its hash.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
 use std::io::{self, Cursor, Read, Seek};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -11,6 +10,7 @@ use stormglass_sim::inputs::hash;
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query, Recording};
 
 use crate::support::claims::refuse_link;
+use crate::support::os;
 
 /// The name of a store, which lies next to its findings.
 pub const FOLDER: &str = "stormglass-inputs";
@@ -99,7 +99,7 @@ impl Store {
         refuse_link(&self.0)?;
         fs::create_dir_all(&self.0)?;
         // Ignore errors, because some file systems do not support permissions.
-        _ = fs::set_permissions(&self.0, Permissions::from_mode(0o700));
+        _ = os::set_mode(&self.0, 0o700);
         Ok(())
     }
 
@@ -107,8 +107,8 @@ impl Store {
     fn add(&self, mut content: impl Read + Seek) -> io::Result<String> {
         let hash = hash_of(&mut content)?;
         if !has_hash(&self.path(&hash), &hash) {
-            let permissions = Permissions::from_mode(0o600);
-            let mut copy = tempfile::Builder::new().permissions(permissions).tempfile_in(&self.0)?;
+            // Only the owner can read a temporary file.
+            let mut copy = tempfile::NamedTempFile::new_in(&self.0)?;
             content.rewind()?;
             io::copy(&mut content, copy.as_file_mut())?;
             copy.persist(self.path(&hash))?;

@@ -249,8 +249,9 @@ impl Style {
         // The last item may be cut off.
         let (_, items) =
             group.items.split_last().filter(|_| self.form != Form::Debug && group.items.len() > 12)?;
-        let byte =
-            |item: &Vec<Part<'_>>| if let [Part::Text(text)] = item[..] { text.parse().ok() } else { None };
+        let byte = |item: &Vec<Part<'_>>| {
+            if let [Part::Text(text)] = item[..] { text.parse::<u8>().ok() } else { None }
+        };
         let mut bytes: Vec<u8> = items.iter().map(byte).collect::<Option<_>>()?;
         bytes.extend(group.items.last().and_then(byte));
         // Text and encoded data nearly always repeat a byte, whereas a set of numbers never does.

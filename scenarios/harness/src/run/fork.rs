@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use stormglass_sim::guard::{self, ForkError};
 
 use crate::outcome::{RunResult, Verdict, Violation, ViolationKind};
 use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::support::os;
 
 /// How long code may run without blocking or yielding.
 pub(crate) const STEP: Duration = Duration::from_secs(20);
@@ -114,18 +114,24 @@ impl Panic {
 
 /// Discards what this fork prints.
 pub(crate) fn silence() {
-    if let Ok(nowhere) = File::options().write(true).open("/dev/null") {
+    if let Ok(nowhere) = os::null_device() {
         redirect_output(&nowhere);
     }
 }
 
 /// Redirects this fork's stdout and stderr to a file. On error, the inherited streams stay in use.
 pub(crate) fn redirect_output(file: &File) {
-    _ = rustix::stdio::dup2_stdout(file).and(rustix::stdio::dup2_stderr(file));
+    // Without the guard there are no forks, and this process needs its streams for the result.
+    if guard::COVERED {
+        _ = os::redirect_stdout(file).and(os::redirect_stderr(file));
+    }
 }
 
 /// The default limit on CPU time for a run, in seconds.
 const CPU_LIMIT: u64 = 60;
+
+/// The signal that ends a fork at that limit.
+const SIGXCPU: i32 = 24;
 
 /// Calls `run` in a forked process, so that no statics or threads leak into the next run. The fork
 /// is killed after `seconds` of CPU time. If it crashes or hangs, `lost` builds the outcome.
@@ -136,16 +142,15 @@ pub(crate) fn run_alone(
 ) -> RunResult {
     let seconds = seconds.unwrap_or(CPU_LIMIT);
     let limited = || {
-        let maximum = getrlimit(Resource::Cpu).maximum;
         // If the limit cannot be set, the campaign's limit on real time ends the run.
-        _ = setrlimit(Resource::Cpu, Rlimit { current: Some(seconds), maximum });
+        _ = os::limit_cpu_time(seconds);
         serde_json::to_vec(&run()).expect("an outcome can be written as JSON")
     };
     match guard::in_fork(STEP, limited) {
         Ok(json) => serde_json::from_slice(&json).unwrap_or_else(|error| {
             lost(Verdict::Broken, Violation::new("process", "the world runs to its end", error.to_string()))
         }),
-        Err(error) if error.signal() == Some(Signal::XCPU.as_raw()) => {
+        Err(error) if error.signal() == Some(SIGXCPU) => {
             let witness = format!("the run had not ended after {seconds} s of CPU time");
             lost(Verdict::Liveness, Violation::new("hang", "every step returns", witness))
         }

@@ -2,11 +2,11 @@
 //! an input or another kind of output.
 
 use std::io;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{MutexGuard, PoisonError};
 
 use super::file_kind::FileKind;
+use super::os::FileId;
 
 /// The maximum number of links that are followed in one path, as in Linux.
 const MAX_LINKS: u32 = 40;
@@ -24,13 +24,10 @@ struct Claim {
     role: Role,
 }
 
-/// The identity of a file, which is the same for all spellings of its path and all links to it.
+/// What a path refers to, however it is spelled.
 #[derive(PartialEq)]
 enum Identity {
-    Existing {
-        device: u64,
-        inode: u64,
-    },
+    Existing(FileId),
     New(PathBuf),
     /// A pipe, a device or a folder. Writing to it replaces nothing.
     Special,
@@ -70,7 +67,9 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
 pub(crate) fn claim(path: &Path, role: Role) -> io::Result<()> {
     let resolved = resolve(path);
     let identity = match path.metadata().or_else(|_| resolved.metadata()) {
-        Ok(found) if found.is_file() => Identity::Existing { device: found.dev(), inode: found.ino() },
+        Ok(found) if found.is_file() => {
+            Identity::Existing(FileId::of_path(path).or_else(|_| FileId::of_path(&resolved))?)
+        }
         Ok(_) => Identity::Special,
         Err(_) if role == Role::Input => return Ok(()),
         Err(_) => Identity::New(resolved.clone()),

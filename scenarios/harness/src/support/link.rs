@@ -7,9 +7,17 @@ use super::error::CommandError;
 /// Returns a `file:` URL, which terminals show as a link.
 pub(crate) fn link(path: &Path) -> Result<String, CommandError> {
     let path: PathBuf = std::path::absolute(path)?;
-    let mut link = "file://".to_owned();
+    // On Windows, an absolute path begins with a drive letter, or with the two separators before a server.
+    let mut link = match path.as_os_str().as_encoded_bytes() {
+        [_, b':', ..] if cfg!(windows) => "file:///",
+        _ if cfg!(windows) => "file:",
+        _ => "file://",
+    }
+    .to_owned();
     for byte in path.as_os_str().as_encoded_bytes() {
         match byte {
+            b'\\' if cfg!(windows) => link.push('/'),
+            b':' if cfg!(windows) => link.push(':'),
             b'/' | b'-' | b'_' | b'.' | b'~' | b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' => {
                 link.push(char::from(*byte))
             }

@@ -9,6 +9,7 @@ pub(crate) mod file_kind;
 pub(crate) mod inputs;
 pub(crate) mod link;
 pub(crate) mod log_line;
+pub mod os;
 pub(crate) mod prefix;
 pub(crate) mod shell;
 pub(crate) mod streams;

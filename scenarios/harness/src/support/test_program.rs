@@ -3,11 +3,12 @@
 //! Rust's test runner owns `main`, so the command is passed in an environment variable. The runner
 //! is told to run one story test, which sees the variable and executes the command instead.
 
-use std::ffi::{OsStr, OsString};
-use std::os::unix::ffi::OsStrExt;
+use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
+
+use super::os::os_string;
 
 /// The environment variable that passes a Stormglass command's arguments to the test binary.
 const VARIABLE: &str = "STORMGLASS_COMMAND";
@@ -60,7 +61,7 @@ impl TestProgram {
     pub(crate) fn target(&self) -> Target {
         let of_crate = self.path.split("::").next().unwrap_or(self.path);
         // The name of a crate has underscores where that of its file has hyphens.
-        let of_file = self.file.split(['/', '.']).rfind(|part| part.replace('-', "_") == of_crate);
+        let of_file = self.file.split(['/', '\\', '.']).rfind(|part| part.replace('-', "_") == of_crate);
         match self.binary {
             _ if self.is_integration => Target { kind: "test", name: of_file.unwrap_or(of_crate) },
             Some(name) => Target { kind: "bin", name },
@@ -82,7 +83,7 @@ impl TestProgram {
 
     /// Makes a build of this program run a command.
     pub(crate) fn pass(&self, command: &mut Command, arguments: &[OsString]) {
-        let arguments = arguments.join(OsStr::from_bytes(&[SEPARATOR]));
+        let arguments = arguments.join(&os_string(&[SEPARATOR]));
         let only = [self.test(), "--exact", "--include-ignored", "--nocapture", "--test-threads=1"];
         command.args(only).env(VARIABLE, arguments);
     }
@@ -103,13 +104,7 @@ pub(crate) fn pass_arguments(command: &mut Command, arguments: &[OsString]) {
 /// Returns the arguments of the command that this test program was started for.
 pub(crate) fn passed() -> Option<Vec<OsString>> {
     let arguments = std::env::var_os(VARIABLE)?;
-    Some(
-        arguments
-            .as_bytes()
-            .split(|byte| *byte == SEPARATOR)
-            .map(|it| OsStr::from_bytes(it).into())
-            .collect(),
-    )
+    Some(arguments.as_encoded_bytes().split(|byte| *byte == SEPARATOR).map(os_string).collect())
 }
 
 #[cfg(test)]
@@ -126,5 +121,6 @@ mod tests {
         assert_eq!(command("my_db::x", "src/lib.rs", Some("my-db"), false), "cargo test --bin my-db");
         let in_workspace = command("two_words::a::x", "store/tests/two-words/a.rs", None, true);
         assert_eq!(in_workspace, "cargo test -p store --test two-words");
+        assert_eq!(command("two_words::x", r"store\tests\two-words.rs", None, true), in_workspace);
     }
 }

@@ -6,8 +6,8 @@ use clap::Args;
 use owo_colors::OwoColorize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
-    CommandError, CommandResult, Stopwatch, command_line, failure_headline, print_line, search, shell_word,
-    span,
+    CommandError, CommandResult, Stopwatch, command_line, failure_headline, os, print_line, search,
+    shell_word, span,
 };
 
 /// The stories that the demo runs before it plants a bug. Those not in this build are skipped.
@@ -124,11 +124,7 @@ fn show(arguments: &[&str]) -> CommandResult {
     let words = Vec::from_iter(arguments.iter().map(|word| shell_word(word)));
     print_line(&format!("$ {}", command_line(&words.join(" "))).cyan().to_string())?;
     let mut command = Command::new(std::env::current_exe()?);
-    // Pass on our `argv[0]`, because the child uses that name in the commands that it suggests.
-    #[cfg(unix)]
-    if let Some(name) = std::env::args_os().next() {
-        std::os::unix::process::CommandExt::arg0(&mut command, name);
-    }
+    os::pass_program_name(&mut command);
     let status = command.args(arguments).status()?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     code.ok_or_else(|| CommandError::Internal(format!("`{}` ended with {status}", arguments[0])))

@@ -4,12 +4,11 @@ use std::fmt::Display;
 use std::fs::{self, DirEntry, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::net::SocketAddr;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use clap::{Args, Subcommand};
-use stormglass_harness::internal::{CommandError, CommandResult, duration};
+use stormglass_harness::internal::{CommandError, CommandResult, duration, os};
 use stormglass_kit::Execute;
 use stormglass_mapreduce::app::{alike, boundaries};
 use stormglass_mapreduce::message::{Bytes, Input, Split};
@@ -187,16 +186,16 @@ fn input(path: &Path) -> Result<Input, CommandError> {
     Ok(Input {
         path: name.to_owned(),
         length: found.len(),
-        version: version(&found).map_err(wrong)?,
+        version: version(path, &found).map_err(wrong)?,
         copies: Vec::new(),
     })
 }
 
 /// Returns a number that changes when the file is replaced or written, even if its length stays the same.
-fn version(found: &fs::Metadata) -> std::io::Result<u64> {
+fn version(path: &Path, found: &fs::Metadata) -> std::io::Result<u64> {
     let written = found.modified()?.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     // Times of writing differ in their lower bits, so the inode number is mixed into the upper ones.
-    Ok(written.as_nanos() as u64 ^ found.ino().rotate_right(16))
+    Ok(written.as_nanos() as u64 ^ os::FileId::of_path(path)?.inode.rotate_right(16))
 }
 
 /// Returns the lines at which the parts of a sort begin. They are estimated from lines at fixed places of the

@@ -3,13 +3,12 @@
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
-use stormglass_harness::internal::{CommandError, CommandResult, duration, print_note};
+use stormglass_harness::internal::{CommandError, CommandResult, duration, os, print_note};
 use stormglass_kit::addresses::{address, free_port};
 use stormglass_mapreduce::message::{Gone, JobInfo};
 use stormglass_mapreduce::worker::{self, Error, OnJoin};
@@ -235,10 +234,7 @@ fn lock(directory: &Path, listen: SocketAddr) -> Result<File, CommandError> {
             let written = file.set_len(0).and_then(|()| writeln!(file, "{}\n{listen}", std::process::id()));
             written.map_err(wrong)?;
             // Another worker may have removed the file as a dead one's just before it was locked.
-            let is_same_file = fs::metadata(&path).is_ok_and(|named| {
-                file.metadata().is_ok_and(|held| (named.dev(), named.ino()) == (held.dev(), held.ino()))
-            });
-            if is_same_file { Ok(file) } else { lock(directory, listen) }
+            if os::is_at(&file, &path) { Ok(file) } else { lock(directory, listen) }
         }
         Err(TryLockError::WouldBlock) => {
             Err(CommandError::usage(format!("--data {shown}: another worker is using it")))

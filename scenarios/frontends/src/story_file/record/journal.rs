@@ -5,8 +5,7 @@
 //! an operation that has certainly failed becomes a comment again.
 
 use std::fs::File;
-use std::io;
-use std::os::unix::fs::FileExt;
+use std::io::{self, Seek, SeekFrom, Write};
 use std::time::{Duration, SystemTime};
 
 use stormglass_check::CheckSpec;
@@ -92,8 +91,9 @@ impl Journal {
     }
 
     fn write(&self, text: &str, offset: u64) -> Result<(), String> {
-        self.file
-            .write_all_at(text.as_bytes(), offset)
+        let mut file = &self.file;
+        file.seek(SeekFrom::Start(offset))
+            .and_then(|_| file.write_all(text.as_bytes()))
             .map_err(|error| format!("cannot write {}: {error}", self.path))
     }
 }

@@ -2,7 +2,6 @@
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::net::Shutdown;
-use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
@@ -12,6 +11,7 @@ use stormglass_sim::process::EndlessLoop;
 
 use crate::run::mode::Attempt;
 use crate::run::start::Course;
+use crate::support::os;
 
 /// How often, in real time, a blocked receiver wakes up to run its periodic callback.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -39,11 +39,11 @@ pub(super) enum Answer {
     Failed,
 }
 
-pub(super) struct Channel(BufReader<UnixStream>);
+pub(super) struct Channel(BufReader<os::Socket>);
 
 impl Channel {
     pub(super) fn pair() -> io::Result<[Channel; 2]> {
-        let (asking, answering) = UnixStream::pair()?;
+        let [asking, answering] = os::socket_pair()?;
         asking.set_read_timeout(Some(INTERVAL))?;
         Ok([asking, answering].map(|end| Channel(BufReader::new(end))))
     }

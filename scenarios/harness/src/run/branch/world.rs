@@ -5,7 +5,6 @@ use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, setrlimit};
 use stormglass_sim::process::Usage;
 use stormglass_sim::process::branch::{self, Snapshot};
 use stormglass_sim::{Seed, Sim, guard};
@@ -16,6 +15,7 @@ use crate::run::mode::ExecutionMode;
 use crate::run::start::Course;
 use crate::run::{Completed, STACK, Unit, perform};
 use crate::story::Story;
+use crate::support::os;
 
 /// The minimum CPU time between snapshots of a run that is being shrunk. The actual interval grows
 /// with the length of the run.
@@ -167,7 +167,7 @@ impl State {
         self.request.loops = branch::replace_later_loops(&self.request.loops);
         // The worker only watches its own time. If this fails, the campaign's limit on real time ends a branch that hangs.
         let seconds = self.timeout.map(|timeout| timeout.as_secs().saturating_mul(2).saturating_add(2));
-        _ = setrlimit(Resource::Cpu, Rlimit { current: seconds, maximum: seconds });
+        _ = os::kill_after_cpu_time(seconds);
         Ok(None)
     }
 

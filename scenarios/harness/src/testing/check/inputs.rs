@@ -6,8 +6,8 @@
 
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::{Read, Seek, SeekFrom};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 
 use stormglass_sim::guard;
 
@@ -37,12 +37,13 @@ pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
         return Some(hasher.finish());
     }
     // Read through procfs, because Rust code must not read padding or variables that other threads write.
-    let memory = File::open("/proc/self/mem").ok()?;
+    let mut memory = File::open("/proc/self/mem").ok()?;
     let maps = std::fs::read_to_string("/proc/self/maps").ok()?;
     let mappings: Vec<Mapping<'_>> = maps.lines().map(Mapping::parse).collect::<Option<_>>()?;
     for value in values {
         let mut bytes = (value.len() <= MAX_SIZE).then(|| vec![0; value.len().next_multiple_of(WORD)])?;
-        memory.read_exact_at(&mut bytes[..value.len()], value.start as u64).ok()?;
+        memory.seek(SeekFrom::Start(value.start as u64)).ok()?;
+        memory.read_exact(&mut bytes[..value.len()]).ok()?;
         for word in bytes.as_chunks::<WORD>().0 {
             portable(usize::from_ne_bytes(*word), &mappings)?.hash(&mut hasher);
         }

@@ -1,12 +1,9 @@
 //! The stories of a test program, and the commands for them: `cargo test --test NAME -- stormglass fuzz`.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::fd::{AsFd, OwnedFd};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -16,13 +13,14 @@ use super::{Settings, StoryTest};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::exit::report_error;
+use crate::support::os;
 use crate::support::test_program::{self, KEYWORD};
 
 /// The last test of a list. It owns no memory, which the processes of a world would share.
 static LAST: Mutex<Option<&'static StoryTest>> = Mutex::new(None);
 
 /// The standard output, while the test runner prints its greeting elsewhere.
-static STDOUT: OnceLock<io::Result<OwnedFd>> = OnceLock::new();
+static STDOUT: OnceLock<io::Result<File>> = OnceLock::new();
 
 impl StoryTest {
     /// Adds the test to those of this program. Runs before `main`, where it can take a command from the test runner.
@@ -34,13 +32,14 @@ impl StoryTest {
         if let [name, keyword, command @ ..] = &arguments()[..]
             && keyword == KEYWORD
             // Otherwise the word is a filter for tests.
-            && command.first().is_some_and(|word| !word.as_bytes().starts_with(b"-"))
+            && command.first().is_some_and(|word| !word.as_encoded_bytes().starts_with(b"-"))
         {
             // `cargo test -q` adds this for the test runner.
             let command = command.strip_suffix(&["--quiet".into()]).unwrap_or(command);
             let mut again = Command::new(std::env::current_exe().unwrap_or_else(|_| name.into()));
             self.program.pass(&mut again, command);
-            let error = CommandError::Internal(format!("cannot start this program again: {}", again.exec()));
+            let error =
+                CommandError::Internal(format!("cannot start this program again: {}", os::exec(&mut again)));
             std::process::exit(report_error(Err(error)).into());
         }
         if test_program::passed().is_some() {
@@ -56,12 +55,12 @@ fn arguments() -> Vec<OsString> {
     }
     let line = std::fs::read("/proc/self/cmdline").unwrap_or_default();
     let words = line.strip_suffix(&[0]).unwrap_or(&line).split(|byte| *byte == 0);
-    words.map(|word| OsStr::from_bytes(word).into()).collect()
+    words.map(os::os_string).collect()
 }
 
-fn hide_stdout() -> io::Result<OwnedFd> {
-    let stdout = io::stdout().as_fd().try_clone_to_owned()?;
-    rustix::stdio::dup2_stdout(File::options().write(true).open("/dev/null")?)?;
+fn hide_stdout() -> io::Result<File> {
+    let stdout = os::duplicate_stdout()?;
+    os::redirect_stdout(&os::null_device()?)?;
     Ok(stdout)
 }
 
@@ -71,7 +70,7 @@ pub(super) fn run_command(test: &StoryTest) {
     let run = || {
         io::stdout().flush()?;
         if let Some(Ok(stdout)) = STDOUT.get() {
-            rustix::stdio::dup2_stdout(stdout).map_err(io::Error::from)?;
+            os::redirect_stdout(stdout)?;
         }
         (test.command)(stories(arguments[0] == "worker")?, &arguments)
     };

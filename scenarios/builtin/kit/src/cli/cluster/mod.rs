@@ -9,7 +9,7 @@ use std::{fs, io};
 
 use clap::Args;
 use processes::Processes;
-use stormglass_harness::internal::{CommandError, Stopwatch, duration, print_line, span};
+use stormglass_harness::internal::{CommandError, Stopwatch, duration, os, print_line, span};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{real, signal};
 
@@ -55,6 +55,10 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn execute(mut self, systems: &[System]) -> CommandResult {
+        if cfg!(windows) {
+            // It suspends and interrupts its processes with signals.
+            return Err(CommandError::usage(os::needs_unix("`cluster`").to_string()));
+        }
         let able = systems.iter().filter_map(|system| Some((system.name, system.cluster?)));
         let Some((_, deploy)) = able.clone().find(|(name, _)| *name == self.system) else {
             let names: Vec<&str> = able.map(|(name, _)| name).collect();

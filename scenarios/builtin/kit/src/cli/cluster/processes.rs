@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use stormglass_harness::internal::os::{self, Signal};
 use stormglass_harness::internal::{CommandError, print_line, span};
 use stormglass_sim::time::{sleep, timeout};
 
@@ -34,14 +34,12 @@ impl Process {
 
     /// Sends SIGINT, as Ctrl-C does. A load then ends and writes its history.
     pub(super) fn interrupt(&self) {
-        self.signal(Signal::INT);
+        self.signal(Signal::Interrupt);
     }
 
     fn signal(&self, signal: Signal) {
-        if let Some(pid) = i32::try_from(self.0.id()).ok().and_then(Pid::from_raw) {
-            // It may have ended already.
-            _ = kill_process(pid, signal);
-        }
+        // It may have ended already.
+        _ = os::send_signal(&self.0, signal);
     }
 }
 
@@ -98,10 +96,10 @@ impl Processes {
     /// Suspends the server that was started first for so long that its clients send their requests again.
     pub(super) async fn suspend_next(&mut self) -> io::Result<()> {
         let (server, process) = &self.servers[0];
-        process.signal(Signal::STOP);
+        process.signal(Signal::Stop);
         let suspended = print_line(&format!("suspended {}", server.name));
         sleep(SUSPENSION).await;
-        process.signal(Signal::CONT);
+        process.signal(Signal::Continue);
         suspended
     }
 

@@ -1,40 +1,20 @@
-//! A child process that is spoken to in lines, with timeouts. Model programs are such processes, and so are the
-//! adapters of a recording.
+//! The process on Unix, where its pipes can be polled.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::{ioctl_fionbio, retry_on_intr};
 use rustix::process::{Pid, Signal, kill_process_group};
-use stormglass_harness::internal::Stopwatch;
+
+use super::Deadline;
 
 /// The maximum length of a line, in bytes.
 const MAX_LINE: usize = 64 << 20;
 
-/// A point in real time.
-#[derive(Clone, Copy)]
-pub struct Deadline {
-    start: Stopwatch,
-    timeout: Duration,
-}
-
 impl Deadline {
-    pub fn after(timeout: Duration) -> Deadline {
-        Deadline { start: Stopwatch::start(), timeout }
-    }
-
-    pub fn left(self) -> Duration {
-        self.timeout.saturating_sub(self.start.elapsed())
-    }
-
-    pub fn has_passed(self) -> bool {
-        self.left().is_zero()
-    }
-
     fn wait_for(self, pipe: &impl AsFd, event: PollFlags) -> io::Result<()> {
         let wait = || poll(&mut [PollFd::new(pipe, event)], Timespec::try_from(self.left()).ok().as_ref());
         if retry_on_intr(wait)? == 0 { Err(ErrorKind::TimedOut.into()) } else { Ok(()) }

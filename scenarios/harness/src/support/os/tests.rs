@@ -1,0 +1,28 @@
+//! What the calls must do on every platform.
+
+use std::fs;
+use std::time::Duration;
+
+use super::*;
+use crate::support::wall::Stopwatch;
+
+#[test]
+fn a_file_keeps_its_identity_until_it_is_replaced() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name| folder.path().join(name);
+    let file = create_new(&at("a"), 0o600).unwrap();
+    fs::hard_link(at("a"), at("b")).unwrap();
+    assert!(is_at(&file, &at("a")) && is_at(&file, &at("b")));
+    fs::write(at("c"), "").unwrap();
+    assert!(!is_at(&file, &at("c")) && !is_at(&file, &at("missing")));
+}
+
+#[test]
+fn cpu_time_passes_while_the_process_computes() {
+    let (before, clock) = (cpu_time(), Stopwatch::start());
+    while cpu_time() < before + Duration::from_millis(50) {
+        assert!(clock.elapsed() < Duration::from_secs(60), "the CPU clock stands still");
+    }
+    // No host has that many cores, so this fails if the unit is wrong.
+    assert!(cpu_time() - before < clock.elapsed() * 1000);
+}
