@@ -42,10 +42,11 @@ pub use options::Options;
 use std::future::Future;
 use std::sync::Arc;
 
+use crate::engine::property::found;
 use crate::engine::{is_simulated, with_world};
 use crate::linux::linked;
 use crate::world::IntoExit;
-use crate::{NodeId, World, guard};
+use crate::{FindingKind, NodeId, World, guard};
 
 /// The message of the finding for a process in a world that has no operating system process of its own.
 pub const NEEDS_FORK: &str =
@@ -133,6 +134,16 @@ pub fn needs_threads(message: &str) -> bool {
     guard::COVERED && calls.iter().any(|call| message.contains(call))
 }
 
+/// The message of the finding that ends a run with a linked process on a platform that has none.
+#[doc(hidden)]
+pub const NO_PROCESSES: &str = "linked processes need Linux on x86-64 or arm64, and a libc that is linked \
+    dynamically. Run this test there, for example in a container or in WSL 2";
+
+/// The same for executables.
+#[doc(hidden)]
+pub const NO_EXECUTABLES: &str = "executables as nodes need Linux on x86-64, and a libc that is linked \
+    dynamically. Run them there, for example in WSL 2 or in a virtual machine that emulates x86-64";
+
 /// A preemption point, as `stormglass cargo` inserts them.
 #[doc(hidden)]
 pub use linked::point;
@@ -216,8 +227,10 @@ impl World {
     ///   move from RAM to a temporary file, if they are glibc's.
     /// - Descriptors are numbered from 128, and no two processes use the same number: values that they exchange may contain one.
     ///
+    /// On platforms where [`guard::COVERED`] is false, the run ends with a finding that says so.
+    ///
     /// # Panics
-    /// If a node with this name exists. On platforms where [`guard::COVERED`] is false.
+    /// If a node with this name exists.
     #[track_caller]
     pub fn process<Kind>(self, name: &str, main: impl Main<Kind>) -> NodeId {
         self.process_with(name, Options::new(), main)
@@ -258,7 +271,7 @@ impl World {
     #[track_caller]
     pub fn process_with<Kind>(self, name: &str, mut options: Options, main: impl Main<Kind>) -> NodeId {
         if !guard::COVERED {
-            panic!("processes need Linux on x86-64 or aarch64, and a libc that is linked dynamically");
+            return self.refuse_node(name, NO_PROCESSES);
         }
         if !guard::is_fork() {
             guard::Needs::record(|needs| needs.fork = true);
@@ -280,5 +293,13 @@ impl World {
             }
         }
         node
+    }
+
+    /// Ends the run, because this platform lacks a kind of node. Returns an idle node, with which the caller can
+    /// finish its step.
+    #[track_caller]
+    fn refuse_node(self, name: &str, why: &str) -> NodeId {
+        found(FindingKind::Refused, why.to_owned(), None);
+        self.node(name, std::future::pending::<()>)
     }
 }

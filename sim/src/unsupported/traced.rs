@@ -7,9 +7,8 @@ use crate::NodeId;
 use crate::engine::executor::Runnable;
 use crate::engine::property::found;
 use crate::outcome::FindingKind;
+use crate::process::NO_EXECUTABLES as WHY;
 use crate::process::exec::Handle;
-
-const WHY: &str = "executables as nodes need Linux on x86-64, and a test that links its libc dynamically";
 
 pub(crate) fn check() -> Result<(), String> {
     Err(WHY.to_owned())

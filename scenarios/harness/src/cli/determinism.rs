@@ -19,6 +19,7 @@ use crate::run::mode;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
+use crate::support::unguarded::LIKELY_CAUSE;
 
 #[derive(Args)]
 pub(crate) struct Determinism {
@@ -247,7 +248,11 @@ impl Determinism {
         print_line(
             &diff.map_or_else(|| format!("  the two traces are equal: {advice}"), |found| found.describe()),
         )?;
-        print_line(&format!("  traces:  {}\n           {}", traces[0].display(), traces[1].display()))?;
+        print_line(&format!(
+            "  traces:  {}\n           {}{LIKELY_CAUSE}",
+            traces[0].display(),
+            traces[1].display()
+        ))?;
         Ok(())
     }
 }

@@ -22,6 +22,7 @@ use crate::support::error::CommandError;
 use crate::support::exit::INTERNAL;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line, print_note};
+use crate::support::unguarded::LIKELY_CAUSE;
 use crate::support::units::span;
 
 #[derive(Args)]
@@ -266,7 +267,9 @@ fn difference(finding: &Finding, outcome: &RunResult, has_same_programs: bool) -
     let why = if is_same_build && outcome.profile.is_loaded_from_file() {
         "neither the story nor its programs have changed".to_owned()
     } else if is_same_build {
-        "this program wrote the file, so the run is not deterministic: `determinism` finds out why".to_owned()
+        format!(
+            "this program wrote the file, so the run is not deterministic: `determinism` finds out why{LIKELY_CAUSE}"
+        )
     } else if !has_same_programs {
         "with other programs or files the seed means another run".to_owned()
     } else {

@@ -79,6 +79,8 @@ kinds! {
     /// A native node made a blocking call or used tokio's runtime. The seed must run again in the
     /// slower mode that gives such nodes real threads.
     NeedsThreads = "needs threads",
+    /// The story needs something that this platform lacks, such as linked processes.
+    Unsupported = "unsupported",
     /// Stormglass itself failed.
     Harness = "harness",
 }

@@ -10,6 +10,7 @@ mod limits;
 pub(crate) mod mode;
 pub(crate) mod start;
 mod unit;
+pub(crate) mod unsupported;
 pub(crate) mod visit;
 pub(crate) mod waits;
 

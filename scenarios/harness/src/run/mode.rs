@@ -60,7 +60,8 @@ pub(crate) struct Attempt {
 
 impl Attempt {
     /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
-    pub(crate) fn new(mut outcome: RunResult, mode: &ExecutionMode) -> Attempt {
+    pub(crate) fn new(outcome: RunResult, mode: &ExecutionMode) -> Attempt {
+        let mut outcome = super::unsupported::explain(outcome);
         let needs = Needs::take();
         let is_refused = outcome.violation_kind() == Some(ViolationKind::Refused);
         let is_panic = outcome.violation_kind() == Some(ViolationKind::Panic);

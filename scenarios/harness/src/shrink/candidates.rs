@@ -9,6 +9,7 @@ use crate::campaign::{Baseline, Finding, Pool, Unit, measure};
 use crate::outcome::{Failure, Profile, RunResult, Tolerance, Verdict};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
+use crate::support::unguarded::LIKELY_CAUSE;
 use crate::support::wall::Stopwatch;
 
 /// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
@@ -281,7 +282,7 @@ impl Candidates for WorkerCandidates {
         let (outcome, decisions) = self.recorded(self.unit(overrides))?;
         if !self.failure.matches(&outcome) {
             return Err(CommandError::Internal(format!(
-                "{} did not repeat its failure; `determinism {}` finds the reason",
+                "{} did not repeat its failure; `determinism {}` finds the reason{LIKELY_CAUSE}",
                 outcome.reference(),
                 outcome.story
             )));

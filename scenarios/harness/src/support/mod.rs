@@ -15,5 +15,6 @@ pub(crate) mod shell;
 pub(crate) mod streams;
 pub(crate) mod terminal;
 pub(crate) mod test_program;
+pub(crate) mod unguarded;
 pub(crate) mod units;
 pub(crate) mod wall;

@@ -92,6 +92,10 @@ impl World {
 
     #[track_caller]
     fn add_executable(self, name: &str, program: Program, starts: bool) -> NodeId {
+        // This comes first, because another platform would fail to find the program, which is not the reason.
+        if !cfg!(has_tracer) {
+            return self.refuse_node(name, super::NO_EXECUTABLES);
+        }
         let handle = match Handle::new(program) {
             Ok(handle) => Rc::new(handle),
             Err(why) => panic!("node '{name}' cannot start: {why}"),

@@ -8,6 +8,7 @@ use super::{Progress, Run, failure_message};
 use crate::outcome::RunResult;
 use crate::run::fork::{self, Forks};
 use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::support::unguarded::LIKELY_CAUSE;
 use crate::testing::tally::fails_test;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
@@ -52,7 +53,7 @@ pub(super) fn check_after(first: &RunResult, progress: &Progress, run: Run<'_>) 
     Err(format!(
         "{message}\n  This does not repeat: in a program of its own the seed holds. Something outlives a run, such as a \
          static variable or what the test shares with its worlds, or code uses addresses, time or random numbers from \
-         outside of the world"
+         outside of the world{LIKELY_CAUSE}"
     ))
 }
 
@@ -88,6 +89,7 @@ fn repeat(outcome: &RunResult, mut on_threads: bool, run: Run<'_>) -> String {
             "\n  This does not repeat: a second run of the seed was different. Some code gets time, random numbers or \
              an order from outside of the world",
         );
+        message.push_str(LIKELY_CAUSE);
     }
     message
 }

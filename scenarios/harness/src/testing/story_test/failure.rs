@@ -14,6 +14,7 @@ use crate::support::error::CommandError;
 use crate::support::link::link;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_note, printable};
+use crate::support::unguarded::LIKELY_CAUSE;
 use crate::testing::seeds::VARIABLE;
 
 /// The most runs for reducing a failure, as in the command `shrink`.
@@ -96,7 +97,7 @@ self.outcome = finding.expected.clone()?;
                 }
                 Err(_) => lines.push(format!(
                     "This does not repeat: some code gets time, random numbers or an order from outside of the world. `{}` \
-                     finds where.",
+                     finds where.{LIKELY_CAUSE}",
                     report::command(&format!("determinism {}", self.outcome.reference()))
                 )),
             }

@@ -84,7 +84,15 @@ impl StoryTest {
         match seeds::run(&self.to_story(settings), settings)? {
             seeds::End::Holds => Ok(None),
             seeds::End::Undecided(why) => Ok(Some(format!("UNDECIDED: {why}"))),
-            seeds::End::Fails(failure) => failure.report(self, settings).map(Some),
+            seeds::End::Fails(failure) => match crate::run::unsupported::reason(&failure.outcome) {
+                // A test that should panic fails by returning.
+                Some(why) if self.should_panic => {
+                    crate::support::terminal::print_note(format!("the test could not run: {why}"));
+                    Ok(None)
+                }
+                Some(why) => Err(CommandError::usage(why)),
+                None => failure.report(self, settings).map(Some),
+            },
         }
     }
 

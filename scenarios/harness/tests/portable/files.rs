@@ -1,0 +1,61 @@
+//! The simulated disk and real files behave alike on every platform.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use stormglass::sim::fs::{self, OpenOptions};
+use stormglass::sim::{Seed, Sim, real};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+/// Uses the stream of a file and its offsets in turn.
+async fn write_and_read(folder: &Path) -> std::io::Result<()> {
+    let path = folder.join("file");
+    let mut file = OpenOptions::new().read(true).write(true).create_new(true).open(&path).await?;
+    file.write_all(b"ab").await?;
+    file.flush().await?;
+    file.write_all_at(b"z", 3).await?;
+    let mut first = [0];
+    file.read_exact_at(&mut first, 0).await?;
+    file.write_all(b"c").await?;
+    file.sync_all().await?;
+    fs::sync_dir(folder).await?;
+    let mut content = String::new();
+    fs::File::open(&path).await?.read_to_string(&mut content).await?;
+    assert_eq!((&first, &*content), (b"a", "abcz"));
+    Ok(())
+}
+
+#[test]
+fn an_access_at_an_offset_leaves_the_position_of_a_real_file() {
+    let folder = tempfile::tempdir().unwrap();
+    real::block_on(write_and_read(folder.path())).unwrap().unwrap();
+}
+
+#[test]
+fn the_errors_of_a_simulated_disk_have_their_kinds() {
+    let on_node = async {
+        let folder = Path::new("/data");
+        fs::create_dir(folder).await.unwrap();
+        write_and_read(folder).await.unwrap();
+        let results = [
+            fs::create_dir(folder).await,
+            fs::remove_dir(folder).await,
+            fs::remove_file(folder).await,
+            fs::remove_file("/missing").await,
+            fs::create_dir("/data/file/below").await,
+        ];
+        results.map(|result| result.unwrap_err().kind())
+    };
+    let outcome = Sim::new(Seed(1)).run(|world| async move {
+        let node = world.node("server", std::future::pending::<()>);
+        world.spawn_on(node, on_node).await.unwrap()
+    });
+    let expected = [
+        ErrorKind::AlreadyExists,
+        ErrorKind::DirectoryNotEmpty,
+        ErrorKind::IsADirectory,
+        ErrorKind::NotFound,
+        ErrorKind::NotADirectory,
+    ];
+    assert_eq!(outcome.unwrap(), expected);
+}
